@@ -152,7 +152,7 @@ impl Endpoint {
         let kind = kind(provider)?;
         // Redirects could take the credential to another server, and variables of the environment must not
         // decide which proxy reads it.
-        let http = reqwest::Client::builder()
+        let http = manes_tls::http_client()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)

@@ -47,8 +47,6 @@ struct CreatedModels {
 
 impl Default for ModelFactory {
     fn default() -> Self {
-        // Another part of the process may have chosen the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         Self {
             chunks: broadcast::channel(CHUNKS_MAX).0,
             local: None,

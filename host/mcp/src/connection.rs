@@ -147,9 +147,7 @@ impl ServerAddress {
 
     async fn connect_with(&self, mode: ClientLifecycleMode) -> Result<Connection, String> {
         if let Some(url) = &self.section.url {
-            // The HTTP client needs it. Another part of the process may have chosen the same provider.
-            let _ = rustls::crypto::ring::default_provider().install_default();
-            let http = reqwest::Client::builder()
+            let http = manes_tls::http_client()
                 .no_proxy()
                 .redirect(reqwest::redirect::Policy::none())
                 .build()

@@ -8,7 +8,9 @@
 use docker_credential::{CredentialRetrievalError, DockerCredential};
 use futures_util::StreamExt as _;
 use manes_format::ids::Digest;
-use oci_client::client::{ClientConfig, ClientProtocol, Config, ImageLayer};
+use oci_client::client::{
+    Certificate, CertificateEncoding, ClientConfig, ClientProtocol, Config, ImageLayer,
+};
 use oci_client::manifest::OciImageManifest;
 use oci_client::secrets::RegistryAuth;
 use oci_client::{Client, Reference};
@@ -274,16 +276,19 @@ fn failed(
 
 /// A client for the registry, and the credentials that `docker login` stored for it.
 fn connect(address: &PackageAddress) -> Result<(Client, RegistryAuth), RegistryError> {
-    // Another part of the process may have chosen the same provider.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let registry = address.0.resolve_registry();
     let protocol = if is_on_this_machine(registry) {
         ClientProtocol::Http
     } else {
         ClientProtocol::Https
     };
+    let roots = manes_tls::prepare().iter().map(|root| Certificate {
+        encoding: CertificateEncoding::Der,
+        data: root.to_vec(),
+    });
     let client = Client::new(ClientConfig {
         protocol,
+        extra_root_certificates: roots.collect(),
         ..ClientConfig::default()
     });
     // Programs store the credentials of this registry under its old address.

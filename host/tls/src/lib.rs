@@ -1,0 +1,34 @@
+//! TLS settings for the host's own HTTP clients: models, MCP servers, registries and traces.
+//!
+//! These clients trust the root certificates of the system. A container image or a minimal system has no such
+//! certificates, and `reqwest` then refuses to create any client. There they trust Mozilla's roots, which are compiled in.
+
+use rustls::pki_types::CertificateDer;
+use std::sync::LazyLock;
+
+/// With these variables, the operator chooses the trusted roots. A wrong path must not make the host trust more.
+const CHOSEN_ROOTS: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
+
+/// Prepares TLS for this process. Returns the roots that a client has to add to the roots of the system.
+#[must_use]
+pub fn prepare() -> &'static [CertificateDer<'static>] {
+    static EXTRA_ROOTS: LazyLock<&[CertificateDer<'static>]> = LazyLock::new(|| {
+        // This fails if a library has already installed the provider.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let are_chosen = CHOSEN_ROOTS
+            .iter()
+            .any(|name| std::env::var_os(name).is_some());
+        if are_chosen || !rustls_native_certs::load_native_certs().certs.is_empty() {
+            return &[][..];
+        }
+        webpki_root_certs::TLS_SERVER_ROOT_CERTS
+    });
+    &EXTRA_ROOTS
+}
+
+/// A builder for an HTTP client with the trusted roots.
+pub fn http_client() -> reqwest::ClientBuilder {
+    let roots = prepare().iter();
+    let roots = roots.filter_map(|root| reqwest::Certificate::from_der(root).ok());
+    reqwest::Client::builder().tls_certs_merge(roots)
+}
