@@ -148,16 +148,19 @@ fn is_inside(path: &Path, folder: &Path) -> bool {
 }
 
 /// The closest folder above a source with the project file of its language, or else the source's own
-/// folder. It is never outside the manifest's folder.
+/// folder. The search ends at the first folder that also contains the manifest.
 fn project_of(source: &Path, manifest_folder: &Path) -> PathBuf {
     let own = source.parent().unwrap_or(manifest_folder);
     let file = Language::of_source(source).and_then(Language::project_file);
-    let is_project = |folder: &&Path| file.is_some_and(|name| folder.join(name).is_file());
-    own.ancestors()
-        .take_while(|folder| is_inside(folder, manifest_folder))
-        .find(is_project)
-        .unwrap_or(own)
-        .to_owned()
+    for folder in own.ancestors() {
+        if file.is_some_and(|name| folder.join(name).is_file()) {
+            return folder.to_owned();
+        }
+        if folder.ends_with("..") || manifest_folder.starts_with(folder) {
+            break;
+        }
+    }
+    own.to_owned()
 }
 
 /// All components of the manifest that `manes build` can build.
@@ -213,7 +216,7 @@ pub fn modified(path: &Path) -> Option<SystemTime> {
     path.metadata().ok()?.modified().ok()
 }
 
-/// The sources in a manifest's folder.
+/// The sources of a manifest's components.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Sources {
     /// The source files.
@@ -230,21 +233,35 @@ pub struct SourceFile {
 }
 
 impl Sources {
-    /// Finds the sources in the manifest's folder. Files that Git ignores are not sources. There are none
-    /// if the manifest has nothing to build.
+    /// Finds the sources in the manifest's folder, and in the projects of components outside it. Files that Git
+    /// ignores are not sources. The result is empty if the manifest has nothing to build.
     #[must_use]
     pub fn find(manifest: &Manifest, home: &Path) -> Self {
         let mut sources = Self::default();
-        if targets(manifest).is_empty() {
+        let targets = targets(manifest);
+        if targets.is_empty() {
             return sources;
         }
         let data = data_paths(manifest, home);
+        let root = manifest.folder.clone();
+        // An outside project can contain the manifest's folder, which is searched already.
+        let is_root = move |folder: &Path| {
+            !is_inside(folder, &root) && folder.canonicalize().is_ok_and(|real| real == root)
+        };
         let is_wanted = move |entry: &DirEntry| {
             let path = entry.path();
             let is_folder = entry.file_type().is_some_and(|kind| kind.is_dir());
-            can_be_source(path) && !(data.contains(path) || (is_folder && is_ledger(path)))
+            can_be_source(path)
+                && !data.contains(path)
+                && !(is_folder && (is_ledger(path) || is_root(path)))
         };
-        let entries = WalkBuilder::new(&manifest.folder)
+        let mut walk = WalkBuilder::new(&manifest.folder);
+        for target in &targets {
+            if !is_inside(&target.project, &manifest.folder) {
+                walk.add(&target.project);
+            }
+        }
+        let entries = walk
             .hidden(false)
             .ignore(false)
             // Only `.gitignore` files in the project count. The project itself can lie in a folder
@@ -269,7 +286,7 @@ impl Sources {
             }
         }
         // Git may ignore a main source, for example because another program writes it.
-        for target in targets(manifest) {
+        for target in targets {
             if let BuildMethod::Source(source) = target.method
                 && let Some(file) = SourceFile::of(&source)
             {
@@ -507,6 +524,28 @@ mod tests {
         project.build();
         project.write(".manes/build/b.wasm", "other");
         assert_eq!(project.outdated(), ["b"]);
+    }
+
+    #[test]
+    fn a_project_beside_the_manifest_is_built_again_after_a_change_of_any_source() {
+        let mut project = Project::new(
+            "[agent.a]\nsource = \"src/lib.rs\"\nsubscribe = [\"a.do\"]\n\
+             [capability.b]\nsource = \"../b/src/lib.rs\"\n",
+        );
+        project.manifest.folder.push("a");
+        for file in ["Cargo.toml", "src/lib.rs"] {
+            project.write(&format!("a/{file}"), "1");
+            project.write(&format!("b/{file}"), "1");
+        }
+        for (file, outdated) in [
+            ("b/src/more.rs", "b"),
+            ("b/Cargo.toml", "b"),
+            ("a/src/lib.rs", "a"),
+        ] {
+            project.build();
+            project.write(file, "changed");
+            assert_eq!(project.outdated(), [outdated], "{file}");
+        }
     }
 
     #[test]

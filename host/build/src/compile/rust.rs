@@ -27,7 +27,8 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
     if !output.status.success() {
         bail!("cargo reported the errors above");
     }
-    let manifest = build.project.join("Cargo.toml");
+    // Cargo reports paths without `..` and links.
+    let manifest = build.project.canonicalize()?.join("Cargo.toml");
     let text = String::from_utf8_lossy(&output.stdout);
     let component = text
         .lines()
