@@ -37,8 +37,8 @@ crate::imports! {
     }
 }
 
-/// Delay before the next attempt if no model is available.
-const RETRY_MS: u32 = 30_000;
+/// Delay before the next attempt if a model or a tool is unavailable.
+pub(crate) const RETRY_MS: u32 = 30_000;
 /// Maximum number of answers in one [`Conversation::answer`].
 const TURNS_MAX: usize = 50;
 
@@ -57,6 +57,41 @@ impl From<Error> for Failure {
             Error::Budget(why) => reject(why),
             Error::Unavailable(why) => retry(why, RETRY_MS),
         }
+    }
+}
+
+impl Reply {
+    /// A final answer with this text, for a mock of [`chat::complete`].
+    #[must_use]
+    pub fn from_text(text: &str) -> Self {
+        Self {
+            turn: Turn {
+                text: text.to_owned(),
+                calls: Vec::new(),
+                state: String::new(),
+            },
+            stop: Stop::Done,
+            model: "mock".to_owned(),
+            usage: Usage {
+                input: 0,
+                cached: 0,
+                output: 0,
+                cost: None,
+            },
+        }
+    }
+
+    /// An answer that calls a tool, for a mock of [`chat::complete`]. `arguments` is the text of a JSON object.
+    #[must_use]
+    pub fn from_call(tool: &str, arguments: &str) -> Self {
+        let mut reply = Self::from_text("");
+        reply.stop = Stop::Calls;
+        reply.turn.calls.push(ToolCall {
+            id: tool.to_owned(),
+            name: tool.to_owned(),
+            arguments: arguments.to_owned(),
+        });
+        reply
     }
 }
 

@@ -3,6 +3,9 @@
 //! An agent calls the tools of all servers with [`available`] and [`call`]. The line `tools = ["files/*"]` in its
 //! section grants them. A component provides tools with [`toolbox!`](crate::toolbox).
 
+use crate::models::RETRY_MS;
+use crate::{Failure, reject, retry};
+
 pub use crate::bindings::tools_user::manes::tools::tool_types::{Error, Output, Tool};
 
 crate::imports! {
@@ -24,9 +27,20 @@ pub fn available() -> Vec<Tool> {
 /// Calls the tool `SERVER/TOOL`. `arguments` is the text of a JSON object.
 ///
 /// # Errors
-/// See [`Error`].
+/// See [`Error`]. It converts into a [`Failure`], so `?` ends the handler.
 pub fn call(name: &str, arguments: &str) -> Result<Output, Error> {
     host::call(name, arguments)
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Unavailable(why) => retry(why, RETRY_MS),
+            Error::Failed(why) | Error::Invalid(why) | Error::Denied(why) | Error::Budget(why) => {
+                reject(why)
+            }
+        }
+    }
 }
 
 impl Error {

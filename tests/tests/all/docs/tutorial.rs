@@ -359,6 +359,7 @@ fn the_page_of_each_language_does_what_it_says() {
         "docs/languages/go.md",
         "docs/languages/javascript.md",
         "docs/languages/python.md",
+        "docs/languages/rust.md",
         "docs/languages/zig.md",
     ] {
         run_page_with_languages(page, &Desk::new(""));
