@@ -45,6 +45,8 @@ pub fn audit_with_progress(
     options: &AuditOptions,
     watch: &mut dyn FnMut(AuditProgress),
 ) -> Result<AuditReport, AuditFinding> {
+    // A running host may add blocks and sign them during the audit. So the checkpoint is read before the blocks.
+    let note = folder::read(&options.folder, "checkpoint", CHECKPOINT_BYTES_MAX);
     let mut audit = Audit {
         root: &options.folder,
         layout: LedgerLayout::read(&options.folder)?,
@@ -55,7 +57,7 @@ pub fn audit_with_progress(
     for number in 0..audit.layout.segments {
         audit.check_segment(number, options.ledger, watch)?;
     }
-    let checkpoint = audit.checkpoint()?;
+    let checkpoint = audit.checkpoint(note)?;
     let held = audit.check_held_checkpoints(&options.checkpoints)?;
     audit.check_unnamed_files()?;
     audit.report(checkpoint, held)
@@ -214,14 +216,13 @@ impl Audit<'_> {
     }
 
     /// Checks the folder's own checkpoint.
-    fn checkpoint(&self) -> Result<TreeHead, AuditFinding> {
+    fn checkpoint(&self, bytes: Result<Vec<u8>, AuditFinding>) -> Result<TreeHead, AuditFinding> {
         let file = "checkpoint";
         if self.chain.ledger().is_none() {
             return Err(AuditFinding::of(folder::segment(0), Problem::Empty));
         }
         let wrong = |why| AuditFinding::of(file, Problem::Checkpoint(why));
-        let bytes = folder::read(self.root, file, CHECKPOINT_BYTES_MAX)?;
-        let note = checkpoint::text(bytes).map_err(|error| wrong(ExtendsError::Note(error)))?;
+        let note = checkpoint::text(bytes?).map_err(|error| wrong(ExtendsError::Note(error)))?;
         let head = self.chain.extends(&note).map_err(wrong)?;
         checkpoint::check_single_signature(&note)
             .map_err(|error| wrong(ExtendsError::Note(error)))?;

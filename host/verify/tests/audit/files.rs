@@ -3,6 +3,7 @@
 
 use crate::folder::{Folder, SEGMENTS, golden_blocks, golden_files, note};
 use manes_format::ids::Digest;
+use manes_verify::{AuditOptions, audit_with_progress};
 use std::fs;
 
 #[test]
@@ -217,4 +218,24 @@ fn a_checkpoint_of_more_than_one_signature_is_refused_in_the_folder_and_read_fro
         Ok("extends")
     );
     assert_eq!(folder.with_checkpoint(&two).code(), "checkpoint");
+}
+
+#[test]
+fn a_ledger_that_grows_during_the_audit_is_not_reported_as_cut() {
+    let blocks = golden_blocks();
+    let folder = Folder::golden()
+        .with_blocks(&blocks[..2])
+        .with_checkpoint(&note(&blocks[..2]));
+    let options = AuditOptions {
+        folder: folder.path().to_owned(),
+        checkpoints: Vec::new(),
+        ledger: None,
+    };
+    let mut grow = |_| {
+        for (path, bytes) in golden_files() {
+            folder.write(&path, &bytes);
+        }
+    };
+    let report = audit_with_progress(&options, &mut grow).expect("the ledger is intact");
+    assert_eq!(report.blocks, 2);
 }
