@@ -191,8 +191,8 @@ impl BlockSealer {
     ) -> Result<Record, &'static str> {
         if key == self.host {
             return Err(
-                "this host's own key cannot be revoked; replace it with `manes key rotate`. If several hosts \
-                 share the ledger, stop the host that has the key, and repeat this command",
+                "the host that writes the ledger signs with this key; replace the key with `manes key rotate`. If \
+                 several hosts share the ledger, stop the leader, and repeat this command",
             );
         }
         if !self.verifier.hosts().any(|host| *host == key) {

@@ -235,7 +235,10 @@ pub enum OpenError {
     #[error("the shared ledger does not begin with a valid block")]
     NoGenesis,
     /// The host's key may not sign blocks of this ledger.
-    #[error("the host key {key} is not enrolled in ledger {ledger}, or was revoked")]
+    #[error(
+        "the host key {key} is not enrolled in ledger {ledger}, or was revoked; if this machine has \
+         the root key, `manes restore --accept-head` enrols a key for it"
+    )]
     NotEnrolled { ledger: LedgerId, key: PublicKey },
     /// The keys or the checkpoint in the key store could not be read or stored.
     #[error(transparent)]

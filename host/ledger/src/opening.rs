@@ -315,13 +315,18 @@ impl LedgerOpener {
         let keystore = self.keystore.clone();
         let lost = self.check(&id, &found)?;
         let verifier = &found.scan.verifier;
-        let key = self.key(&id, verifier)?;
+        let root = self.root_for_restore(&id, verifier)?;
+        let key = match (self.key(&id, verifier), &root) {
+            // The keys can come from another backup than the ledger.
+            (Ok(_) | Err(OpenError::NoKey { .. }), Some(_)) => self.own_key(&id, verifier)?,
+            (key, _) => key?,
+        };
         let only = self.lock(&id)?;
         let mut restored: Vec<Record> = lost
             .iter()
             .map(|lost| self.restored(lost, OPERATOR))
             .collect();
-        restored.extend(self.enrol_again(&id, &key, verifier, !restored.is_empty())?);
+        restored.extend(self.enrol_again(&id, &key, verifier, root)?);
         let (others, records) = self.others(&id, OPERATOR)?;
         restored.extend(records);
         let seen = verifier
@@ -469,7 +474,7 @@ impl LedgerOpener {
         })
     }
 
-    /// This host's key for a shared ledger. Creates a key if this machine has none, or if its key was
+    /// This host's key for a shared or restored ledger. Creates a key if this machine has none, or if its key was
     /// revoked.
     fn own_key(&self, id: &LedgerId, verifier: &ChainVerifier) -> Result<SigningKey, OpenError> {
         let is_revoked =
@@ -484,25 +489,33 @@ impl LedgerOpener {
         Ok(key)
     }
 
-    /// The records that enrol this host's key in an accepted older copy, which does not know the
-    /// key yet. In any other ledger, a key that is not enrolled is refused.
+    /// The root key, if the operator restores the ledger and this machine has the key.
+    fn root_for_restore(
+        &self,
+        id: &LedgerId,
+        verifier: &ChainVerifier,
+    ) -> Result<Option<SigningKey>, OpenError> {
+        if self.accept == RollbackPolicy::Refuse {
+            return Ok(None);
+        }
+        let root = self.keystore.root(id)?;
+        Ok(root.filter(|root| Some(keys::public(root)) == verifier.root_key()))
+    }
+
+    /// The records that enrol this host's key in a restored ledger, and revoke all other host keys. Without
+    /// `root`, a key that is not enrolled is refused.
     fn enrol_again(
         &self,
         id: &LedgerId,
         key: &SigningKey,
         verifier: &ChainVerifier,
-        restored: bool,
+        root: Option<SigningKey>,
     ) -> Result<Vec<Record>, OpenError> {
         let public = keys::public(key);
         if is_enrolled(verifier, &public) {
             return Ok(Vec::new());
         }
-        let is_unknown = verifier.host_chain(&public).is_none();
-        let root = self
-            .keystore
-            .root(id)?
-            .filter(|root| Some(keys::public(root)) == verifier.root_key());
-        match root.filter(|_| restored && is_unknown) {
+        match root {
             Some(root) => {
                 let old: Vec<PublicKey> = verifier.hosts().copied().collect();
                 let now = self.system.clock.now_ns();

@@ -89,8 +89,8 @@ impl LedgerWriter {
     fn root(&self) -> Result<SigningKey, LedgerError> {
         self.stored_root()?.ok_or_else(|| LedgerError::Keys {
             why: format!(
-                "the ledger's root key is not in {}; restore the file first, or run this command on \
-                 the machine that created the ledger",
+                "the ledger's root key is not in {}; restore the file first. If several hosts share the \
+                 ledger, stop this host, and run `manes key revoke` on the machine that created the ledger",
                 self.heads.keystore().root_path(&self.store.id).display()
             ),
         })

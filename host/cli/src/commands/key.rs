@@ -61,7 +61,7 @@ pub(crate) async fn key(
             let revoked = host.revoke_key(key, &signature).await;
             host.close().await?;
             revoked?;
-            confirm(global, &key, true)?;
+            confirm(&view(global)?.keys, &key, true)?;
             if global.json {
                 print_line!("{}", serde_json::json!({ "revoked": key }));
             } else {
@@ -119,7 +119,7 @@ async fn add(global: &Global, key: PublicKey) -> anyhow::Result<CommandExit> {
     let added = host.enrol_key(key, &signature).await;
     host.close().await?;
     added?;
-    confirm(global, &key, false)?;
+    confirm(&view(global)?.keys, &key, false)?;
     if global.json {
         print_line!("{}", serde_json::json!({ "added": key }));
     } else {
@@ -129,9 +129,8 @@ async fn add(global: &Global, key: PublicKey) -> anyhow::Result<CommandExit> {
 }
 
 /// Checks in this machine's own copy that a key is revoked or enrolled. The host that leads may be the one whose key was stolen.
-fn confirm(global: &Global, key: &PublicKey, is_revoked: bool) -> anyhow::Result<()> {
-    let view = view(global)?;
-    let mut keys = view.keys.iter();
+fn confirm(recorded: &[KeyView], key: &PublicKey, is_revoked: bool) -> anyhow::Result<()> {
+    let mut keys = recorded.iter();
     if keys.any(|known| known.key == *key && known.revoked.is_some() == is_revoked) {
         return Ok(());
     }
@@ -242,10 +241,31 @@ pub(crate) async fn restore(global: &Global, args: RestoreArgs) -> anyhow::Resul
             serde_json::json!({ "ledger": ledger.id(), "record": record })
         );
     } else {
-        print_line!("accepted; record {record} documents this, with the discarded checkpoint");
+        print_line!("accepted; record {record} documents this");
         print_note!(
             "records after this backup are lost, including revocations of keys: check `manes key`"
         );
     }
     Ok(CommandExit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_revocation_counts_only_if_the_ledger_has_it() {
+        let key = PublicKey([7; 32]);
+        let recorded = |revoked| {
+            [KeyView {
+                key,
+                state: String::new(),
+                enrolled: 1,
+                revoked,
+                here: false,
+            }]
+        };
+        assert!(confirm(&recorded(None), &key, true).is_err());
+        assert!(confirm(&recorded(Some(9)), &key, true).is_ok());
+    }
 }

@@ -145,3 +145,32 @@ fn a_ledger_that_was_put_back_is_refused_until_its_head_is_accepted() {
         .arg(&held)
         .refuses(5, &["not verified"]);
 }
+
+#[test]
+fn the_root_key_restores_a_backup_with_an_older_newer_or_missing_host_key() {
+    let lost = Desk::csv();
+    lost.flow("how many rows?");
+    let backups = tempfile::tempdir().expect("a folder");
+    let backup = |name: &str| backups.path().join(name);
+    for name in ["old", "new", "root"] {
+        copy(&lost.ledger(), &backup(name).join("ledger"));
+        copy(&lost.home().join("keys"), &backup(name).join("keys"));
+        Cmd::manes(&lost).args(["key", "rotate"]).ok();
+    }
+    drop(lost);
+    for entry in std::fs::read_dir(backup("root/keys")).expect("keys") {
+        let path = entry.expect("a file").path();
+        if path.extension().is_none_or(|ending| ending != "root") {
+            std::fs::remove_file(path).expect("removed");
+        }
+    }
+    for (ledger, keys) in [("old", "new"), ("new", "old"), ("old", "root")] {
+        let desk = Desk::csv();
+        copy(&backup(ledger).join("ledger"), &desk.ledger());
+        copy(&backup(keys).join("keys"), &desk.home().join("keys"));
+        Cmd::manes(&desk).arg("up").refuses(1, &["restore"]);
+        Cmd::manes(&desk).args(["restore", "--accept-head"]).ok();
+        desk.flow("how many rows?");
+        verified(&desk);
+    }
+}
