@@ -23,6 +23,12 @@ nats-cluster:
 dist *ARGS: build
     python3 host/cli/packages/build.py "$@"
 
+# This needs root on Debian, with mmdebstrap, systemd-container and podman. arm64 also needs qemu-user-static.
+# Install each package from `dist` in a clean system, and use it there.
+[positional-arguments]
+test-packages *ARGS:
+    python3 tests/packages/run.py "$@"
+
 # Add the WebAssembly target to the Rust installation, if it is missing.
 setup:
     @rustup target list --installed | grep -qx {{wasm}} || rustup target add {{wasm}}
@@ -108,7 +114,11 @@ setup-browser:
 # Take the pictures of the documentation. This needs Chromium.
 screenshots: build guests
     python3 examples/desk/demo.py > /dev/null
-    target/release/screenshots target/demo/desk docs/images
+    target/release/screenshots target/demo/desk '.rule b.bad' docs/images/dashboard.png
+    # This refund waits for a person: exit code 6.
+    rm -rf target/demo/refund
+    target/release/manes --manifest examples/refund/manes.toml --ledger target/demo/refund run refund '{"order":"A8","amount":1200}' || [ $? = 6 ]
+    MANES_LEDGER=$PWD/target/demo/refund target/release/screenshots examples/refund .step.waiting docs/images/workflow.png
 
 # Check the formatting and run the lints.
 lint:

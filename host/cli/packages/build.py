@@ -3,8 +3,8 @@
     python3 host/cli/packages/build.py [x86_64 | aarch64]...
 
 All packages of a processor have the same two programs. They are linked statically, so they run on every
-Linux distribution. The same commit gives the same packages, byte for byte: owners, times and the order
-of files are fixed.
+Linux distribution. The same programs give the same packages, byte for byte: owners, times and the order
+of files are fixed. `tests/packages/run.py` installs and tests the packages.
 """
 
 import gzip
@@ -20,11 +20,15 @@ import tomllib
 import zipfile
 from base64 import urlsafe_b64encode
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
+
+from notices import notices
 
 ROOT = Path(__file__).resolve().parents[3]
 HERE = Path(__file__).resolve().parent
 DIST = ROOT / "target/packages"
+TOOLS = ROOT / "target/dist-tools"
 WORKSPACE = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]
 VERSION = WORKSPACE["version"]
 LICENSE = WORKSPACE["license"]
@@ -74,15 +78,14 @@ class Folder:
 
 def compile_programs(processor):
     """Compiles the programs for a processor. Zig links them, because it has the C library of every target."""
-    tools = ROOT / "target/dist-tools"
-    if not (tools / "bin/cargo-zigbuild").exists():
-        subprocess.run([sys.executable, "-m", "venv", tools], check=True)
+    if not (TOOLS / "bin/cargo-zigbuild").exists():
+        subprocess.run([sys.executable, "-m", "venv", TOOLS], check=True)
         packages = ["--requirement", HERE / "requirements.txt"]
-        subprocess.run([tools / "bin/pip", "install", "--quiet", *packages], check=True)
+        subprocess.run([TOOLS / "bin/pip", "install", "--quiet", *packages], check=True)
     subprocess.run(["rustup", "target", "add", processor.target], check=True)
     registry = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo")) / "registry/src"
     environment = os.environ | {
-        "PATH": f"{tools / 'bin'}:{os.environ['PATH']}",
+        "PATH": f"{TOOLS / 'bin'}:{os.environ['PATH']}",
         # Messages do not have the paths of this machine.
         "RUSTFLAGS": f"--remap-path-prefix={ROOT}=manes --remap-path-prefix={registry}=crates",
         # Some arm64 systems have pages of 64 KiB.
@@ -118,6 +121,16 @@ def gz(data):
     return gzip.compress(data, mtime=0)
 
 
+@cache
+def licences(folder):
+    """The licence of Manes and the licences of its libraries. `folder` is empty or ends with a slash."""
+    [zig] = TOOLS.glob("lib/*/site-packages/ziglang")
+    return (
+        File(f"{folder}LICENSE", (ROOT / "LICENSE").read_bytes()),
+        File(f"{folder}THIRD-PARTY-LICENSES", notices(ROOT, PROGRAMS, zig).encode()),
+    )
+
+
 def completions(manes):
     """The files with which shells complete the arguments of `manes`."""
     shells = {
@@ -134,7 +147,8 @@ def completions(manes):
 def archive(processor, programs, shared):
     """An archive that a user unpacks anywhere."""
     folder = f"manes-{VERSION}-linux-{processor.rust}"
-    documents = [File(name, (ROOT / name).read_bytes()) for name in ("README.md", "CHANGELOG.md", "LICENSE")]
+    documents = [File(f"share/doc/manes/{name}", (ROOT / name).read_bytes()) for name in ("README.md", "CHANGELOG.md")]
+    documents += licences("share/doc/manes/")
     files = [File(f"bin/{name}", content, 0o755) for name, content in programs.items()]
     entries = [File(f"{folder}/{file.path}", file.content, file.mode) for file in files + documents + shared]
     write(f"{folder}.tar.gz", gz(tar(entries)))
@@ -151,6 +165,7 @@ def wheel(processor, programs):
         f"Summary: {SUMMARY}",
         f"License-Expression: {LICENSE}",
         "License-File: LICENSE",
+        "License-File: THIRD-PARTY-LICENSES",
         "Requires-Python: >=3.9",
         "Description-Content-Type: text/markdown",
     ]
@@ -161,7 +176,7 @@ def wheel(processor, programs):
     files += [
         File(f"{name}.dist-info/METADATA", ("\n".join(metadata) + f"\n\n{readme}").encode()),
         File(f"{name}.dist-info/WHEEL", ("\n".join(about) + "\n").encode()),
-        File(f"{name}.dist-info/licenses/LICENSE", (ROOT / "LICENSE").read_bytes()),
+        *licences(f"{name}.dist-info/licenses/"),
     ]
     record = f"{name}.dist-info/RECORD"
     lines = [
@@ -183,7 +198,7 @@ def npm_package(name, fields, files):
     about = {"name": name, "version": VERSION, "description": SUMMARY, "license": LICENSE} | fields
     files = [
         File("package.json", json.dumps(about, indent=2).encode()),
-        File("LICENSE", (ROOT / "LICENSE").read_bytes()),
+        *licences(""),
         File("README.md", (HERE / "README.md").read_bytes()),
         *files,
     ]
@@ -218,6 +233,7 @@ def debian(processor, programs, shared):
     files += [
         File("usr/lib/systemd/system/manes@.service", service),
         File("usr/share/doc/manes/copyright", copyright.encode()),
+        *licences("usr/share/doc/manes/"),
         File("usr/share/doc/manes/changelog.gz", gz((ROOT / "CHANGELOG.md").read_bytes())),
     ]
     control = [
@@ -226,6 +242,8 @@ def debian(processor, programs, shared):
         f"Architecture: {processor.debian}",
         "Maintainer: The Manes authors <manes@localhost>",
         f"Installed-Size: {sum(len(file.content) for file in files) // 1024}",
+        "Depends: passwd",
+        "Recommends: ca-certificates",
         "Section: utils",
         "Priority: optional",
         f"Description: {SUMMARY.split(',')[0]}",
@@ -236,7 +254,7 @@ def debian(processor, programs, shared):
     about = [
         File("control", ("\n".join(control) + "\n").encode()),
         File("md5sums", "".join(sums).encode()),
-        File("postinst", (HERE / "postinst").read_bytes(), 0o755),
+        *(File(script, (HERE / script).read_bytes(), 0o755) for script in ("postinst", "prerm")),
     ]
     members = {
         "debian-binary": b"2.0\n",
@@ -257,6 +275,7 @@ def image(processor, programs):
     files += [
         File("etc/passwd", f"root:x:0:0::/root:/usr/bin/manes\nmanes:x:{user}:{user}::/data:/usr/bin/manes\n".encode()),
         File("etc/group", f"root:x:0:\nmanes:x:{user}:\n".encode()),
+        *licences("usr/share/doc/manes/"),
         Folder("tmp", 0o1777),
         Folder("data", 0o700, user),
         Folder("project", 0o755, user),

@@ -3,6 +3,7 @@
 "use strict";
 
 const { spawn } = require("node:child_process");
+const { closeSync, openSync } = require("node:fs");
 const { constants } = require("node:os");
 const { basename } = require("node:path");
 
@@ -22,11 +23,20 @@ try {
   process.exit(1);
 }
 
+function hasTerminal() {
+  try {
+    closeSync(openSync("/dev/tty", "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 const child = spawn(path, process.argv.slice(2), { stdio: "inherit" });
-// A terminal sends these signals to both processes. Other senders know only this one.
+// A terminal sends Ctrl-C to both processes, and a second SIGINT would stop a host before its attempts end.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
   process.on(signal, () => {
-    if (!(signal === "SIGINT" && process.stdin.isTTY)) child.kill(signal);
+    if (!(signal === "SIGINT" && hasTerminal())) child.kill(signal);
   });
 }
 child.on("error", (error) => {

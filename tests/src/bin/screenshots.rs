@@ -1,4 +1,5 @@
-//! Takes the pictures of the documentation: `screenshots PROJECT FOLDER`. PROJECT has the ledger of the demo.
+//! Takes a picture for the documentation: `screenshots PROJECT SELECTOR FILE`. It shows the dashboard of the
+//! project, as soon as the page has an element with this CSS selector.
 
 use manes_tests::Browser;
 use std::io::{BufRead as _, BufReader};
@@ -7,8 +8,8 @@ use std::process::{Command, Stdio};
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let [project, folder] = args.as_slice() else {
-        eprintln!("usage: screenshots PROJECT FOLDER");
+    let [project, selector, file] = args.as_slice() else {
+        eprintln!("usage: screenshots PROJECT SELECTOR FILE");
         std::process::exit(2);
     };
     let program = std::env::current_exe()
@@ -30,8 +31,10 @@ fn main() {
     let mut browser = Browser::start().expect("this needs Chromium");
     browser.set_size(1280, 720, 2);
     browser.open(&link.replace('#', "?theme=light#"));
-    browser.until("document.querySelector('.rule b.bad') && document.fonts.status === 'loaded'");
-    browser.screenshot(&Path::new(folder).join("dashboard.png"));
+    browser.until(&format!(
+        "document.querySelector({selector:?}) && document.fonts.status === 'loaded'"
+    ));
+    browser.screenshot(Path::new(file));
     let _ended = host.kill();
     let _status = host.wait();
 }
