@@ -37,5 +37,6 @@ mod schema;
 mod shared;
 mod tasks;
 mod telemetry;
+mod upgrade;
 mod verifiers;
 mod workers;

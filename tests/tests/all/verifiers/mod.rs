@@ -9,7 +9,7 @@
 //! and a printed line says that the comparison was skipped.
 
 mod cases;
-mod check;
+pub(crate) mod check;
 mod frames;
 mod golden;
 mod sample;

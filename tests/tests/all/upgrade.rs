@@ -1,0 +1,127 @@
+//! Goal: this version continues the ledgers of all releases, and loses or repeats no work.
+//!
+//! Method: each release has left a project in `tests/golden/releases`, with its components, keys and derived files. Its
+//! host was killed during an attempt. The built binary continues a copy of this project.
+
+use crate::cli::cmd::{Cmd, until};
+use crate::cli::desk::{Desk, copy, repository};
+use crate::verifiers::check::{Verdict, python, rust};
+use serde_json::Value;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
+/// The copy of a golden project.
+struct Release {
+    desk: Desk,
+    /// The ids of its flows, by their state.
+    flows: Value,
+}
+
+impl Release {
+    fn copy(version: &str) -> Self {
+        let desk = Desk::new("");
+        copy(
+            &repository().join("tests/golden/releases").join(version),
+            desk.folder(),
+        );
+        for entry in fs::read_dir(desk.home().join("keys")).expect("keys") {
+            let path = entry.expect("a file").path();
+            // Git does not keep these permissions.
+            fs::set_permissions(&path, Permissions::from_mode(0o600)).expect("set");
+            // A host uses the derived files only for the folder that the lock names.
+            if path.extension().is_some_and(|ending| ending == "lock") {
+                fs::write(path, desk.ledger().display().to_string()).expect("written");
+            }
+        }
+        let flows = fs::read(desk.folder().join("flows.json")).expect("flows");
+        let flows = serde_json::from_slice(&flows).expect("JSON");
+        Self { desk, flows }
+    }
+
+    fn manes(&self, arguments: &[&str]) -> Cmd {
+        Cmd::manes(&self.desk).args(arguments)
+    }
+
+    fn id(&self, name: &str) -> &str {
+        self.flows[name].as_str().expect("a flow")
+    }
+
+    fn flow(&self, name: &str) -> Value {
+        self.manes(&["flow", self.id(name)]).json()
+    }
+
+    /// Waits until a flow is done, and replays it.
+    fn finish(&self, name: &str) -> Value {
+        let flow = until(name, || {
+            Some(self.flow(name)).filter(|flow| flow["status"] != "open")
+        });
+        assert_eq!(flow["status"], "done", "{flow}");
+        self.manes(&["replay", self.id(name)]).ok();
+        flow
+    }
+
+    /// Both verifiers accept the ledger, and it extends `checkpoint`.
+    fn verify(&self, checkpoint: &str) {
+        let (ledger, held) = (self.desk.ledger(), [checkpoint.to_owned()]);
+        let first = rust(&ledger, &held);
+        let second = python(&[ledger], &held, self.desk.folder());
+        for verdict in second.into_iter().flatten().chain([first]) {
+            assert!(matches!(verdict, Verdict::Accepted(_)), "{verdict:?}");
+        }
+    }
+}
+
+/// Continues the work that all releases have. `more` runs while the host is up.
+fn continues(version: &str, more: impl FnOnce(&Release)) {
+    let release = Release::copy(version);
+    let checkpoint =
+        fs::read_to_string(release.desk.ledger().join("checkpoint")).expect("a checkpoint");
+    release.verify(&checkpoint);
+    release.finish("done");
+    assert_eq!(release.flow("interrupted")["status"], "open");
+
+    let up = release.desk.up();
+    let interrupted = release.finish("interrupted");
+    let attempts = interrupted["activations"].as_array().expect("attempts");
+    let calls = attempts
+        .iter()
+        .flat_map(|attempt| attempt["calls"].as_array().expect("calls"));
+    let writes = calls.filter(|call| call["effect"] == "write" && call["status"] != "reused");
+    assert_eq!(writes.count(), 1, "{interrupted}");
+
+    assert_eq!(
+        release.flow("queued")["status"],
+        "open",
+        "the agent is still paused"
+    );
+    release.manes(&["resume", "greeter"]).ok();
+    assert!(release.finish("queued").to_string().contains("Hello, Ada"));
+
+    let dead = release.manes(&["dead"]).json();
+    assert_eq!(dead[0]["flow"], release.id("dead"), "{dead}");
+    let letter = dead[0]["activation"].as_str().expect("an id");
+    release
+        .manes(&["requeue", letter])
+        .refuses(3, &["rejected"]);
+
+    more(&release);
+    release.manes(&["key", "rotate"]).ok();
+    assert_eq!(up.terminate().code, Some(0));
+    release.verify(&checkpoint);
+}
+
+#[test]
+fn a_ledger_of_0_1_continues() {
+    continues("0.1.0", |_| {});
+}
+
+#[test]
+fn a_ledger_of_0_2_continues_with_its_memory_and_its_workflow() {
+    continues("0.2.0", |release| {
+        let found = release.manes(&["run", "notes.find", "\"tea\""]).ok().stdout;
+        assert!(found.contains("Ada likes green"), "{found}");
+        release.manes(&["resume", "sender"]).ok();
+        let workflow = release.finish("workflow").to_string();
+        assert!(workflow.contains("The letter is on its way."), "{workflow}");
+    });
+}
