@@ -234,6 +234,7 @@ pub(crate) enum CliCommand {
     /// Copy the ledger to a NATS server, so that several hosts can share it
     #[command(
         after_help = "All proofs stay valid. Afterwards this machine refuses to write the old folder.\n\
+            If --ledger has the same address, the command restores the server from this machine's copy.\n\
             Example: manes copy nats://nats.example:4222/orders"
     )]
     Copy(CopyArgs),
@@ -255,6 +256,7 @@ pub(crate) enum CliCommand {
             verify.\n\
             The command also accepts a different ledger in a folder where this machine wrote \
             another one.\n\
+            If the ledger does not accept the host key of this machine, the root key enrols one.\n\
             Example: manes restore --accept-head"
     )]
     Restore(RestoreArgs),

@@ -45,7 +45,8 @@ pub enum ClusterError {
     /// The log is empty, but this host has a copy.
     #[error(
         "the server has no records of this ledger, but the copy in {} has {records}. Check the \
-         address. To create a new ledger on the server, move the folder away",
+         address. If the server has lost its data, restore them from this copy: `manes copy ADDRESS \
+         --ledger ADDRESS`. To create a new ledger on the server, move the folder away",
         folder.display()
     )]
     EmptyLog { folder: PathBuf, records: u64 },
@@ -274,8 +275,12 @@ impl Follower {
             let message = message::encode(&*self.server, &block.encode())?;
             match self.server.append(&message, self.last) {
                 Ok(sequence) => (self.before, self.last) = (self.last, sequence),
-                // Another host may be appending the same blocks.
                 Err(error) => {
+                    let last = self.server.last()?;
+                    if last.map_or(0, |last| last.sequence) == self.last {
+                        return Err(error.into());
+                    }
+                    // Another host may be appending the same blocks.
                     tracing::debug!(%error, "the log has changed");
                     return Ok(false);
                 }

@@ -1,4 +1,5 @@
-//! `manes copy`: moves a ledger from a folder to a server, so that several hosts can share it.
+//! `manes copy`: moves a ledger from a folder to a server, so that several hosts can share it. Also restores
+//! a shared ledger on a server that has lost it.
 
 use crate::args::{CopyArgs, Global};
 use crate::client::HostClient;
@@ -7,7 +8,7 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, paths, private, render, shared};
 use anyhow::Context as _;
-use manes_cluster::ClusterError;
+use manes_cluster::{ClusterError, SharedLedger};
 use manes_format::ids::LedgerId;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::{LedgerReader, backup};
@@ -17,26 +18,78 @@ use std::sync::Arc;
 
 /// Copies the ledger to a server. From then on this machine writes it only there.
 pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<CommandExit> {
-    if paths::shared_ledger(global)?.is_some() {
-        return Err(usage(
-            "this ledger is on a server already; `manes backup DIR` copies it into a folder",
-        ));
-    }
     let target = Global {
         ledger: Some(args.address.into()),
         manifest: global.manifest.clone(),
         ..*global
     };
-    let server = shared::connect_or_create(&target)?
-        .ok_or_else(|| usage("name the new place as nats://HOST:PORT/NAME"))?;
+    let wrong_address = || usage("name the new place as nats://HOST:PORT/NAME");
+    let address = paths::shared_ledger(&target)?.ok_or_else(wrong_address)?;
+    let source = paths::shared_ledger(global)?;
+    if source
+        .as_ref()
+        .is_some_and(|source| source.to_string() != address.to_string())
+    {
+        return Err(usage(
+            "this ledger is on a server already; `manes backup DIR` copies it into a folder",
+        ));
+    }
+    let server = shared::connect_or_create(&target)?.ok_or_else(wrong_address)?;
     if HostClient::find_here(global).await?.is_some() {
         return Err(usage("a host is running on this ledger; stop it first"));
     }
+    let copying = Progress::begin("copying the ledger to the server");
+    let (id, records) = match source {
+        Some(_) => restore(&target, &server)?,
+        None => move_folder(global, &target, &server)?,
+    };
+    drop(copying);
+    if global.json {
+        print_line!(
+            "{}",
+            serde_json::json!({ "ledger": id, "records": records })
+        );
+        return Ok(CommandExit::Done);
+    }
+    let records = render::count(records, "record");
+    if source.is_some() {
+        print_line!("the server has all {records} of this machine's copy");
+    } else {
+        print_line!("{records} of ledger {} are on the server", id.short());
+        print_note!(
+            "use it with --ledger {address}; {} is now a backup, which this machine does not write any more",
+            paths::ledger(global).display()
+        );
+    }
+    Ok(CommandExit::Done)
+}
+
+/// Sends the server the records of this machine's copy that it lacks. Returns the ledger's id and the number of records.
+fn restore(target: &Global, server: &SharedLedger) -> anyhow::Result<(LedgerId, u64)> {
+    let place = shared::place(target)?;
+    if !place.folder.exists() {
+        return Err(usage(
+            "this machine has no copy of the ledger; to send a backup or another folder, name it with --ledger DIR",
+        ));
+    }
+    let id = context::open_reader(&place.folder)?.id();
+    let records = server.upload(&place);
+    Ok((id, records.map_err(|error| shared::failure(target, error))?))
+}
+
+/// Sends the ledger in a folder to the server. Returns the ledger's id and the number of records.
+fn move_folder(
+    global: &Global,
+    target: &Global,
+    server: &SharedLedger,
+) -> anyhow::Result<(LedgerId, u64)> {
     let id = context::reader(global)?.id();
-    let (from, to) = (paths::ledger(global), paths::ledger(&target));
+    let (from, to) = (paths::ledger(global), paths::ledger(target));
     let keystore = Keystore::new(&paths::home()?, Arc::new(RealDisk));
-    let is_used = |folder: &Path| keystore.folder(&id) == folder.canonicalize().ok();
-    if keystore.folder(&id).is_some() && !is_used(&from) && !is_used(&to) {
+    let written = keystore.folder(&id);
+    let is_used = |folder: &Path| written == folder.canonicalize().ok();
+    // Keys from a backup name a folder of the lost machine.
+    if written.as_deref().is_some_and(Path::exists) && !is_used(&from) && !is_used(&to) {
         return Err(usage(format!(
             "{} is only a backup: this machine writes this ledger elsewhere",
             from.display()
@@ -44,12 +97,11 @@ pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<Comm
     }
     let lock = keystore.lock(&id)?;
     let lock = lock.context("another process writes this ledger; stop it first")?;
-    let copying = Progress::begin("copying the ledger to the server");
     copy_folder(&from, &to, &id)?;
     // This machine now refuses to write the old folder, because two copies could diverge.
     keystore.store_folder(&id, &to.canonicalize()?)?;
     drop(lock);
-    let place = shared::place(&target)?;
+    let place = shared::place(target)?;
     let records = match server.upload(&place) {
         Ok(records) => records,
         Err(error) => {
@@ -61,28 +113,10 @@ pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<Comm
                     "the server has another ledger with this name; choose another name",
                 ));
             }
-            return Err(shared::failure(&target, error));
+            return Err(shared::failure(target, error));
         }
     };
-    drop(copying);
-    if global.json {
-        print_line!(
-            "{}",
-            serde_json::json!({ "ledger": id, "records": records })
-        );
-        return Ok(CommandExit::Done);
-    }
-    let address = paths::shared_ledger(&target)?.context("the address is valid")?;
-    print_line!(
-        "{} of ledger {} are on the server",
-        render::count(records, "record"),
-        id.short()
-    );
-    print_note!(
-        "use it with --ledger {address}; {} is now a backup, which this machine does not write any more",
-        from.display()
-    );
-    Ok(CommandExit::Done)
+    Ok((id, records))
 }
 
 /// Copies the ledger `id` into the folder `to`, which has its name only when it is complete. An earlier
@@ -92,6 +126,13 @@ fn copy_folder(from: &Path, to: &Path, id: &LedgerId) -> anyhow::Result<()> {
         let found = LedgerReader::open(to)?;
         if found.id() == *id && found.records() == LedgerReader::open(from)?.records() {
             return Ok(());
+        }
+        if found.id() == *id {
+            return Err(usage(format!(
+                "this machine has its own copy of this ledger in {}; to send that copy, repeat the command with \
+                 the address in --ledger",
+                to.display()
+            )));
         }
         return Err(usage(format!(
             "{} has the copy of another ledger; choose another name, or move that folder away",

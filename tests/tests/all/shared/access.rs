@@ -3,7 +3,7 @@
 use super::credentials::{certificates, nkey, operator};
 use super::server::{NatsClient, NatsServer};
 use super::{manes, manifest, run, two_machines};
-use crate::cli::cmd::until;
+use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up, repository};
 use serde_json::{Value, json};
 
@@ -175,4 +175,39 @@ fn work_waits_while_the_server_has_no_space() {
     assert_eq!(waiting.end("a run that waits for space").code, Some(0));
     up.terminate();
     manes(&desk, &ledger).arg("verify").ok();
+}
+
+#[test]
+fn a_server_in_the_manifest_gets_credentials_only_after_the_user_has_named_it() {
+    let server = NatsServer::start("authorization { user: ada, password: secret }");
+    let ledger = server.ledger("", "orders");
+    let desk = Desk::new(&format!("ledger = {ledger:?}\n{}", manifest("")));
+    let run = || {
+        let manes = Cmd::bare(&desk)
+            .env("NATS_USER", "ada")
+            .env("NATS_PASSWORD", "secret");
+        manes.args(["run", "a.do", "[]"])
+    };
+    run().refuses(2, &["name it once"]);
+    run().args(["--ledger", &ledger]).ok();
+    run().ok();
+}
+
+#[test]
+fn a_copy_to_a_server_without_space_fails_and_the_folder_stays_in_use() {
+    // The space is enough for the component, but not for all blocks.
+    let server = NatsServer::start(
+        "accounts { A { jetstream { max_file: 1MB }, users: [{ user: a, password: b }] } }",
+    );
+    let ledger = server.ledger("a:b@", "orders");
+    let desk = Desk::new(&manifest(""));
+    let steps = json!([["emit", "a.out", "large", { "size": 50_000 }]]).to_string();
+    let work = || Cmd::manes(&desk).args(["run", "a.do", &steps]).ok();
+    for _ in 0..20 {
+        work();
+    }
+    Cmd::manes(&desk)
+        .args(["copy", &ledger])
+        .refuses(1, &["the server of the shared ledger failed"]);
+    work();
 }

@@ -9,6 +9,7 @@ mod conformance;
 mod credentials;
 mod faults;
 mod hosts;
+mod restore;
 mod server;
 
 use crate::cli::cmd::{Cmd, until};
