@@ -184,7 +184,7 @@ pub struct FlowView {
     /// Money for language models, in millionths of a US dollar.
     #[serde(default)]
     pub cost: u64,
-    /// The steps, if the flow began with a workflow, as the manifest had them.
+    /// The steps, if the flow began with a workflow: the name, row, targets and rules of each.
     #[serde(default)]
     pub workflow: Option<serde_json::Value>,
     /// The attempt with which this flow began, if it is a fork.

@@ -4,38 +4,8 @@ import { go } from './address.js';
 import { inert } from './value.js';
 import { many, short } from './words.js';
 
-const list = (value) => [value ?? []].flat();
-const names = (value) => list(value).join(', ');
-
-/** The name of a step's answer. */
-const nameOf = (step) => step.name ?? list(step.do)[0].split(/[/.]/).at(-1);
-
-/** The steps in levels: a step is below all steps before it. */
-function levels(steps) {
-  const alternatives = new Set(steps.map((step) => step.else));
-  const level = new Map();
-  let before = null;
-  for (const step of steps) {
-    const name = nameOf(step);
-    const after = step.after ? list(step.after) : [before].filter(Boolean);
-    level.set(name, Math.max(-1, ...after.map((other) => level.get(other) ?? -1)) + 1);
-    if (!alternatives.has(name)) before = name;
-  }
-  return Object.values(Object.groupBy(steps, (step) => level.get(nameOf(step))));
-}
-
-/** The rules of a step, in words. */
-const rules = (step) => [
-  step.if && `only if ${step.if}`,
-  step.each && `for each of ${step.each}`,
-  step.to && `by ${typeof step.to === "string" ? step.to : Object.keys(step.to).join(" or ")}`,
-  step.plan && `plans steps with ${list(step.plan).join(", ")}`,
-  step.take && `takes ${step.take}`,
-  step.within && `within ${step.within}`,
-  step.until && `until ${step.until}, else back to ${step.back ?? nameOf(step)}`,
-  step.else && `if it fails: ${step.else}`,
-  step.undo && `undone by ${step.undo}`,
-].filter(Boolean);
+/** The state of a call as a part of a step. */
+const callPart = (call) => ({ status: call.denied || call.outcome?.err ? 'failed' : call.status === 'open' ? 'open' : 'done', record: call.record });
 
 class Workflow extends LitElement {
   static properties = { flow: {} };
@@ -46,16 +16,21 @@ class Workflow extends LitElement {
   parts(step) {
     const { activations, events } = this.flow;
     const own = activations.filter(({ activation }) => activation === activations[0].activation);
-    return list(step.do).flatMap((target) => {
+    const calls = own.flatMap((activation) => activation.calls);
+    const asked = (topic) => events.filter((event) => event.topic === topic && event.emitted_by === own[0].activation);
+    return step.targets.flatMap((target) => {
       if (!target.includes('/')) {
-        const asked = events.filter((event) => event.topic === target && event.emitted_by === own[0].activation);
-        return asked.map((event) => activations.findLast((activation) => activation.event === event.id) ?? { status: 'open', record: event.record });
+        return asked(target).map((event) => activations.findLast((activation) => activation.event === event.id) ?? { status: 'open', record: event.record });
       }
-      const calls = own.flatMap((activation) => activation.calls);
+      if (target.startsWith('proof/')) {
+        const proven = this.flow.workflow.steps.find(({ name }) => target === `proof/${name}`);
+        const tasks = (proven?.targets ?? []).flatMap(asked).map((event) => event.task);
+        return calls.filter((call) => call.function.endsWith('#replay') && call.args?.[0].some((task) => tasks.includes(task))).map(callPart);
+      }
       const called = calls.filter((call) => call.function.endsWith('#call') && call.args?.[0] === target);
       const asks = own.filter(({ question }) => question?.about === target);
       return [
-        ...called.map((call) => ({ status: call.denied || call.outcome?.err ? 'failed' : call.status === 'open' ? 'open' : 'done', record: call.record })),
+        ...called.map(callPart),
         ...asks.map(({ record }) => ({ status: 'waiting', record })),
       ];
     });
@@ -69,16 +44,17 @@ class Workflow extends LitElement {
       : has('waiting') ? 'waiting' : has('open') ? 'running'
         : parts.every(({ status }) => status === 'done') ? 'done' : 'failed';
     const first = parts[0]?.record;
-    const by = names(step.do);
+    const by = step.targets.join(', ');
     return html`<li><button class="step ${state.replace(' ', '-')}" ?disabled=${first === undefined} @click=${() => go('flows', short(this.flow.flow), { at: first }, true)}>
-      <b>${inert(nameOf(step))}</b> <em>${state}${parts.length > 1 ? `, ${many(parts.length, 'part')}` : ''}</em>
-      ${by === nameOf(step) ? '' : html`<span>by ${inert(by)}</span>`}
-      ${rules(step).map((rule) => html`<span>${inert(rule)}</span>`)}</button></li>`;
+      <b>${inert(step.name)}</b> <em>${state}${parts.length > 1 ? `, ${many(parts.length, 'part')}` : ''}</em>
+      ${by === step.name ? '' : html`<span>by ${inert(by)}</span>`}
+      ${step.rules.map((rule) => html`<span>${inert(rule)}</span>`)}</button></li>`;
   }
 
   render() {
     if (!this.flow?.workflow) return nothing;
-    return html`<ol class="steps">${levels(this.flow.workflow.steps).map((level) => html`<li><ul>${level.map((step) => this.step(step))}</ul></li>`)}</ol>`;
+    const rows = Object.values(Object.groupBy(this.flow.workflow.steps, (step) => step.row));
+    return html`<ol class="steps">${rows.map((row) => html`<li><ul>${row.map((step) => this.step(step))}</ul></li>`)}</ol>`;
   }
 }
 

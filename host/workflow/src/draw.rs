@@ -1,8 +1,38 @@
-//! Draws a workflow as text.
+//! Draws a workflow: as text, and as rows of steps for the dashboard.
 
 use crate::recipient::Recipient;
 use crate::step::{Names, Step, TIMES, Target, Workflow};
+use serde::Serialize;
 use std::fmt::Write as _;
+
+/// A step in a drawing.
+#[derive(Debug, Serialize)]
+pub struct DrawnStep<'a> {
+    name: &'a str,
+    /// The row of the step. A step is below all steps after which it begins.
+    row: usize,
+    targets: Vec<&'a String>,
+    /// The rules of the step, in words.
+    rules: Vec<String>,
+}
+
+/// Arranges the steps in rows.
+#[must_use]
+pub fn arrange(workflow: &Workflow) -> Vec<DrawnStep<'_>> {
+    let mut drawn: Vec<DrawnStep<'_>> = Vec::new();
+    for (place, step) in workflow.steps.iter().enumerate() {
+        let before = workflow.before(place).into_iter();
+        let rows = before.filter_map(|place| Some(drawn.get(place)?.row + 1));
+        let row = rows.max().unwrap_or_default();
+        drawn.push(DrawnStep {
+            name: step.name(),
+            row,
+            targets: step.targets.iter().collect(),
+            rules: rules(workflow, place, step),
+        });
+    }
+    drawn
+}
 
 /// One line for each step, with its rules below it.
 #[must_use]

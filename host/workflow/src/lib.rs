@@ -36,7 +36,7 @@ mod take;
 mod tests;
 
 pub use condition::Test;
-pub use draw::draw;
+pub use draw::{DrawnStep, arrange, draw};
 pub use performer::{Performer, TaskEvent};
 pub use recipient::{Peer, Recipient};
 pub use run::run;

@@ -211,7 +211,8 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
 /// The steps that an attempt executes.
 fn workflow(attempt: &AttemptRecord) -> Option<Json> {
     let deployment = DeploymentBody::of(attempt.deployment.as_ref()?)?;
-    serde_json::from_str(deployment.config.get(WORKFLOW_SETTING)?).ok()
+    let workflow = serde_json::from_str(deployment.config.get(WORKFLOW_SETTING)?).ok()?;
+    Some(serde_json::json!({ "steps": manes_workflow::arrange(&workflow) }))
 }
 
 fn fork(note: &Entry) -> Option<ForkView> {

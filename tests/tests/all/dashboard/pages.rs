@@ -73,6 +73,26 @@ fn a_run_of_a_workflow_is_shown_on_its_drawing() {
 }
 
 #[test]
+fn a_proof_is_drawn_as_a_step_of_its_own() {
+    let pattern = repository().join("host/build/templates/patterns/proof");
+    let manifest = std::fs::read_to_string(pattern.join("manes.toml.in")).expect("a manifest");
+    let desk = Desk::new(&manifest);
+    std::fs::copy(
+        pattern.join("model.toml.in"),
+        desk.folder().join("model.toml"),
+    )
+    .expect("a copy");
+    let up = desk.up();
+    Cmd::manes(&desk).args(["run", "pay", "2 chairs"]).ok();
+    let Some(mut browser) = open(&up) else { return };
+    browser.until("document.querySelectorAll('.step').length == 4");
+    let done = "[...document.querySelectorAll('.step.done b')].map((name) => name.textContent)";
+    assert_eq!(browser.js(done), json!(["accountant", "proof", "clerk"]));
+    check_console(&mut browser);
+    up.terminate();
+}
+
+#[test]
 fn a_denied_call_is_shown_first_with_the_line_that_would_allow_it() {
     let desk = Desk::csv();
     let up = desk.up();
