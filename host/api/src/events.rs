@@ -15,7 +15,7 @@ pub struct SubmitRequest {
     /// Topic of the event.
     pub topic: String,
     /// The only agent that handles the event. Without it, all subscribers do.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// MIME type of the data.
     #[serde(default = "json")]
@@ -57,6 +57,6 @@ pub struct FlowOutcome {
     pub needs_answer: bool,
     /// The reasons why the flow has not ended, as text for people.
     pub waiting: Vec<String>,
-    /// The flow in its current state, without calls, and with the data of results only.
+    /// The flow in its current state. It has only the first denied and refused calls, and only the data of results.
     pub flow: FlowView,
 }

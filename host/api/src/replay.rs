@@ -112,6 +112,9 @@ pub struct PolicyReply {
     pub denied: Vec<PolicyDifference>,
     /// Denied calls and events that the other grants would allow.
     pub allowed: Vec<PolicyDifference>,
+    /// Allowed calls for which the other grants would add, remove or change an approval.
+    #[serde(default)]
+    pub approvals: Vec<PolicyDifference>,
     /// Reasons why some calls could not be compared.
     pub missing: Vec<String>,
 }
@@ -133,6 +136,9 @@ pub struct PolicyDifference {
     pub what: String,
     /// True if the other grants would allow the action.
     pub allowed: bool,
+    /// True if people would first have to approve the action.
+    #[serde(default)]
+    pub needs_approval: bool,
     /// The rule that would decide.
     pub rule: String,
     /// The line of the manifest that would allow it.

@@ -6,6 +6,7 @@ use crate::exit::CommandExit;
 use std::borrow::Cow;
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Result, Write as _};
+use std::os::fd::AsFd;
 
 /// Prints a line of results to standard output, as `println!` does; see [`line()`].
 macro_rules! print_line {
@@ -42,7 +43,7 @@ pub(crate) fn try_line(text: Arguments<'_>) -> Result<()> {
 /// Escapes the characters that control a terminal, except those for colours. Recorded text comes from strangers, and one of
 /// many commands could forget to escape it.
 fn without_controls(text: &str) -> Cow<'_, str> {
-    let is_control = |c: char| c.is_ascii_control() && !matches!(c, '\n' | '\t');
+    let is_control = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
     if !text.contains(is_control) {
         return Cow::Borrowed(text);
     }
@@ -57,7 +58,9 @@ fn without_controls(text: &str) -> Cow<'_, str> {
             continue;
         }
         match is_control(c) {
-            true => out.extend(c.escape_default()),
+            true if c < ' ' => out.extend(c.escape_default()),
+            // JSON can contain the other control characters, and stays equal with this notation.
+            true => out.push_str(&format!("\\u{:04x}", u32::from(c))),
             false => out.push_str(first),
         }
         rest = after;
@@ -65,20 +68,12 @@ fn without_controls(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The length of the sequence for a colour at the beginning of a text, such as `ESC [ 31 m`. Text that is hidden by such a
-/// sequence (8) has none.
+/// The length of the colour sequence at the beginning of a text, or 0. Only the sequences of `render::Style` count, because
+/// other colours can hide text.
 fn colour(text: &str) -> usize {
-    let Some((codes, _)) = text
-        .strip_prefix("\u{1b}[")
-        .and_then(|rest| rest.split_once('m'))
-    else {
-        return 0;
-    };
-    let is_code = |code: &str| code != "8" && code.bytes().all(|byte| byte.is_ascii_digit());
-    match codes.split(';').all(is_code) {
-        true => codes.len() + 3,
-        false => 0,
-    }
+    const STYLES: [&str; 5] = ["\x1b[0m", "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[32m"];
+    let style = STYLES.into_iter().find(|style| text.starts_with(style));
+    style.map_or(0, str::len)
 }
 
 /// Exits the process after a failed write. A closed pipe is a success: the reader has all it wants.
@@ -97,18 +92,28 @@ pub(crate) fn note(text: Arguments<'_>) {
     let _write_error = std::io::stderr().write_all(without_controls(&text).as_bytes());
 }
 
+/// True if this output goes to the journal of systemd.
+pub(crate) fn is_system_log(output: impl AsFd) -> bool {
+    rustix::fs::fstat(output).is_ok_and(|file| {
+        std::env::var("JOURNAL_STREAM") == Ok(format!("{}:{}", file.st_dev, file.st_ino))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn only_colours_control_the_terminal() {
-        let coloured = "a\tb\n\u{1b}[1mbold\u{1b}[0m \u{1b}[38;5;9mred\u{1b}[m";
+        let coloured = "a\tb\n\u{1b}[1mbold\u{1b}[0m \u{1b}[31mred\u{1b}[0m";
         assert_eq!(without_controls(coloured), coloured);
         for (text, shown) in [
             ("\u{1b}]0;title\u{7}", r"\u{1b}]0;title\u{7}"),
             ("\u{1b}[2J\u{1b}[Hmore", r"\u{1b}[2J\u{1b}[Hmore"),
             ("\u{1b}[8mhidden", r"\u{1b}[8mhidden"),
+            ("\u{1b}[08mhidden", r"\u{1b}[08mhidden"),
+            ("\u{1b}[30;40mblack", r"\u{1b}[30;40mblack"),
+            ("\u{9b}2J\u{7f}", r"\u009b2J\u007f"),
             ("ok\rbad", r"ok\rbad"),
         ] {
             assert_eq!(without_controls(text), shown);

@@ -5,6 +5,7 @@ use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
 use console::{Alignment, measure_text_width, pad_str};
 use manes_api::ScoreView;
+use manes_engine::bodies::REFUSED;
 use manes_policy::budget::dollars;
 use manes_runtime::query::{ActivationView, CallView, FlowView};
 
@@ -452,7 +453,14 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         }
         (None, false) => match call.outcome.as_ref().and_then(tool_result) {
             Some(Ok(text)) if tool(call).is_some() => format!("→ {}", excerpt(&plain(text))),
-            Some(Err(why)) if tool(call).is_some() => style.bad(&format!("failed: {}", plain(why))),
+            Some(Err(why)) if tool(call).is_some() => {
+                let is_refused = call
+                    .notes
+                    .as_ref()
+                    .is_some_and(|notes| notes.get(REFUSED).is_some());
+                let result = if is_refused { "refused" } else { "failed" };
+                style.bad(&format!("{result}: {}", plain(why)))
+            }
             _ => format!("→ {}", json(&call.outcome)),
         },
     };

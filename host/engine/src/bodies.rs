@@ -69,7 +69,17 @@ pub struct CallBody {
     pub key: Option<Digest>,
 }
 
+/// The note of a call that was refused although the grants allow it.
+pub const REFUSED: &str = "refused";
+
 impl CallBody {
+    /// True if the host refused the call with this body although the grants allow it, for example because of a budget.
+    #[must_use]
+    pub fn is_refusal(bytes: &[u8]) -> bool {
+        let notes = Self::decode(bytes).ok().and_then(|body| body.notes);
+        notes.is_some_and(|notes| notes.to_json().get(REFUSED).is_some())
+    }
+
     /// Decodes a body. Unknown keys are ignored.
     ///
     /// # Errors

@@ -47,6 +47,11 @@ impl ProviderFactory for ModelCapability {
         &self.effects
     }
 
+    /// The models come from the manifest of the leader.
+    fn is_only_on_leader(&self) -> bool {
+        true
+    }
+
     fn identity(&self) -> ProviderIdentity {
         ProviderIdentity {
             version: self.version,

@@ -58,11 +58,13 @@ pub fn statement(ledger: &LedgerId, tasks: &[EventKey], attempts: u32) -> Vec<u8
 }
 
 impl SignedProof {
-    /// True if the signature is valid. The caller has to know whether the key belongs to a host of the ledger.
+    /// True if the signature is valid, and its key is one of `hosts`.
     #[must_use]
-    pub fn is_signed(&self, ledger: &LedgerId, tasks: &[EventKey]) -> bool {
+    pub fn is_signed_by(&self, hosts: &[PublicKey], ledger: &LedgerId, tasks: &[EventKey]) -> bool {
         let signature = self.signature.as_slice().try_into();
         let statement = statement(ledger, tasks, self.attempts);
-        signature.is_ok_and(|signature| keys::verify(&self.key, keys::PROOF, &statement, signature))
+        hosts.contains(&self.key)
+            && signature
+                .is_ok_and(|signature| keys::verify(&self.key, keys::PROOF, &statement, signature))
     }
 }

@@ -155,7 +155,18 @@ fn begin(
     let Ok(section) = read(&entry.value) else {
         return Ok(None);
     };
-    let last = last_submitted(host, &submitter, &section, entry.changed_ns)?;
+    let ledger = host.ledger();
+    let is_submitted = |time| {
+        let key = EventKey::external(&ledger.id(), &submitter, &submitter, &rfc3339(time));
+        Ok(!ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty())
+    };
+    let last = last_submitted(
+        &submitter,
+        &section,
+        entry.changed_ns,
+        host.now_ns(),
+        is_submitted,
+    )?;
     Ok(Some(Schedule {
         version: entry.version,
         next: section.next(last),
@@ -167,26 +178,24 @@ fn begin(
 /// The last planned time whose event is in the ledger. Without such an event, this is the beginning of the schedule, or the
 /// time before the last events that are submitted after a downtime.
 fn last_submitted(
-    host: &Host,
     submitter: &str,
     section: &ScheduleSection,
     since: u64,
+    now: u64,
+    is_submitted: impl Fn(u64) -> Result<bool, LedgerError>,
 ) -> Result<u64, LedgerError> {
-    let ledger = host.ledger();
     let is_own = !submitter.trim_start_matches("schedule/").contains('/');
     let missed = if is_own {
         MISSED_MAX
     } else {
         MISSED_OF_AGENTS_MAX
     };
-    let mut time = host.now_ns();
+    let mut time = now;
     for _ in 0..=missed {
         let Some(earlier) = section.previous(time).filter(|earlier| *earlier > since) else {
             return Ok(since);
         };
-        let id = rfc3339(earlier);
-        let key = EventKey::external(&ledger.id(), submitter, submitter, &id);
-        if !ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty() {
+        if is_submitted(earlier)? {
             return Ok(earlier);
         }
         time = earlier;
@@ -206,4 +215,20 @@ async fn submit(host: &Host, schedule: &Schedule, time_ns: u64) -> Result<(), Ho
         content,
     };
     host.submit(submission).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_downtime_causes_a_limited_number_of_events() {
+        const SECOND: u64 = 1_000_000_000;
+        let section = toml::from_str("at = \"* * * * * *\"\ntopic = \"tick\"").expect("a schedule");
+        let now = 1_000_000 * SECOND + SECOND / 2;
+        for (submitter, events) in [("schedule/agent/tick", 100), ("schedule/tick", 10_000)] {
+            let last = last_submitted(submitter, &section, 0, now, |_| Ok(false)).expect("a time");
+            assert_eq!((now - last) / SECOND, events);
+        }
+    }
 }

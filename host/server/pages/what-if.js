@@ -60,11 +60,12 @@ class WhatIf extends LitElement {
 
   async differences(flow, { agent, component, manifest }) {
     if (manifest !== undefined) {
-      const { allowed, denied, missing } = await post(`flows/${flow}/policy`, { manifest });
+      const { allowed, approvals, denied, missing } = await post(`flows/${flow}/policy`, { manifest });
       const advice = (one) => (one.allow_with ? `; allow with: ${one.allow_with}` : '');
       return [
         ...denied.map((one) => ({ ...one, text: `would be denied: ${one.what} (${one.rule})${advice(one)}` })),
         ...allowed.map((one) => ({ ...one, text: `would be allowed: ${one.what} (${one.rule})` })),
+        ...approvals.map((one) => ({ ...one, text: `would need ${one.needs_approval ? 'an' : 'no'} approval: ${one.what} (${one.rule})` })),
         ...missing.map((text) => ({ agent: '', call: null, text })),
       ];
     }

@@ -13,6 +13,7 @@ use manes_api::{
     Decision, DecisionRequest, ErrorCode, FlowOutcome, ForkRequest, PersonSignature,
     RequeueRequest, SubmitReply, SubmitRequest,
 };
+use manes_engine::bodies::CallBody;
 use manes_engine::event::{EventContent, EventData, RECIPIENT};
 use manes_format::ids::{ActivationId, PublicKey, hex, unhex};
 use manes_runtime::host::{ApprovalAnswer, Host, HostError, Submission, SubmissionReceipt};
@@ -24,8 +25,8 @@ use tokio::time::timeout;
 
 /// The decision in the records of denied calls.
 const DENIED: u64 = 1;
-/// Maximum number of denied calls of each attempt in an outcome.
-const DENIED_MAX: usize = 5;
+/// Maximum number of denied calls, and of refused calls, of each attempt in an outcome.
+const CALLS_MAX: usize = 5;
 
 pub(crate) async fn submit(
     State(HostState { host, ledger }): State<HostState>,
@@ -229,18 +230,26 @@ async fn outcome(
 ) -> Result<FlowOutcome, RouteError> {
     let SubmissionReceipt { flow, index, .. } = *receipt;
     let read = move |ledger: &_| -> Result<FlowRecord, RouteError> {
-        Ok(match known {
+        let mut record = match known {
             Some(known) => query::gather_from(ledger, flow, index, known)?,
             None => query::gather(ledger, flow)?,
-        })
+        };
+        for attempt in &mut record.attempts {
+            let calls = attempt.calls.iter();
+            let denied = calls
+                .clone()
+                .filter(|call| call.envelope.decision == Some(DENIED));
+            let refused =
+                calls.filter(|call| call.body.as_deref().is_some_and(CallBody::is_refusal));
+            attempt.calls = denied
+                .take(CALLS_MAX)
+                .chain(refused.take(CALLS_MAX))
+                .cloned()
+                .collect();
+        }
+        Ok(record)
     };
-    let mut record = ledger.run(read).await?;
-    for attempt in &mut record.attempts {
-        attempt
-            .calls
-            .retain(|call| call.envelope.decision == Some(DENIED));
-        attempt.calls.truncate(DENIED_MAX);
-    }
+    let record = ledger.run(read).await?;
     let mut flow = query::view(flow, &record);
     for attempt in &mut flow.activations {
         for call in &mut attempt.calls {

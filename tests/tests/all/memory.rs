@@ -326,3 +326,17 @@ fn versions_are_compared_before_a_payment_that_has_waited() {
     let payments = std::fs::read_to_string(payments).expect("payments");
     assert_eq!(payments.lines().count(), 1);
 }
+
+#[test]
+fn the_index_has_only_the_beginning_of_a_large_entry() {
+    let desk = desk(&[("a", ALL)]);
+    let large = format!("{}late", "early ".repeat(10_000));
+    steps(&desk, "a", &json!([["put", "agent/x", large]]));
+    let found = steps(
+        &desk,
+        "a",
+        &json!([["search", "agent/", "early"], ["search", "agent/", "late"]]),
+    );
+    assert_eq!(found[0].as_array().map(Vec::len), Some(1));
+    assert_eq!(found[1], json!([]));
+}

@@ -89,6 +89,10 @@ fn a_published_component_runs_elsewhere_and_a_moved_tag_changes_nothing() {
     let downloaded = user.folder().join(".manes/components");
     std::fs::remove_dir_all(&downloaded).expect("a folder");
     manes(greet).refuses(2, &["is not downloaded", "manes pull"]);
+    // A cloned project can have a link in the place of this folder.
+    std::os::unix::fs::symlink(user.data(""), &downloaded).expect("a link");
+    manes(&["pull"]).refuses(1, &["symbolic link"]);
+    std::fs::remove_file(&downloaded).expect("a link");
     manes(&["pull"]).ok();
     assert_eq!(manes(greet).ok().stdout, greeted);
 

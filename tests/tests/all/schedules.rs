@@ -82,6 +82,8 @@ fn an_agent_sets_and_removes_a_schedule() {
     steps(r#"[["schedule", "x", "* * * * * *", "other.tick"]]"#).exits(3);
     steps(r#"[["schedule", "x", "* * *", "memory.tick"]]"#).exits(3);
     steps(r#"[["schedule", "x", "0 0 30 2 *", "memory.tick"]]"#).exits(3);
+    let many = [r#"["schedule", "x", "0 0 1 1 *", "memory.tick"]"#; 201].join(",");
+    steps(&format!("[{many}]")).refuses(3, &["at most 200 schedules"]);
     // A failed attempt sets no schedule.
     steps(r#"[["schedule", "x", "* * * * * *", "memory.tick"], ["fail"]]"#).exits(3);
     let set = steps(r#"[["schedule", "tick", "* * * * * *", "memory.tick"], ["schedules"]]"#);

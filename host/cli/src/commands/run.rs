@@ -9,6 +9,7 @@ use crate::progress::Progress;
 use crate::render;
 use anyhow::Context as _;
 use manes_api::{ActivationView, EventView, FlowOutcome, SubmitReply, SubmitRequest};
+use manes_engine::bodies::REFUSED;
 use manes_format::ids::FlowId;
 use manes_policy::toml::quoted;
 use std::collections::BTreeSet;
@@ -245,6 +246,19 @@ pub(super) fn failures(outcome: &FlowOutcome) -> impl Iterator<Item = &Activatio
     })
 }
 
+/// The agents that continued after a refused call, each with the reason, such as a budget.
+fn refusals(outcome: &FlowOutcome) -> BTreeSet<(&str, &str)> {
+    let attempts = outcome.flow.activations.iter();
+    let refusals = attempts.flat_map(|attempt| {
+        let calls = attempt.calls.iter();
+        calls
+            .filter_map(|call| call.notes.as_ref()?.get(REFUSED)?.as_str())
+            .filter(|reason| !attempt.message.contains(reason))
+            .map(|reason| (attempt.agent.as_str(), reason))
+    });
+    refusals.collect()
+}
+
 /// Whether a failure of this event matters. The agent that has started a task decides about failures inside the task.
 fn matters(outcome: &FlowOutcome, event: &str) -> bool {
     let mut events = outcome.flow.events.iter();
@@ -280,6 +294,9 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
             ""
         };
         print_note!("unrouted: {topic} ({}){help}", render::plain(why));
+    }
+    for (agent, reason) in refusals(outcome) {
+        print_note!("{agent}: a call was refused: {}", render::plain(reason));
     }
     let status = match (outcome.ended, outcome.needs_answer) {
         (true, _) => flow.status.as_str(),

@@ -336,10 +336,14 @@ async fn announce(
     let capabilities = host.capabilities().await;
     if global.json {
         let ledger = host.ledger().id();
+        let dashboard = links
+            .dashboard
+            .as_ref()
+            .filter(|_| !output::is_system_log(io::stdout()));
         let shape = serde_json::json!({
             "ledger": ledger,
             "control": control,
-            "dashboard": links.dashboard,
+            "dashboard": dashboard,
             "metrics": links.metrics,
             "agents": agents,
             "capabilities": capabilities,
@@ -371,8 +375,13 @@ async fn announce(
     if let Some(metrics) = &links.metrics {
         print_note!("metrics  {metrics}");
     }
-    if let Some(dashboard) = &links.dashboard {
-        print_note!("browser  {dashboard}");
+    match &links.dashboard {
+        // Other users can read the system log, and the link would sign them in.
+        Some(_) if output::is_system_log(io::stderr()) => {
+            print_note!("browser  `manes dashboard` prints a link")
+        }
+        Some(dashboard) => print_note!("browser  {dashboard}"),
+        None => {}
     }
     print_note!("ready    stop with Ctrl-C");
     Ok(Ok(()))

@@ -15,4 +15,3 @@ mod repeat;
 pub use call::CallPath;
 pub use handles::HandleTable;
 pub use meter::Meter;
-pub use refuse::REFUSED;

@@ -2,6 +2,7 @@
 
 use super::call::CallPath;
 use crate::abort::AbortReason;
+use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
@@ -11,9 +12,6 @@ use manes_policy::classifier::Classification;
 use manes_policy::grants::{budget_value, denied_value};
 use serde_json::json;
 use std::collections::HashMap;
-
-/// The note of a call that was refused although the grants allow it.
-pub const REFUSED: &str = "refused";
 
 /// Counts equal calls of tools and models with equal results. An agent that makes them is in a loop.
 #[derive(Debug, Default)]

@@ -78,6 +78,11 @@ impl ProviderFactory for ToolCapability {
         &self.effects
     }
 
+    /// The tools come from the manifest of the leader.
+    fn is_only_on_leader(&self) -> bool {
+        true
+    }
+
     fn identity(&self) -> ProviderIdentity {
         ProviderIdentity {
             version: self.version,

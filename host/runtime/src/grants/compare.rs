@@ -18,6 +18,7 @@ pub fn compare(
         judged: 0,
         denied: Vec::new(),
         allowed: Vec::new(),
+        approvals: Vec::new(),
         missing: replayed.missing,
     };
     let is_wanted =
@@ -62,16 +63,19 @@ fn check(replayed: &ReplayedAttempt<'_>, manifest: &Manifest, reply: &mut Policy
         reply.judged += u64::from(call.decision.is_allowed());
         let known = evidence.before(call.call.unwrap_or(u64::MAX));
         let decision = grants.decide(&call.classification, &known);
-        if decision.is_allowed() == call.decision.is_allowed() {
-            continue;
-        }
+        let differences = match (&call.decision, &decision) {
+            (Decision::Allow { .. }, Decision::Deny { .. }) => &mut reply.denied,
+            (Decision::Deny { .. }, Decision::Allow { .. }) => &mut reply.allowed,
+            (Decision::Allow { approvers: old, .. }, Decision::Allow { approvers: new, .. })
+                if old != new =>
+            {
+                &mut reply.approvals
+            }
+            _ => continue,
+        };
         let function = call.call.map(|_| call.function.clone());
         let action = call.classification.facts.to_string();
-        let difference = difference(attempt, call.call, function, &action, &decision);
-        match decision.is_allowed() {
-            true => reply.allowed.push(difference),
-            false => reply.denied.push(difference),
-        }
+        differences.push(difference(attempt, call.call, function, &action, &decision));
     }
 }
 
@@ -104,6 +108,13 @@ fn difference(
         function,
         what: what.to_owned(),
         allowed: decision.is_allowed(),
+        needs_approval: matches!(
+            decision,
+            Decision::Allow {
+                approvers: Some(_),
+                ..
+            }
+        ),
         rule: decision.rule().to_owned(),
         allow_with,
     }

@@ -59,10 +59,7 @@ impl Prover {
     async fn prove(&self, tasks: ProvenTasks) -> Json {
         let hosts = self.ledger.other_hosts().await.unwrap_or_default();
         match self.ask_other_host(tasks.clone()).await {
-            Some(Ok(proof))
-                if hosts.contains(&proof.key)
-                    && proof.is_signed(&self.ledger.id(), &tasks.tasks) =>
-            {
+            Some(Ok(proof)) if proof.is_signed_by(&hosts, &self.ledger.id(), &tasks.tasks) => {
                 let SignedProof {
                     attempts,
                     key,

@@ -305,6 +305,15 @@ mod tests {
         let files = with("", r#"{ "host": "/a", "guest": "/a", "access": "read" }"#);
         assert!(check_place(&files, None).is_err());
         assert!(check_place(&files, all).is_err());
+        for tool in ["bank/pay ask", "people/finance"] {
+            let asking = grants(&format!(
+                r#"{{ {empty}, "http": [], "directories": [], "tools": ["{tool}"] }}"#
+            ));
+            assert_eq!(
+                check_place(&asking, all),
+                Err("the leader has the answers of people")
+            );
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -76,6 +76,50 @@ fn a_person_sees_the_call_and_approves_it() {
 }
 
 #[test]
+fn a_replay_with_other_grants_lists_added_and_removed_approvals() {
+    let free = desk("bank/pay if iban from event", "");
+    let asking = desk("bank/pay if iban from event ask", "");
+    let unasked = Cmd::manes(&free)
+        .args(["run", "desk.asked", REQUEST])
+        .json();
+    let approved = answer(&asking, &ask(&asking), &["yes"]).json();
+    for (recorded, ran, other, expected) in [
+        (&free, &unasked, &asking, "needs approval desk call"),
+        (&asking, &approved, &free, "needs no approval desk call"),
+        (&asking, &approved, &asking, "0 of "),
+    ] {
+        let flow = ran["flow"].as_str().expect("a flow");
+        let replay = Cmd::reading(recorded).args(["replay", flow, "--policy"]);
+        let shown = replay.arg(other.manifest()).ok().stdout;
+        assert!(shown.starts_with(expected), "{shown}");
+    }
+}
+
+#[test]
+fn a_run_names_a_refused_call_although_the_agent_continues() {
+    let desk = desk("bank/pay if iban from event ask", "");
+    let refused = answer(&desk, &ask(&desk), &["no", "--reason", "NO93 is closed"]).ok();
+    let mut lines = refused.stderr.lines();
+    let line = lines.find(|line| line.starts_with("desk: a call was refused: "));
+    assert!(
+        line.is_some_and(|line| line.contains("NO93 is closed")),
+        "{}",
+        refused.stderr
+    );
+}
+
+#[test]
+fn a_person_sees_the_request_to_a_model() {
+    let desk = example(0);
+    let text = std::fs::read_to_string(desk.manifest()).expect("the manifest");
+    desk.write_manifest(&text.replace("[\"default\"]", "[\"default ask\"]"));
+    ask(&desk);
+    let open = Cmd::manes(&desk).arg("answer").json();
+    let arguments = open[0]["question"]["arguments"].to_string();
+    assert!(arguments.contains(REQUEST), "{open}");
+}
+
+#[test]
 fn a_refusal_reaches_the_agent_with_its_reason() {
     let desk = desk("bank/pay if iban from event ask", "");
     let id = ask(&desk);

@@ -189,3 +189,10 @@ fn without_a_grant_a_model_is_denied() {
     let ran = ask(&desk, "x").exits(3).stderr;
     assert!(ran.contains("models = ["), "{ran}");
 }
+
+#[test]
+fn the_host_stops_reading_a_huge_answer() {
+    let server = ModelServer::start();
+    let sections = model(&server, "default", "openai/huge", "") + SECRET;
+    ask(&Desk::new(&manifest("", &sections)), "x").refuses(3, &["larger than 16 MiB"]);
+}

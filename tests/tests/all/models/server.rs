@@ -7,6 +7,7 @@
 //! | `busy` | two answers with status 429, then the text |
 //! | `cut` | a text that ends early, then the whole text |
 //! | `silent` | the beginning of a text, then nothing; the second time the whole text |
+//! | `huge` | a text of 17 MiB |
 //! | `long` | status 400 |
 //! | `locked` | status 401, with a part of the credential |
 
@@ -112,6 +113,11 @@ fn serve(stream: TcpStream, requests: &Requests) -> std::io::Result<()> {
             ("locked", _) => {
                 let error = json!({ "error": { "message": "wrong key: canary-4711" } });
                 plain(out, "401 Unauthorized", "", &error)?;
+            }
+            ("huge", _) => {
+                let part = events[1].replace("day", &"x".repeat(1 << 16));
+                stream_events(out, &[vec![part; 17 * 16], events].concat())?;
+                return Ok(());
             }
             ("cut", 1) => return stream_events(out, &events[..2]),
             ("silent", 1) => {

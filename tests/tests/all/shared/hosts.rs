@@ -321,7 +321,9 @@ fn another_host_proves_the_work_of_an_agent() {
     let task = call["args"][0][0]
         .as_str()
         .and_then(|task| task.parse().ok());
-    assert!(proof.is_signed(&id, &[task.expect("a task")]), "{call}");
+    let tasks = [task.expect("a task")];
+    assert!(proof.is_signed_by(&[proof.key], &id, &tasks), "{call}");
+    assert!(!proof.is_signed_by(&[PublicKey([7; 32])], &id, &tasks));
     let enrolled = manes(&first, &ledger).arg("key").json().to_string();
     assert!(enrolled.contains(by["key"].as_str().expect("a key")));
 }

@@ -102,33 +102,25 @@ pub(crate) async fn policy(
         print_line!("{}", serde_json::to_string(&reply)?);
     } else {
         let style = render::Style::stdout();
-        for one in &reply.denied {
-            let call = one
-                .call
-                .map(|call| format!(" call {call}"))
-                .unwrap_or_default();
+        let denied = reply.denied.iter().map(|one| (style.bad("denied"), one));
+        let allowed = reply.allowed.iter().map(|one| (style.good("allowed"), one));
+        let approvals = reply.approvals.iter().map(|one| match one.needs_approval {
+            true => (style.name("needs approval"), one),
+            false => (style.name("needs no approval"), one),
+        });
+        for (change, one) in denied.chain(allowed).chain(approvals) {
+            let call = one.call.map(|call| format!(" call {call}"));
             let help = one
                 .allow_with
                 .as_ref()
-                .map(|line| format!(" · allow with: {line}"))
-                .unwrap_or_default();
-            let what = render::plain(&one.what);
-            let rule = &one.rule;
+                .map(|line| format!(" · allow with: {line}"));
             print_line!(
-                "{} {}{call}: {what} ({rule}){help}",
-                style.bad("denied"),
-                one.agent
-            );
-        }
-        for one in &reply.allowed {
-            let call = one.call.map(|call| format!(" call {call}"));
-            print_line!(
-                "{} {}{}: {} ({})",
-                style.good("allowed"),
+                "{change} {}{}: {} ({}){}",
                 one.agent,
                 call.unwrap_or_default(),
                 render::plain(&one.what),
-                one.rule
+                one.rule,
+                help.unwrap_or_default()
             );
         }
         print_line!(

@@ -101,7 +101,7 @@ pub(crate) async fn test(global: &Global, args: TestArgs) -> anyhow::Result<Comm
         if verdicts.iter().any(|verdict| verdict.unanswered) {
             print_note!(
                 "some calls have no stub. Add a [[call]] or [[http]], or list the capability under `live` to run the \
-                 real one"
+                 real one. For the tool SERVER/TOOL, this is live = [\"SERVER\"]"
             );
         } else if failed > 0 && unplayed == 0 {
             print_note!("if the new results are correct, run `manes test --update`");

@@ -7,7 +7,6 @@ use super::write::{exact, put, texts};
 use crate::exit::usage;
 use anyhow::Context as _;
 use manes_engine::bodies::CallBody;
-use manes_engine::call_path::REFUSED;
 use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::engine::WasmEngine;
@@ -234,13 +233,9 @@ fn root_table(event: &Event, environment: &RecordedEnvironment) -> Table {
 /// Numbers of the calls that the host answers in a test too: it reused the result of an earlier attempt, or refused the call,
 /// for example because of a budget.
 fn reused(attempt: &AttemptRecord) -> BTreeSet<u64> {
-    let is_refused = |entry: &Entry| {
-        let body = entry.body.as_deref().map(CallBody::decode);
-        let notes = body.and_then(Result::ok).and_then(|body| body.notes);
-        notes.is_some_and(|notes| notes.to_json().get(REFUSED).is_some())
-    };
     let is_answered = |entry: &&Entry| {
-        entry.envelope.status == Some(CallStatus::Reused.number()) || is_refused(entry)
+        entry.envelope.status == Some(CallStatus::Reused.number())
+            || entry.body.as_deref().is_some_and(CallBody::is_refusal)
     };
     let answered = attempt.calls.iter().filter(is_answered);
     answered.filter_map(|entry| entry.envelope.call).collect()
