@@ -82,7 +82,8 @@ impl Tries {
         if self.cost.tokens <= self.reserved.tokens {
             return Ok(());
         }
-        let reason = "requests that broke off have used up the cost of this call";
+        let last = self.failed.last().map_or("", |failed| &failed.reason);
+        let reason = format!("{last}; requests that broke off have used up the cost of this call");
         Err(EndpointError {
             after: AfterError::Fallback,
             ..EndpointError::refused(reason)

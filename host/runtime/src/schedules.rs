@@ -225,10 +225,12 @@ mod tests {
     fn a_long_downtime_causes_a_limited_number_of_events() {
         const SECOND: u64 = 1_000_000_000;
         let section = toml::from_str("at = \"* * * * * *\"\ntopic = \"tick\"").expect("a schedule");
-        let now = 1_000_000 * SECOND + SECOND / 2;
+        let now = 1_000_000 * SECOND;
         for (submitter, events) in [("schedule/agent/tick", 100), ("schedule/tick", 10_000)] {
             let last = last_submitted(submitter, &section, 0, now, |_| Ok(false)).expect("a time");
-            assert_eq!((now - last) / SECOND, events);
+            // The event of the current second is not late.
+            let missed = last / SECOND + 1..now / SECOND;
+            assert_eq!(missed.count(), events);
         }
     }
 }

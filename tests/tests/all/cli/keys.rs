@@ -74,7 +74,7 @@ fn a_rotated_key_signs_new_blocks_and_old_receipts_stay_valid() {
     let own_key = rotated["key"].as_str().expect("a key").to_owned();
     Cmd::manes(&desk)
         .args(["key", "revoke", &own_key])
-        .refuses(2, &["this host's own key", "manes key rotate"]);
+        .refuses(2, &["signs with this key", "manes key rotate"]);
     let list = Cmd::reading(&desk).arg("key").ok().stdout;
     assert_eq!(
         (

@@ -62,7 +62,7 @@ fn a_run_of_a_workflow_is_shown_on_its_drawing() {
         "takes 2 of ok = true",
         "not done",
         "failed",
-        "undone by shop/charge",
+        "undone by the tool shop/charge",
     ] {
         assert!(steps.contains(words), "{words} is not in: {steps}");
     }

@@ -19,7 +19,8 @@ fn the_copies_of_the_machines_restore_an_empty_server() {
     let (lost, empty) = (NatsServer::start(""), NatsServer::start(""));
     let (old, new) = (lost.ledger("", "orders"), empty.ledger("", "orders"));
     let (first, leader, second) = two_machines(&old, "");
-    // The copy of the second machine lacks this flow.
+    // This updates the copy of the second machine, which then lacks only the next flow.
+    manes(&second, &old).arg("flows").ok();
     run(&first, &old, &json!([])).ok();
     leader.terminate();
     manes(&first, &old)
