@@ -1,5 +1,6 @@
 //! A machine that is cut off at a given point: at the n-th visit to it, or never.
 
+use anyhow::Result;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
@@ -157,7 +158,7 @@ impl Machine {
         }
     }
 
-    /// Like [`reach`](Self::visit), for a task: the future never resolves if the machine is off.
+    /// Like [`visit`](Self::visit), for a task: the future never resolves if the machine is off.
     pub async fn visit_or_hang(&self, site: CutPoint) {
         if self.visit(site) {
             std::future::pending::<()>().await;
@@ -169,6 +170,20 @@ impl Machine {
         while !self.is_off() {
             self.cut.notified().await;
         }
+    }
+
+    /// Runs `work` until it ends, or until the machine is cut off.
+    ///
+    /// # Errors
+    /// Returns the error of `work`. An error after the cut does not count, because no client can
+    /// receive it.
+    pub async fn run_until_cut(&self, work: impl Future<Output = Result<()>>) -> Result<()> {
+        let result = tokio::select! {
+            biased;
+            () = self.off() => Ok(()),
+            result = work => result,
+        };
+        if self.is_off() { Ok(()) } else { result }
     }
 
     /// Returns how often the machine was cut off, by point.

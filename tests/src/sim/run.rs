@@ -373,17 +373,11 @@ impl Sim {
             .start_paused(true)
             .build()?;
         let machine = self.machine.clone();
-        let result = runtime.block_on(async {
+        let result = runtime.block_on(machine.run_until_cut(async {
             let system = system(&self.network, wall_ns, entropy);
-            tokio::select! {
-                biased;
-                () = machine.off() => Ok(()),
-                result = self.live(number, system, order, trouble) => result,
-            }
-        });
+            self.live(number, system, order, trouble).await
+        }));
         match (result, trouble) {
-            // An error after the cut does not count, because no client can receive it.
-            _ if self.machine.is_off() => Ok(()),
             // A failing disk stops the host with an error. The next life checks the data.
             (Err(error), DiskTrouble::Failing(_)) if is_failing(&error) => Ok(()),
             (Err(error), DiskTrouble::Full(..)) if is_full(&error) => Ok(()),

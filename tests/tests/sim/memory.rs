@@ -75,12 +75,7 @@ fn no_change_is_lost_or_doubled_if_the_host_is_killed_at_any_step() -> Result<()
                 let runtime = tokio::runtime::Builder::new_current_thread()
                     .enable_all()
                     .build()?;
-                runtime.block_on(async {
-                    tokio::select! {
-                        () = machine.off() => Ok(()),
-                        done = live(&machine, &disk, &manifest) => done,
-                    }
-                })
+                runtime.block_on(machine.run_until_cut(live(&machine, &disk, &manifest)))
             };
             run(Some((point, visits))).with_context(context)?;
             let was_killed = machine.is_off();

@@ -115,13 +115,7 @@ impl Desk {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        runtime.block_on(async {
-            tokio::select! {
-                biased;
-                () = self.machine.off() => Ok(()),
-                done = self.pay() => done,
-            }
-        })
+        runtime.block_on(self.machine.run_until_cut(self.pay()))
     }
 
     async fn pay(&self) -> Result<()> {
