@@ -67,7 +67,7 @@ impl CheckpointSigner {
             .map(keys::public)
             .collect();
         let mut lost = Vec::new();
-        let mut check = |note: &String, path| match extends_with(verifier, note, id, &own) {
+        let mut check = |note: &String, trusted, path| match extends_with(verifier, note, trusted) {
             Ok(_) => Ok(()),
             Err(ExtendsError::Shorter { .. }) if accept != RollbackPolicy::Refuse => {
                 lost.push(note.clone());
@@ -80,7 +80,12 @@ impl CheckpointSigner {
             Err(error) => Err(OpenError::extends(path, error)),
         };
         match &seen {
-            Some(note) => check(note, self.keystore.head_path(id))?,
+            // Only this machine writes its key store. So this checkpoint counts even if its key is lost.
+            Some(note) => {
+                let parsed = checkpoint::parse(note).ok();
+                let trusted = parsed.and_then(|(ledger, head)| (ledger == *id).then_some(head));
+                check(note, trusted, self.keystore.head_path(id))?;
+            }
             None => {
                 tracing::warn!(
                     ledger = %id,
@@ -92,7 +97,8 @@ impl CheckpointSigner {
         if let Some(bytes) =
             read_if_exists(files.disk.as_ref(), &path).map_err(OpenError::io(&path))?
         {
-            check(&String::from_utf8_lossy(&bytes).into_owned(), path)?;
+            let note = String::from_utf8_lossy(&bytes).into_owned();
+            check(&note, checkpoint::verify(&note, id, &own).ok(), path)?;
         }
         lost.dedup();
         Ok(lost)
@@ -150,19 +156,16 @@ impl CheckpointSigner {
     }
 }
 
-/// Like [`extends`], for a checkpoint that may be signed with one of this host's `own` keys that
-/// the ledger does not know. An older copy of a ledger has not enrolled the newest key yet.
+/// Like [`extends`], for a checkpoint whose key the ledger may not know: an older copy of a ledger has
+/// not enrolled the newest key yet. `trusted` is the checkpoint's head, if this machine has signed it.
 fn extends_with(
     verifier: &ChainVerifier,
     note: &str,
-    id: &LedgerId,
-    own: &[PublicKey],
+    trusted: Option<TreeHead>,
 ) -> Result<TreeHead, ExtendsError> {
     match extends(verifier, note) {
         Err(ExtendsError::Note(error)) => {
-            let Ok(head) = checkpoint::verify(note, id, own) else {
-                return Err(error.into());
-            };
+            let head = trusted.ok_or(error)?;
             let found = verifier.head().size;
             Err(if found < head.size {
                 ExtendsError::Shorter {

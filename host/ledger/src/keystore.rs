@@ -132,7 +132,7 @@ impl Keystore {
         self.create_key(&self.host_path(ledger), host)
     }
 
-    /// Stores a new host key durably for a ledger that this machine did not create.
+    /// Stores a new host key durably, for a shared or restored ledger.
     ///
     /// # Errors
     /// The disk failed.

@@ -316,17 +316,27 @@ impl LedgerOpener {
         let lost = self.check(&id, &found)?;
         let verifier = &found.scan.verifier;
         let root = self.root_for_restore(&id, verifier)?;
-        let key = match (self.key(&id, verifier), &root) {
-            // The keys can come from another backup than the ledger.
-            (Ok(_) | Err(OpenError::NoKey { .. }), Some(_)) => self.own_key(&id, verifier)?,
-            (key, _) => key?,
+        let (key, enrolling) = match (self.enrolled_key(&id, verifier), root) {
+            // The keys can come from another backup than the ledger. The stored host key is not enrolled
+            // again, because the lost part of the ledger may have revoked it.
+            (Err(OpenError::NoKey { .. } | OpenError::NotEnrolled { .. }), Some(root)) => {
+                let key = new_key(&self.system);
+                let old: Vec<PublicKey> = verifier.hosts().copied().collect();
+                let now = self.system.clock.now_ns();
+                let records = enrolment(&id, &root, keys::public(&key), &old, now);
+                (key, records)
+            }
+            (key, _) => (key?, Vec::new()),
         };
         let only = self.lock(&id)?;
+        if !enrolling.is_empty() {
+            self.keystore.create_host(&id, &key)?;
+        }
         let mut restored: Vec<Record> = lost
             .iter()
             .map(|lost| self.restored(lost, OPERATOR))
             .collect();
-        restored.extend(self.enrol_again(&id, &key, verifier, root)?);
+        restored.extend(enrolling);
         let (others, records) = self.others(&id, OPERATOR)?;
         restored.extend(records);
         let seen = verifier
@@ -456,9 +466,13 @@ impl LedgerOpener {
         Ok(lock)
     }
 
-    /// This host's key. If a crash interrupted a key rotation after the ledger enrolled the new
-    /// key, this finishes the rotation.
-    fn key(&self, id: &LedgerId, verifier: &ChainVerifier) -> Result<SigningKey, OpenError> {
+    /// This host's key, if the ledger has enrolled it. If a crash interrupted a key rotation after the
+    /// ledger enrolled the new key, this finishes the rotation.
+    fn enrolled_key(
+        &self,
+        id: &LedgerId,
+        verifier: &ChainVerifier,
+    ) -> Result<SigningKey, OpenError> {
         let staged = self
             .keystore
             .staged(id)?
@@ -467,14 +481,21 @@ impl LedgerOpener {
             self.keystore.promote(id)?;
             return Ok(key);
         }
-        let key = self.keystore.host(id)?;
-        key.ok_or_else(|| OpenError::NoKey {
+        let key = self.keystore.host(id)?.ok_or_else(|| OpenError::NoKey {
             ledger: *id,
             path: self.keystore.host_path(id),
-        })
+        })?;
+        let public = keys::public(&key);
+        if !is_enrolled(verifier, &public) {
+            return Err(OpenError::NotEnrolled {
+                ledger: *id,
+                key: public,
+            });
+        }
+        Ok(key)
     }
 
-    /// This host's key for a shared or restored ledger. Creates a key if this machine has none, or if its key was
+    /// This host's key for a shared ledger. Creates a key if this machine has none, or if its key was
     /// revoked.
     fn own_key(&self, id: &LedgerId, verifier: &ChainVerifier) -> Result<SigningKey, OpenError> {
         let is_revoked =
@@ -500,32 +521,6 @@ impl LedgerOpener {
         }
         let root = self.keystore.root(id)?;
         Ok(root.filter(|root| Some(keys::public(root)) == verifier.root_key()))
-    }
-
-    /// The records that enrol this host's key in a restored ledger, and revoke all other host keys. Without
-    /// `root`, a key that is not enrolled is refused.
-    fn enrol_again(
-        &self,
-        id: &LedgerId,
-        key: &SigningKey,
-        verifier: &ChainVerifier,
-        root: Option<SigningKey>,
-    ) -> Result<Vec<Record>, OpenError> {
-        let public = keys::public(key);
-        if is_enrolled(verifier, &public) {
-            return Ok(Vec::new());
-        }
-        match root {
-            Some(root) => {
-                let old: Vec<PublicKey> = verifier.hosts().copied().collect();
-                let now = self.system.clock.now_ns();
-                Ok(enrolment(id, &root, public, &old, now))
-            }
-            None => Err(OpenError::NotEnrolled {
-                ledger: *id,
-                key: public,
-            }),
-        }
     }
 
     /// The record that names a checkpoint which the accepted ledger does not extend.

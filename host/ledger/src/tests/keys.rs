@@ -263,7 +263,8 @@ async fn an_older_copy_is_accepted_on_request_and_the_record_names_the_lost_chec
     let ledger = place.open().unwrap();
     assert_eq!(ledger.restored(), None);
     let reader = place.read().unwrap();
-    assert!(reader.verified(|verifier| verifier.hosts().any(|host| *host == key)));
+    // The discarded records may have revoked the stored key, so the host has a new key.
+    assert!(reader.verified(|verifier| verifier.host_chain(&key).is_none()));
     let held = reader.verified(|verifier| verifier.extends(&lost));
     assert!(
         matches!(
@@ -291,6 +292,33 @@ async fn an_older_copy_is_accepted_on_request_and_the_record_names_the_lost_chec
     bytes[40] ^= 1;
     fs::write(place.segment(0), bytes).unwrap();
     assert!(place.open_with(accept()).is_err());
+}
+
+#[tokio::test]
+async fn the_root_key_restores_an_older_copy_after_the_key_of_the_last_checkpoint_is_lost() {
+    let place = Place::new();
+    place.open().unwrap().close().await.unwrap();
+    let old = place.copy();
+    let ledger = place.open().unwrap();
+    let rotation = KeyChange::Rotate { keep_old: false };
+    ledger.change_keys(rotation).await.unwrap();
+    ledger.close().await.unwrap();
+    let keystore = Keystore::new(&place.home, quiet().disk);
+    fs::remove_file(keystore.host_path(&ledger.id())).unwrap();
+    fs::remove_dir_all(&place.folder).unwrap();
+    copy_dir(&old.folder, &place.folder);
+    let refused = place.open().unwrap_err();
+    assert!(refused.to_string().contains("--accept-head"), "{refused}");
+
+    let options = LedgerOptions {
+        accept: RollbackPolicy::AllowOlder,
+        ..quiet()
+    };
+    let ledger = place.open_with(options).unwrap();
+    let record = ledger.read(ledger.restored().unwrap(), 1).unwrap();
+    assert_eq!(record[0].envelope.kind(), RecordKind::Restore);
+    ledger.close().await.unwrap();
+    place.open().unwrap().append(records(0..1)).await.unwrap();
 }
 
 #[tokio::test]
