@@ -87,9 +87,10 @@ fn move_folder(
     let (from, to) = (paths::ledger(global), paths::ledger(target));
     let keystore = Keystore::new(&paths::home()?, Arc::new(RealDisk));
     let written = keystore.folder(&id);
-    let is_used = |folder: &Path| written == folder.canonicalize().ok();
+    let is_used = |folder: &Path| written.is_some() && written == folder.canonicalize().ok();
+    let has_moved = is_used(&to);
     // Keys from a backup name a folder of the lost machine.
-    if written.as_deref().is_some_and(Path::exists) && !is_used(&from) && !is_used(&to) {
+    if written.as_deref().is_some_and(Path::exists) && !is_used(&from) && !has_moved {
         return Err(usage(format!(
             "{} is only a backup: this machine writes this ledger elsewhere",
             from.display()
@@ -105,9 +106,12 @@ fn move_folder(
     let records = match server.upload(&place) {
         Ok(records) => records,
         Err(error) => {
-            // The old folder stays in use. The next try makes a new copy and continues on the server.
-            keystore.store_folder(&id, &from.canonicalize()?)?;
-            std::fs::remove_dir_all(&to)?;
+            // The old folder stays in use, and the next try makes a new copy. After an earlier move, it
+            // stays a backup, because the server may have the ledger.
+            if !has_moved {
+                keystore.store_folder(&id, &from.canonicalize()?)?;
+                std::fs::remove_dir_all(&to)?;
+            }
             if let ClusterError::OtherHistory { .. } = error {
                 return Err(usage(
                     "the server has another ledger with this name; choose another name",

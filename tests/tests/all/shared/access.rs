@@ -194,7 +194,7 @@ fn a_server_in_the_manifest_gets_credentials_only_after_the_user_has_named_it() 
 }
 
 #[test]
-fn a_copy_to_a_server_without_space_fails_and_the_folder_stays_in_use() {
+fn a_failed_copy_to_a_server_does_not_change_which_folder_is_written() {
     // The space is enough for the component, but not for all blocks.
     let server = NatsServer::start(
         "accounts { A { jetstream { max_file: 1MB }, users: [{ user: a, password: b }] } }",
@@ -206,8 +206,16 @@ fn a_copy_to_a_server_without_space_fails_and_the_folder_stays_in_use() {
     for _ in 0..20 {
         work();
     }
-    Cmd::manes(&desk)
-        .args(["copy", &ledger])
-        .refuses(1, &["the server of the shared ledger failed"]);
+    let copy = |ledger: &str| Cmd::manes(&desk).args(["copy", ledger]);
+    let fails = || copy(&ledger).refuses(1, &["the server of the shared ledger failed"]);
+    fails();
     work();
+
+    let large = NatsServer::start("");
+    let moved = large.ledger("", "orders");
+    copy(&moved).ok();
+    fails();
+    let in_backup = Cmd::manes(&desk).args(["emit", "a.do", "[]"]);
+    in_backup.refuses(2, &["was copied to a server"]);
+    run(&desk, &moved, &json!([])).ok();
 }
