@@ -18,7 +18,9 @@ pub fn prepare() -> &'static [CertificateDer<'static>] {
         let are_chosen = CHOSEN_ROOTS
             .iter()
             .any(|name| std::env::var_os(name).is_some());
-        if are_chosen || !rustls_native_certs::load_native_certs().certs.is_empty() {
+        let system = rustls_native_certs::load_native_certs();
+        // Unreadable certificates of the system must not make the host trust more either.
+        if are_chosen || !system.certs.is_empty() || !system.errors.is_empty() {
             return &[][..];
         }
         webpki_root_certs::TLS_SERVER_ROOT_CERTS
