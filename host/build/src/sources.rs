@@ -244,16 +244,17 @@ impl Sources {
         }
         let data = data_paths(manifest, home);
         let root = manifest.folder.clone();
-        // An outside project can contain the manifest's folder, which is searched already.
-        let is_root = move |folder: &Path| {
-            !is_inside(folder, &root) && folder.canonicalize().is_ok_and(|real| real == root)
-        };
         let is_wanted = move |entry: &DirEntry| {
             let path = entry.path();
             let is_folder = entry.file_type().is_some_and(|kind| kind.is_dir());
-            can_be_source(path)
-                && !data.contains(path)
-                && !(is_folder && (is_ledger(path) || is_root(path)))
+            // Paths outside can have `..`. They can also lead to the manifest's folder, which is searched already.
+            let outside = (!is_inside(path, &root)).then(|| path.canonicalize().ok());
+            let is_excluded = data.contains(path)
+                || outside
+                    .flatten()
+                    .is_some_and(|real| real == root || data.contains(&real))
+                || (is_folder && is_ledger(path));
+            can_be_source(path) && !is_excluded
         };
         let mut walk = WalkBuilder::new(&manifest.folder);
         for target in &targets {
@@ -546,6 +547,18 @@ mod tests {
             project.write(file, "changed");
             assert_eq!(project.outdated(), [outdated], "{file}");
         }
+    }
+
+    #[test]
+    fn data_in_a_project_above_the_manifest_are_not_sources() {
+        let mut project = Project::new("[agent.a]\nsource = \"../a.py\"\nsubscribe = [\"a.do\"]\n");
+        project.manifest.folder.push("deploy");
+        for file in ["a.py", "helper.py", "deploy/manes.toml", "home/heads/1"] {
+            project.write(file, "1");
+        }
+        let sources = Sources::find(&project.manifest, &project.folder.path().join("home"));
+        let names = sources.files.keys().filter_map(|path| path.file_name());
+        assert_eq!(names.collect::<Vec<_>>(), ["a.py", "helper.py"]);
     }
 
     #[test]
