@@ -216,12 +216,12 @@ def npm_launcher():
     """The npm package that users install. npm adds the package for their processor."""
     packages = {f"manes-cli-linux-{processor.npm}": VERSION for processor in PROCESSORS}
     fields = {
-        "bin": {program: f"bin/{program}.js" for program in PROGRAMS},
+        "bin": {program: f"bin/{program}" for program in PROGRAMS},
         "engines": {"node": ">=18"},
         "optionalDependencies": packages,
     }
-    launcher = (HERE / "launcher.js").read_bytes()
-    npm_package("manes-cli", fields, [File(f"bin/{program}.js", launcher, 0o755) for program in PROGRAMS])
+    files = [File(f"bin/{program}", (HERE / "launcher.sh").read_bytes(), 0o755) for program in PROGRAMS]
+    npm_package("manes-cli", fields, [*files, File("bin/locate.js", (HERE / "locate.js").read_bytes())])
 
 
 def debian(processor, programs, shared):

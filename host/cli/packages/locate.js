@@ -1,18 +1,11 @@
-#!/usr/bin/env node
-// Starts the program with the name of this file, from the package for this processor.
+// Prints the path of a program in the package for this processor: `node locate.js manes`.
 "use strict";
 
-const { spawn } = require("node:child_process");
-const { closeSync, openSync } = require("node:fs");
-const { constants } = require("node:os");
-const { basename } = require("node:path");
-
-const program = basename(__filename, ".js");
+const program = process.argv[2];
 const name = `manes-cli-${process.platform}-${process.arch}`;
 
-let path;
 try {
-  path = require.resolve(`${name}/bin/${program}`);
+  console.log(require.resolve(`${name}/bin/${program}`));
 } catch {
   const supported = process.platform === "linux" && ["x64", "arm64"].includes(process.arch);
   console.error(
@@ -22,27 +15,3 @@ try {
   );
   process.exit(1);
 }
-
-function hasTerminal() {
-  try {
-    closeSync(openSync("/dev/tty", "r"));
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-const child = spawn(path, process.argv.slice(2), { stdio: "inherit" });
-// A terminal sends Ctrl-C to both processes, and a second SIGINT would stop a host before its attempts end.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
-  process.on(signal, () => {
-    if (!(signal === "SIGINT" && hasTerminal())) child.kill(signal);
-  });
-}
-child.on("error", (error) => {
-  console.error(`${program}: ${path} cannot be started: ${error.message}`);
-  process.exit(1);
-});
-child.on("exit", (code, signal) => {
-  process.exit(signal ? 128 + constants.signals[signal] : code);
-});
