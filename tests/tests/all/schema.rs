@@ -4,6 +4,7 @@
 //! limits with the code's own table. A list of valid and invalid manifests, and every manifest of
 //! the repository, are checked by both.
 
+use crate::cli::desk::repository;
 use jsonschema::Validator;
 use manes_engine::limits::{LimitKey, Limits};
 use manes_runtime::manifest::{Manifest, SCHEMA};
@@ -309,10 +310,7 @@ fn manifests(folder: &Path, found: &mut Vec<PathBuf>) {
 fn every_manifest_of_the_repository_is_valid() {
     let validator = validator();
     let mut found = Vec::new();
-    manifests(
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join(".."),
-        &mut found,
-    );
+    manifests(&repository(), &mut found);
     assert!(found.len() >= 3, "{found:?}");
     for path in found {
         let text = std::fs::read_to_string(&path).expect("a manifest");

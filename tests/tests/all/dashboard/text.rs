@@ -2,10 +2,10 @@
 
 use super::{address, check_console, open};
 use crate::cli::cmd::Cmd;
-use crate::cli::desk::Desk;
+use crate::cli::desk::{Desk, repository};
 use manes_tests::components;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 fn run(desk: &Desk, steps: &Value) {
     let run = Cmd::manes(desk).args(["run", "a.do", "-"]);
@@ -79,7 +79,7 @@ fn hostile_text_stays_text() {
 /// Lit has ways to write HTML and style attributes. The pages must not use them.
 #[test]
 fn the_pages_have_no_way_to_interpret_text() {
-    let pages = Path::new(env!("CARGO_MANIFEST_DIR")).join("../host/server/pages");
+    let pages = repository().join("host/server/pages");
     let files = std::fs::read_dir(pages).expect("the pages");
     let files: Vec<PathBuf> = files.map(|file| file.expect("a file").path()).collect();
     let scripts: Vec<&PathBuf> = files
