@@ -317,14 +317,9 @@ impl LedgerOpener {
         let verifier = &found.scan.verifier;
         let root = self.root_for_restore(&id, verifier)?;
         let (key, enrolling) = match (self.enrolled_key(&id, verifier), root) {
-            // The keys can come from another backup than the ledger. The stored host key is not enrolled
-            // again, because the lost part of the ledger may have revoked it.
+            // The keys can come from another backup than the ledger.
             (Err(OpenError::NoKey { .. } | OpenError::NotEnrolled { .. }), Some(root)) => {
-                let key = new_key(&self.system);
-                let old: Vec<PublicKey> = verifier.hosts().copied().collect();
-                let now = self.system.clock.now_ns();
-                let records = enrolment(&id, &root, keys::public(&key), &old, now);
-                (key, records)
+                self.replace_keys(&id, verifier, &root)?
             }
             (key, _) => (key?, Vec::new()),
         };
@@ -521,6 +516,30 @@ impl LedgerOpener {
         }
         let root = self.keystore.root(id)?;
         Ok(root.filter(|root| Some(keys::public(root)) == verifier.root_key()))
+    }
+
+    /// A new host key for a restored ledger, and the records that enrol it and revoke all other host keys.
+    ///
+    /// The stored host key signs no more, because the lost records may have revoked it. The ledger still names
+    /// it, so that its checkpoints prove the rollback.
+    fn replace_keys(
+        &self,
+        id: &LedgerId,
+        verifier: &ChainVerifier,
+        root: &SigningKey,
+    ) -> Result<(SigningKey, Vec<Record>), OpenError> {
+        let now = self.system.clock.now_ns();
+        let mut old: Vec<PublicKey> = verifier.hosts().copied().collect();
+        let mut records = Vec::new();
+        if let Some(stored) = self.keystore.host(id)?.as_ref().map(keys::public)
+            && verifier.host_chain(&stored).is_none()
+        {
+            records = enrolment(id, root, stored, &[], now);
+            old.push(stored);
+        }
+        let key = new_key(&self.system);
+        records.extend(enrolment(id, root, keys::public(&key), &old, now));
+        Ok((key, records))
     }
 
     /// The record that names a checkpoint which the accepted ledger does not extend.

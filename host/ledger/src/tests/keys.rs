@@ -264,7 +264,7 @@ async fn an_older_copy_is_accepted_on_request_and_the_record_names_the_lost_chec
     assert_eq!(ledger.restored(), None);
     let reader = place.read().unwrap();
     // The discarded records may have revoked the stored key, so the host has a new key.
-    assert!(reader.verified(|verifier| verifier.host_chain(&key).is_none()));
+    assert!(reader.verified(|verifier| verifier.hosts().all(|host| *host != key)));
     let held = reader.verified(|verifier| verifier.extends(&lost));
     assert!(
         matches!(
