@@ -74,9 +74,10 @@ csv *ARGS: build guests
 test: build fixtures test-guests test-verifier
     cargo test {{cargo_flags}}
 
+# Not with `--release`: optimising each test program as a whole takes minutes.
 # Run the unit tests of the guests as native code.
 test-guests:
-    cd guests && cargo test --release --locked --workspace
+    cd guests && cargo test --locked --workspace
 
 # Run the unit tests of the second verifier.
 test-verifier:
