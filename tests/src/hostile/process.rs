@@ -242,8 +242,10 @@ impl HostProcess {
 
 fn resident(pid: u32) -> Option<u64> {
     let statm = std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
-    let pages: u64 = statm.split(' ').nth(1)?.parse().ok()?;
-    (pages > 0).then_some(pages * 4096)
+    let pages = |field: usize| statm.split(' ').nth(field)?.parse::<u64>().ok();
+    let (resident, mapped) = (pages(1)?, pages(2)?);
+    // Code and other mapped files do not count, because the kernel drops and reads their pages at any time.
+    (resident > 0).then_some(resident.saturating_sub(mapped) * 4096)
 }
 
 /// Keeps the maximum of a process's memory in `peak`, until the process has ended.

@@ -87,8 +87,8 @@ impl Machine {
     fn key(&self) -> Result<String> {
         wait("the key of a host", || {
             let log = std::fs::read_to_string(self.folder.join("log")).ok()?;
-            let (_, key) = log.split_once("manes key add ")?;
-            Some(key.split_once('\n')?.0.to_owned())
+            let (_, arguments) = log.split_once("manes key add ")?;
+            Some(arguments.split_once(' ')?.0.to_owned())
         })
     }
 }
@@ -189,15 +189,18 @@ impl TwoHosts {
         let machines = [machine(0)?, machine(1)?];
         let [first, second] = &machines;
         let running = [Some(first.up(1)?), Some(second.up(2)?)];
-        let added = first.command(&["key", "add", &second.key()?]).status()?;
-        ensure!(added.success(), "the key of the second host was refused");
-        Ok(Self {
+        // From here on, an error also stops the hosts.
+        let hosts = Self {
             machines,
             running,
             client,
             http,
             name,
-        })
+        };
+        let [first, second] = &hosts.machines;
+        let added = first.command(&["key", "add", &second.key()?]).status()?;
+        ensure!(added.success(), "the key of the second host was refused");
+        Ok(hosts)
     }
 
     /// The place of the leader, or of the other host.
