@@ -46,6 +46,8 @@ const POOL_MEMORY_BYTES: usize = 1 << 30;
 const KEPT_MEMORY_BYTES: usize = 64 << 10;
 /// The same for a table.
 const KEPT_TABLE_BYTES: usize = 4 << 10;
+/// The same for a stack. An ordinary attempt uses 72 KiB of it, mostly for the host's own calls.
+const KEPT_STACK_BYTES: usize = 80 << 10;
 /// The number of unused slots that may wait for another instance of the component that used them
 /// last.
 const WARM_SLOTS: u32 = 32;
@@ -195,6 +197,8 @@ fn config(cache: Option<&Path>, instances: Option<u32>) -> wasmtime::Result<Conf
     config.memory_init_cow(true);
     if let Some(instances) = instances {
         config.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
+        // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
+        config.async_stack_zeroing(true);
     }
     if let Some(folder) = cache {
         let mut cache = CacheConfig::new();
@@ -211,6 +215,7 @@ fn pool(instances: u32) -> PoolingAllocationConfig {
     pool.total_memories(instances);
     pool.total_tables(instances * 4);
     pool.total_stacks(instances);
+    pool.async_stack_keep_resident(KEPT_STACK_BYTES);
     pool.max_unused_warm_slots(WARM_SLOTS);
     pool.max_core_instances_per_component(CORE_INSTANCES_MAX);
     pool.max_memories_per_component(8);
