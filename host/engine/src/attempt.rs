@@ -226,7 +226,7 @@ async fn handle(
     let quotas = &deployment.providers.quotas;
     let deadline = Deadline::new(deployment, journal);
     let call_path = call_path(deployment, attempt, journal);
-    let mut computing = quotas.turns.attempt(&deployment.name);
+    let mut computing = deployment.compute_time();
     // These large futures are pinned where they are created, so that they are never copied.
     let instantiate = pin!(guest::instantiate(
         &deployment.component,

@@ -10,6 +10,7 @@ use crate::engine::WasmEngine;
 use crate::interface::Interface;
 use crate::limits::Limits;
 use crate::provider::{Capabilities, ComponentConfig, GrantedFolders, HostProviders};
+use crate::threads::{AgentLoad, AttemptComputeTime};
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
@@ -84,6 +85,18 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    /// How much the agent has computed recently on this host.
+    #[must_use]
+    pub fn load(&self) -> AgentLoad {
+        self.providers.quotas.turns.load(&self.name)
+    }
+
+    /// Starts to measure work that this host does for an attempt of the agent.
+    #[must_use]
+    pub fn compute_time(&self) -> AttemptComputeTime {
+        self.providers.quotas.turns.attempt(&self.name)
+    }
+
     /// Whether a grant refers to the event that started the flow, or to the answers of tools. This can also be a
     /// grant of a capability.
     #[must_use]

@@ -4,10 +4,16 @@
 //! signals have other threads. Guests cannot occupy these threads, and the operating system prefers
 //! them.
 //!
-//! The guests have twice as many threads as there are cores. Attempts that compute for a long time
-//! take turns, and so do all attempts of agents that compute much. Together they use at most half
-//! of the threads. So a short attempt finds a free thread at any time.
+//! The guests have two groups of threads. Light agents have computed little in their recent
+//! attempts, and have the first group to themselves. So their attempts do not queue behind those of
+//! heavy agents, or behind a single long instruction such as `memory.copy`. An attempt stays in its
+//! group. So the first long attempts of a light agent still share the threads of other light agents.
+//!
+//! Each group has twice as many threads as there are cores. Attempts that compute for a long time
+//! take turns, and so do all attempts of agents that compute much. Together they use at most one
+//! thread for each core. So a short attempt finds a free thread in either group.
 
+use rustix::process::{getpriority_process, setpriority_process};
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::io;
@@ -29,17 +35,62 @@ const TASKS_BETWEEN_NEW_ONES: u32 = 2;
 /// The priority of the threads, as for `nice`. If the host's own threads have work, they get about
 /// three times as much time.
 const NICE: i32 = 5;
-/// The computing time after which an attempt has to take turns. Most attempts end earlier.
+/// The computing time after which an attempt has to take turns, and its agent is heavy. Most
+/// attempts end earlier.
 const ATTEMPT_TIME_WITHOUT_TURNS: Duration = Duration::from_millis(5);
 /// The period for which an agent's computing time is added up. The current and the previous period
 /// count.
 const PERIOD: Duration = Duration::from_secs(5);
-/// The computing time in one period after which all attempts of an agent take turns: 4 % of a core.
+/// The computing time in one period after which an agent is heavy, and all its attempts take turns:
+/// 4 % of a core.
 const AGENT_TIME_WITHOUT_TURNS: Duration = Duration::from_millis(200);
+
+/// How much an agent has computed recently. This decides which threads run its next attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AgentLoad {
+    /// All recent attempts were short, and used little time together.
+    Light,
+    /// Any other agent, and an agent whose first attempt has not begun. Only further attempts make an
+    /// agent light again. Otherwise it could pause before each attack.
+    Heavy,
+}
 
 /// Runs the tasks of guests.
 #[derive(Debug, Clone)]
 pub struct AgentThreads {
+    light: ThreadGroup,
+    heavy: ThreadGroup,
+}
+
+impl AgentThreads {
+    /// Starts both groups of threads. If the host runs on a single thread, as in a simulation, its
+    /// guests run on that thread too.
+    ///
+    /// # Errors
+    /// Fails if the operating system does not provide the threads.
+    pub fn new() -> io::Result<Self> {
+        Ok(Self {
+            light: ThreadGroup::new("manes-light")?,
+            heavy: ThreadGroup::new("manes-heavy")?,
+        })
+    }
+
+    /// Runs a task on one of the threads for agents with this load.
+    pub fn spawn<F>(&self, load: AgentLoad, task: F) -> JoinHandle<F::Output>
+    where
+        F: Future + Send + 'static,
+        F::Output: Send + 'static,
+    {
+        match load {
+            AgentLoad::Light => self.light.handle.spawn(task),
+            AgentLoad::Heavy => self.heavy.handle.spawn(task),
+        }
+    }
+}
+
+/// Threads that share their queues of tasks.
+#[derive(Debug, Clone)]
+struct ThreadGroup {
     handle: Handle,
     /// Stops the threads when the last user is dropped.
     _own: Option<Arc<OwnedRuntime>>,
@@ -57,13 +108,8 @@ impl Drop for OwnedRuntime {
     }
 }
 
-impl AgentThreads {
-    /// Starts twice as many threads as there are cores. If the host runs on a single thread, as in
-    /// a simulation, its guests run on that thread too.
-    ///
-    /// # Errors
-    /// Fails if the operating system does not provide the threads.
-    pub fn new() -> io::Result<Self> {
+impl ThreadGroup {
+    fn new(name: &str) -> io::Result<Self> {
         let host = Handle::current();
         if host.runtime_flavor() == RuntimeFlavor::CurrentThread {
             return Ok(Self {
@@ -72,14 +118,11 @@ impl AgentThreads {
             });
         }
         let runtime = Builder::new_multi_thread()
-            .thread_name("manes-agents")
+            .thread_name(name)
             .worker_threads(2 * cores())
             .event_interval(TASKS_BETWEEN_TIMERS)
             .global_queue_interval(TASKS_BETWEEN_NEW_ONES)
-            .on_thread_start(|| {
-                // If this fails, guests have the same priority as the host.
-                let _kept = rustix::process::setpriority_process(None, NICE);
-            })
+            .on_thread_start(use_agent_priority)
             .enable_all()
             .build()?;
         Ok(Self {
@@ -87,14 +130,14 @@ impl AgentThreads {
             _own: Some(Arc::new(OwnedRuntime(Some(runtime)))),
         })
     }
+}
 
-    /// Runs a task on one of the threads.
-    pub fn spawn<F>(&self, task: F) -> JoinHandle<F::Output>
-    where
-        F: Future + Send + 'static,
-        F::Output: Send + 'static,
-    {
-        self.handle.spawn(task)
+/// Lowers the priority of this thread, and of the threads that it starts later, to that of agents.
+/// Long work in the background uses this, so that it does not displace agents.
+pub fn use_agent_priority() {
+    // A priority that is lower already must not be raised. After an error, the priority is unchanged.
+    if getpriority_process(None).is_ok_and(|nice| nice < NICE) {
+        let _lowered = setpriority_process(None, NICE);
     }
 }
 
@@ -128,6 +171,16 @@ impl ComputeTurns {
         }
     }
 
+    /// Returns the recent load of an agent.
+    #[must_use]
+    pub fn load(&self, agent: &str) -> AgentLoad {
+        let agents = self.agents.lock().unwrap_or_else(PoisonError::into_inner);
+        agents.get(agent).map_or(AgentLoad::Heavy, |computed| {
+            let computed = computed.lock().unwrap_or_else(PoisonError::into_inner);
+            computed.load()
+        })
+    }
+
     /// Starts to measure a new attempt of an agent.
     #[must_use]
     pub fn attempt(&self, agent: &str) -> AttemptComputeTime {
@@ -158,35 +211,55 @@ impl Default for ComputeTurns {
 struct AgentComputeTime {
     /// The start of the current period.
     since: Instant,
-    current: Duration,
-    previous: Duration,
+    current: PeriodComputeTime,
+    previous: PeriodComputeTime,
+}
+
+/// The computing time of an agent in one period.
+#[derive(Debug, Default, Clone, Copy)]
+struct PeriodComputeTime {
+    total: Duration,
+    longest_attempt: Duration,
 }
 
 impl AgentComputeTime {
     fn new() -> Self {
         Self {
             since: Instant::now(),
-            current: Duration::ZERO,
-            previous: Duration::ZERO,
+            current: PeriodComputeTime::default(),
+            previous: PeriodComputeTime::default(),
         }
     }
 
-    fn add(&mut self, now: Instant, time: Duration) {
+    /// Adds `time` of an attempt that has computed for `attempt_time` up to now.
+    fn add(&mut self, now: Instant, time: Duration, attempt_time: Duration) {
         let passed = now.saturating_duration_since(self.since);
         if passed >= PERIOD {
             self.previous = if passed < 2 * PERIOD {
                 self.current
             } else {
-                Duration::ZERO
+                PeriodComputeTime::default()
             };
             self.since = now;
-            self.current = Duration::ZERO;
+            self.current = PeriodComputeTime::default();
         }
-        self.current += time;
+        self.current.total += time;
+        self.current.longest_attempt = self.current.longest_attempt.max(attempt_time);
     }
 
     fn is_much(&self) -> bool {
-        self.current.max(self.previous) >= AGENT_TIME_WITHOUT_TURNS
+        self.current.total.max(self.previous.total) >= AGENT_TIME_WITHOUT_TURNS
+    }
+
+    fn load(&self) -> AgentLoad {
+        let had_long_attempt = [self.current, self.previous]
+            .iter()
+            .any(|period| period.longest_attempt >= ATTEMPT_TIME_WITHOUT_TURNS);
+        if had_long_attempt || self.is_much() {
+            AgentLoad::Heavy
+        } else {
+            AgentLoad::Light
+        }
     }
 }
 
@@ -232,7 +305,7 @@ impl AttemptComputeTime {
             self.agent
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
-                .add(now, time);
+                .add(now, time, self.time);
             done
         })
         .await
@@ -245,5 +318,61 @@ impl AttemptComputeTime {
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .is_much()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHORT: Duration = Duration::from_millis(1);
+
+    #[test]
+    fn an_agent_is_heavy_before_its_first_attempt() {
+        let turns = ComputeTurns::new();
+        assert_eq!(turns.load("new"), AgentLoad::Heavy);
+        drop(turns.attempt("new"));
+        assert_eq!(turns.load("new"), AgentLoad::Light);
+    }
+
+    #[test]
+    fn one_long_attempt_makes_an_agent_heavy_for_two_periods() {
+        let mut agent = AgentComputeTime::new();
+        let start = agent.since;
+        agent.add(start, SHORT, ATTEMPT_TIME_WITHOUT_TURNS);
+        assert_eq!(agent.load(), AgentLoad::Heavy);
+        assert!(!agent.is_much());
+        agent.add(start + PERIOD, SHORT, SHORT);
+        assert_eq!(agent.load(), AgentLoad::Heavy);
+        agent.add(start + 2 * PERIOD, SHORT, SHORT);
+        assert_eq!(agent.load(), AgentLoad::Light);
+    }
+
+    #[test]
+    fn many_short_attempts_make_an_agent_heavy() {
+        let mut agent = AgentComputeTime::new();
+        for _ in 0..AGENT_TIME_WITHOUT_TURNS.as_millis() {
+            assert_eq!(agent.load(), AgentLoad::Light);
+            agent.add(agent.since, SHORT, SHORT);
+        }
+        assert_eq!(agent.load(), AgentLoad::Heavy);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_light_agent_runs_while_heavy_agents_block_all_their_threads() {
+        let threads = AgentThreads::new().unwrap();
+        let release = Arc::new(std::sync::Barrier::new(2 * cores() + 1));
+        for _ in 0..2 * cores() {
+            let release = release.clone();
+            let (started, has_started) = tokio::sync::oneshot::channel();
+            threads.spawn(AgentLoad::Heavy, async move {
+                started.send(()).unwrap();
+                release.wait();
+            });
+            has_started.await.unwrap();
+        }
+        let light = threads.spawn(AgentLoad::Light, async move { release.wait() });
+        let ended = tokio::time::timeout(Duration::from_secs(60), light).await;
+        ended.expect("the light agent got no thread").unwrap();
     }
 }

@@ -295,7 +295,8 @@ impl BlockStore {
             return Ok(block);
         }
         let block = Arc::new(self.prove(self.load(located)?, located)?);
-        self.cache
+        let _displaced = self
+            .cache
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .put(located.number, block.clone());

@@ -77,18 +77,20 @@ pub struct BegunAttempt {
 }
 
 impl AttemptTask {
-    /// Reads the records that the next attempt of `work` needs. `event` is the record of its event.
+    /// Reads the records that the next attempt of `work` needs.
     ///
     /// # Errors
     /// The ledger cannot be read.
     pub fn read(
         ledger: &dyn Ledger,
-        event: Entry,
         work: &OpenActivation,
         shared: SharedState,
         may_have_started: bool,
         deployment: &Deployment,
     ) -> Result<Self, LedgerError> {
+        // Only a ledger that has stopped drops records that had a position.
+        let event = ledger.read(work.index, 1)?.pop();
+        let event = event.ok_or_else(|| ledger.stop_reason())?;
         let is_root = event.envelope.hops.unwrap_or_default() == 0;
         let root = match is_root || !deployment.need_evidence() {
             true => None,

@@ -251,11 +251,14 @@ impl BlockCache {
         self.blocks.get(&number).cloned()
     }
 
-    pub(super) fn put(&mut self, number: u64, block: Arc<DecodedBlock>) {
+    /// Adds a block, and returns the blocks that it displaces. Freeing them takes time, so the caller
+    /// should unlock the cache first.
+    pub(super) fn put(&mut self, number: u64, block: Arc<DecodedBlock>) -> Vec<Arc<DecodedBlock>> {
         let cost = block.cost_bytes();
-        if self.blocks.insert(number, block).is_some() {
-            return;
+        if let Some(same) = self.blocks.insert(number, block) {
+            return vec![same];
         }
+        let mut displaced = Vec::new();
         self.order.push_back((number, cost));
         self.bytes += cost;
         // The newest block stays, even if it is too large. Otherwise a reader would decode it again
@@ -264,9 +267,10 @@ impl BlockCache {
             && self.order.len() > 1
             && let Some((oldest, cost)) = self.order.pop_front()
         {
-            self.blocks.remove(&oldest);
+            displaced.extend(self.blocks.remove(&oldest));
             self.bytes -= cost;
         }
+        displaced
     }
 
     /// Adds a table and replaces the previous table of the same segment.

@@ -23,7 +23,7 @@ use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
 use manes_engine::providers::host_providers;
 use manes_engine::scope::CallScope;
 use manes_engine::script::StubScript;
-use manes_engine::threads::AgentThreads;
+use manes_engine::threads::{AgentThreads, use_agent_priority};
 use manes_format::ids::{ActivationId, EventKey, FlowId};
 use manes_ledger::{Ledger, LedgerError};
 use manes_memory::{Memory, MemoryError};
@@ -36,7 +36,7 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex, broadcast, mpsc, oneshot, watch};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, spawn_blocking};
 
 /// Number of records after which the host stores a new snapshot for its next start. After a crash,
 /// a start reads at most this many records, which takes a fraction of a second.
@@ -644,11 +644,12 @@ impl Host {
         let routed = router
             .await
             .unwrap_or_else(|panic| Err(RouterError::Panicked(panic.to_string())));
-        store_snapshot(
-            self.context.ledger.clone(),
-            self.context.system.clock.is_simulated(),
-        )
-        .await;
+        let ledger = self.context.ledger.clone();
+        if self.context.system.clock.is_simulated() {
+            store_snapshot(&ledger);
+        } else {
+            let _stored = spawn_blocking(move || store_snapshot(&ledger)).await;
+        }
         let closed = self.context.ledger.close().await;
         routed?;
         Ok(closed?)
@@ -679,23 +680,32 @@ async fn store_snapshots(
         let Some(ledger) = ledger.upgrade() else {
             return;
         };
-        store_snapshot(ledger, is_simulated).await;
+        if is_simulated {
+            store_snapshot(&ledger);
+            continue;
+        }
+        // A snapshot reads all new records again, and must not displace agents. It needs a thread of
+        // its own, because a thread cannot raise its priority afterwards.
+        let thread = std::thread::Builder::new().name("manes-snapshot".to_owned());
+        let stored = thread.spawn(move || {
+            use_agent_priority();
+            store_snapshot(&ledger);
+        });
+        match stored {
+            Ok(thread) => drop(spawn_blocking(|| thread.join()).await),
+            Err(error) => tracing::debug!(%error, "cannot start the thread for a snapshot"),
+        }
     }
 }
 
 /// Stores a snapshot for the next start. If this fails, the next start reads the records instead.
-async fn store_snapshot(ledger: Arc<dyn Ledger>, is_simulated: bool) {
+fn store_snapshot(ledger: &Arc<dyn Ledger>) {
     if ledger.derived().is_none() {
         return;
     }
-    let keep = move || match RouterSnapshot::read(&ledger) {
-        Ok(past) => past.store(&ledger),
+    match RouterSnapshot::read(ledger) {
+        Ok(past) => past.store(ledger),
         Err(error) => tracing::debug!(%error, "cannot store the snapshot for the next start"),
-    };
-    if is_simulated {
-        keep();
-    } else {
-        let _done = tokio::task::spawn_blocking(keep).await;
     }
 }
 

@@ -26,6 +26,9 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 /// Number of entries that are read at a time.
 const READ_WINDOW: usize = 1024;
+/// Number of entries by which a long queue catches up in one step, while attempts are running. These
+/// entries usually come from the disk, and new events wait in the meantime.
+const REFILL_WINDOW: usize = 128;
 /// Maximum number of attempts on one host that all agents share. Each attempt holds one instance for
 /// the agent and one for each provider.
 pub(super) const ATTEMPTS_AT_ONCE: u32 = 64;
@@ -307,7 +310,8 @@ impl Router {
         };
         if let Some(deployment) = self.may_resume(&work) {
             tracing::info!(agent = work.agent, "resuming an open attempt");
-            return self.spawn(work, deployment, AttemptPlace::ThisHost);
+            self.spawn(work, deployment, AttemptPlace::ThisHost);
+            return Ok(());
         }
         let cancelled = self.state.is_cancelled(&work.flow, work.task);
         let status = if cancelled {
@@ -575,12 +579,13 @@ impl Router {
 
     /// Reads and routes new records, dispatches attempts, and answers callers whose flow has ended.
     fn advance(&mut self) -> Result<(), RouterError> {
+        let known = self.state.next;
         let actions = self.read()?;
         self.act(actions);
         self.sweep()?;
         let expired = self.state.wake(self.context.system.clock.now_ns());
         self.expire(&expired);
-        self.refill()?;
+        self.refill(self.state.next - known)?;
         self.continue_left_open()?;
         self.dispatch()?;
         self.crowded.store(self.state.is_crowded, Ordering::Relaxed);
@@ -606,11 +611,16 @@ impl Router {
     }
 
     /// Reads further events for agents whose queue window has plenty of room. It reads one piece at
-    /// a time, so that the router is never busy for long.
-    fn refill(&mut self) -> Result<(), RouterError> {
+    /// a time, so that the router is never busy for long. `appended` is the number of new records
+    /// since the last piece. A smaller piece would never reach the end of the ledger.
+    fn refill(&mut self, appended: u64) -> Result<(), RouterError> {
         if !self.state.has_long_queues {
             return Ok(());
         }
+        let piece = match usize::try_from(appended) {
+            Ok(appended) if self.running > 0 => READ_WINDOW.min(REFILL_WINDOW + appended),
+            _ => READ_WINDOW,
+        };
         let mut refilled = Vec::new();
         for (name, agent) in &mut self.state.agents {
             let Some(from) = agent.queue.refill_position() else {
@@ -618,7 +628,7 @@ impl Router {
             };
             if !agent
                 .queue
-                .refill(name, &self.context.ledger.read(from, READ_WINDOW)?)
+                .refill(name, &self.context.ledger.read(from, piece)?)
             {
                 return Err(RouterError::Backlog(name.clone()));
             }
@@ -736,7 +746,7 @@ impl Router {
         if self.state.is_cancelled(&work.flow, work.task) {
             return Ok(self.cancelled(&work)?);
         }
-        self.spawn(work, deployment, place)?;
+        self.spawn(work, deployment, place);
         Ok(Vec::new())
     }
 
@@ -746,11 +756,7 @@ impl Router {
         mut work: OpenActivation,
         deployment: Arc<Deployment>,
         place: AttemptPlace,
-    ) -> Result<(), RouterError> {
-        let entry = self.context.ledger.read(work.index, 1)?.into_iter().next();
-        let Some(entry) = entry else {
-            return Err(RouterError::Backlog(work.agent));
-        };
+    ) {
         if let Some(agent) = self.state.agents.get_mut(&work.agent) {
             agent.running += 1;
         }
@@ -766,13 +772,11 @@ impl Router {
         if let AttemptPlace::Worker(worker) = place {
             let order = AttemptOrder {
                 deployment,
-                event: entry,
                 work,
                 flow: shared.flow_events,
                 may_have_started,
             };
-            self.workers.run(worker, order);
-            return Ok(());
+            return self.workers.run(worker, order);
         }
         self.running += 1;
         let (cancel, cancelled) = oneshot::channel();
@@ -788,7 +792,7 @@ impl Router {
             agent: work.agent.clone(),
             result: panicked,
         };
-        self.context.threads.spawn(async move {
+        self.context.threads.spawn(deployment.load(), async move {
             let HostContext {
                 ledger,
                 system,
@@ -796,20 +800,17 @@ impl Router {
                 ..
             } = context;
             let run = async {
-                let task = AttemptTask::read(
-                    &*ledger,
-                    entry,
-                    &work,
-                    shared,
-                    may_have_started,
-                    &deployment,
-                )?;
+                // An old event has to be read from the disk and checked. This counts as computing time
+                // of its agent, and must not delay the router.
+                let read = async {
+                    AttemptTask::read(&*ledger, &work, shared, may_have_started, &deployment)
+                };
+                let task = deployment.compute_time().run(read).await?;
                 let memory = Some(&*memory);
                 activation::execute(&system, ledger, &deployment, task, memory, cancelled).await
             };
             attempt.end(run.await);
         });
-        Ok(())
     }
 
     fn command(&mut self, command: RouterCommand) -> Result<(), RouterError> {

@@ -13,7 +13,7 @@ use manes_engine::flow_events::FlowEvents;
 use manes_engine::journal::SharedState;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind};
-use manes_ledger::{Appended, Entry, Ledger, LedgerError};
+use manes_ledger::{Appended, Ledger, LedgerError};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -75,8 +75,6 @@ pub enum WorkerOrder {
 #[derive(Debug)]
 pub struct AttemptOrder {
     pub deployment: Arc<Deployment>,
-    /// The record of the event.
-    pub event: Entry,
     pub work: OpenActivation,
     pub flow: FlowEvents,
     /// See [`AttemptTask::may_have_started`].
@@ -236,7 +234,6 @@ impl Connection {
                 };
                 let AttemptOrder {
                     deployment,
-                    event,
                     work,
                     flow,
                     may_have_started,
@@ -244,7 +241,6 @@ impl Connection {
                 let ledger = &*self.ledger;
                 let task = AttemptTask::read(
                     ledger,
-                    event,
                     &work,
                     // Agents with budgets run on the leader.
                     SharedState {

@@ -398,7 +398,7 @@ impl Connection<'_> {
             confirmations: self.confirmations.clone(),
         });
         let (cancel, cancelled) = oneshot::channel();
-        let running = self.worker.threads.spawn(async move {
+        let running = self.worker.threads.spawn(deployment.load(), async move {
             let system = System::real();
             let ended =
                 activation::execute(&system, records, &deployment, task, None, cancelled).await;

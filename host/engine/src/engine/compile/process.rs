@@ -8,6 +8,7 @@ use super::functions::FunctionCache;
 use super::{CompileLimits, CompilerProcess};
 use crate::engine::LoadError;
 use crate::engine::WasmEngine;
+use crate::threads::use_agent_priority;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use std::io::{self, Read, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -174,6 +175,7 @@ fn limit(cost: CompileLimits) -> io::Result<()> {
     set(Resource::Data, memory, memory)?;
     set(Resource::Cpu, cost.seconds, cost.seconds + 1)?;
     set(Resource::Core, 0, 0)?;
+    use_agent_priority();
     // If the machine runs out of memory, the system should end this process and not the host. This
     // file exists only on Linux.
     let _set = std::fs::write("/proc/self/oom_score_adj", "1000");

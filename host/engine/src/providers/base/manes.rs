@@ -3,6 +3,7 @@
 use super::{BaseInstance, CallResult, unknown};
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
+use std::borrow::Cow;
 
 impl BaseInstance {
     /// Writes a log line and never fails. The record always holds the whole line. The budget only
@@ -13,15 +14,14 @@ impl BaseInstance {
         };
         let level = level.as_str().unwrap_or("info");
         let message = message.as_str().unwrap_or_default();
-        let fields = match fields {
+        let line = match fields {
+            // Long fields are shortened, and only the text that is shown counts.
             Value::List(items) if !items.is_empty() => {
-                format!(" {}", manes_policy::diff::show(fields))
+                Cow::Owned(format!("{message} {}", manes_policy::diff::show(fields)))
             }
-            _ => String::new(),
+            _ => Cow::Borrowed(message),
         };
-        // Long fields are shortened, and only the text that is shown counts.
-        let line = format!("{message}{fields}");
-        let line = self.streams.budget(&line)?.to_owned();
+        let line = self.streams.budget(&line)?;
         // Text of the guest is escaped, so that a log line cannot control a terminal.
         let agent = &self.environment.name;
         let text = line.escape_debug();
