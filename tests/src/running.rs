@@ -168,14 +168,14 @@ impl RunningHost {
         let search = async {
             let mut next = 0;
             loop {
-                let records = *durable.wait_for(|durable| *durable > next).await?;
+                durable.wait_for(|durable| *durable > next).await?;
                 for entry in self.ledger.read_durable(next, 1024)? {
                     next = entry.index + 1;
                     if wanted(&entry) {
                         return Ok(entry);
                     }
                 }
-                anyhow::ensure!(next <= records, "an entry is not durable");
+                anyhow::ensure!(next <= *durable.borrow(), "an entry is not durable");
             }
         };
         tokio::time::timeout(WAIT_TIMEOUT, search)

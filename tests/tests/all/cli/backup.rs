@@ -38,7 +38,9 @@ fn a_backup_taken_beside_a_busy_host_verifies_and_replays_elsewhere() {
                 .args(["--ledger".as_ref(), copy.as_os_str()])
                 .arg(command)
         };
-        read("verify").ok();
+        // The host's own machine may have seen a newer checkpoint, and then reports a rollback.
+        let other_machine = desk.folder().join("other-home");
+        read("verify").env("MANES_HOME", other_machine).ok();
         Cmd::program(binary("manes-verify")).arg(copy).ok();
         if let Some(python) = python() {
             python.arg(copy).ok();
