@@ -132,7 +132,7 @@ impl ThreadGroup {
     }
 }
 
-/// Lowers the priority of this thread, and of the threads that it starts later, to that of agents.
+/// Gives the calling thread the low priority of agents. Its new threads inherit this priority.
 /// Long work in the background uses this, so that it does not displace agents.
 pub fn use_agent_priority() {
     // A priority that is lower already must not be raised. After an error, the priority is unchanged.
