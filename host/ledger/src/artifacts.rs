@@ -1,13 +1,14 @@
 //! Artifacts: components and WIT, each in a file that is named by its hash.
 //!
 //! Invariant: a file name is durable only with its complete content. A crash may leave an artifact
-//! that no record names. Such a file has no effect.
+//! that no record names. Such a file has no effect. Opening a ledger syncs the names of all artifacts, so an
+//! existing artifact is durable.
 
 use crate::error::LedgerError;
 use crate::files::LedgerFiles;
 use crate::health::Health;
 use manes_format::ids::Digest;
-use manes_system::disk::{ReplaceError, replace, sync_parent};
+use manes_system::disk::{ReplaceError, replace};
 use std::path::Path;
 
 /// Stores an artifact durably and returns its digest.
@@ -34,8 +35,7 @@ fn put(
         .read(path)
         .is_ok_and(|stored| Digest::of(&stored) == *digest)
     {
-        // The process that stored it may have died before the name was durable.
-        return sync_parent(disk, path).map_err(ReplaceError::at_sync);
+        return Ok(());
     }
     replace(disk, path, bytes)
 }

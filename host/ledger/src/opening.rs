@@ -145,12 +145,12 @@ fn sync_before_trust(files: &LedgerFiles, put_back: bool) -> Result<(), OpenErro
             .sync_all(files.folder())
             .map_err(OpenError::io(files.folder()));
     }
+    // An artifact gets its name after its content is durable, so only the names need a sync.
+    for directory in [files.segments(), files.artifacts()] {
+        let synced = files.disk.sync_dir(&directory);
+        synced.map_err(OpenError::io(&directory))?;
+    }
     let directory = files.segments();
-    // Artifacts are synced by the code that stores them, even if they already exist.
-    files
-        .disk
-        .sync_dir(&directory)
-        .map_err(OpenError::io(&directory))?;
     for number in files.list_segments().map_err(OpenError::io(&directory))? {
         let path = files.segment(number);
         let file = files

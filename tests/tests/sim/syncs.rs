@@ -64,6 +64,8 @@ const fn after(
     }
 }
 
+const EXISTING_ARTIFACTS: OmittedSync = names("artifacts", DiskOperation::SyncDir, "segments");
+
 const MUTATIONS: [Mutation; 24] = [
     chance("a block", file(".seg", DiskOperation::Write, ".seg")),
     // After a failed sync the kernel treats the pages as clean: they can be read, but no later sync
@@ -108,8 +110,8 @@ const MUTATIONS: [Mutation; 24] = [
         names("artifacts", DiskOperation::Rename, "artifacts/"),
     ),
     after(
-        "the name of an artifact that exists already",
-        names("artifacts", DiskOperation::Read, "artifacts/"),
+        "the names of the artifacts that exist already",
+        EXISTING_ARTIFACTS,
         &[(CutPoint::ArtifactNamed, 0, Interruption::Killed)],
     ),
     chance(
@@ -235,4 +237,32 @@ fn every_omitted_sync_is_noticed() {
     });
     let missed = missed.into_inner().unwrap_or_default();
     assert!(missed.is_empty(), "{}", missed.join("\n"));
+}
+
+/// A host is killed before the name of a component is durable. Another host deploys the component. The copy of the
+/// first host then finds the file, and does not fetch it.
+#[test]
+fn a_copy_keeps_a_component_that_its_killed_host_has_stored() {
+    let run = |seed, omitted_sync| {
+        simulate(&SimPlan {
+            is_shared: true,
+            seed,
+            omitted_sync,
+            replayed: false,
+            ends: vec![
+                (CutPoint::ArtifactNamed, 0, Interruption::Killed),
+                (CutPoint::EndAfter, 0, Interruption::Power),
+                (CutPoint::Recovery, 15, Interruption::Power),
+            ],
+            fails_in: None,
+        })
+    };
+    let is_lost = |seed: &u64| {
+        let error = run(*seed, Some(EXISTING_ARTIFACTS)).err();
+        let error = error.map(|error| format!("{error:#}")).unwrap_or_default();
+        error.starts_with("after life 2") && error.contains("the component of record")
+    };
+    let seed = (0..SEEDS).find(is_lost);
+    let seed = seed.expect("a seed loses the component without the sync");
+    run(seed, None).expect("the sync keeps the component");
 }

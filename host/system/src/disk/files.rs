@@ -39,7 +39,7 @@ impl ReplaceError {
     }
 
     /// The sync itself failed.
-    pub fn at_sync(source: io::Error) -> Self {
+    fn at_sync(source: io::Error) -> Self {
         Self {
             at_sync: true,
             source,
@@ -79,7 +79,7 @@ pub fn put_new(disk: &dyn Disk, new: &Path, path: &Path) -> Result<(), ReplaceEr
 }
 
 /// Makes the name of a file durable in its directory.
-pub fn sync_parent(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+fn sync_parent(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     match path.parent() {
         Some(parent) if parent.as_os_str().is_empty() => disk.sync_dir(Path::new(".")),
         Some(parent) => disk.sync_dir(parent),

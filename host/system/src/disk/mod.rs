@@ -11,7 +11,7 @@ mod memory;
 
 pub use files::{
     ReplaceError, ensure_dir, ensure_dirs, put_new, read_if_exists, remove_if_exists, replace,
-    sync_parent, write_new,
+    write_new,
 };
 pub use memory::MemoryDisk;
 
