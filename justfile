@@ -23,7 +23,7 @@ nats-cluster:
 dist *ARGS: build
     python3 host/cli/packages/build.py "$@"
 
-# This needs root on Debian, with mmdebstrap, systemd-container and podman. arm64 also needs qemu-user-static.
+# This needs root on Debian, with mmdebstrap, systemd-container, podman and runc. arm64 also needs qemu-user-static.
 # Install each package from `dist` in a clean system, and use it there.
 [positional-arguments]
 test-packages *ARGS:

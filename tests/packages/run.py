@@ -20,6 +20,8 @@ HERE = Path(__file__).resolve().parent
 TARGET = HERE.parents[1] / "target"
 PACKAGES = TARGET / "packages"
 TIMEOUT_S = 900
+# The defaults of podman are higher than some machines allow.
+CONTAINER_LIMITS = ["--ulimit=nofile=4096", "--ulimit=nproc=4096"]
 
 # Runs a script after the start of the system. The system then stops with the exit code of the script.
 TEST_UNIT = """\
@@ -120,13 +122,15 @@ class PackageTests:
 
     def test_image(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        podman = ["podman", f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
+        storage = [f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
+        # The default runtime, crun, does not support machines with both versions of cgroups.
+        podman = ["podman", "--runtime=runc", *storage]
         [image] = PACKAGES.glob(f"*-image-{self.debian}.tar")
         name = run(*podman, "load", "--quiet", "--input", image).split()[-1]
 
         def manes(*arguments, inside="/project/letters", options=("--rm", "--network=none")):
             volumes = ["--volume=data:/data", "--volume=project:/project", f"--workdir={inside}"]
-            return run(*podman, "run", "--pull=never", *options, *volumes, name, *arguments)
+            return run(*podman, "run", "--pull=never", *CONTAINER_LIMITS, *options, *volumes, name, *arguments)
 
         manes("new", "letters", "--pattern", "review", inside="/project")
         self.assertIn("The sea is salt water", manes("run", "write", "The sea"))
