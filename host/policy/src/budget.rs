@@ -305,6 +305,12 @@ impl Budget {
         self.target.as_deref()
     }
 
+    /// True for money and tokens, which only calls of models use.
+    #[must_use]
+    pub const fn is_for_models(&self) -> bool {
+        matches!(self.unit, Unit::Money | Unit::Tokens)
+    }
+
     /// An amount for this budget, as a number without its unit. Dollars keep their sign.
     #[must_use]
     pub fn amount_text(&self, amount: u64) -> String {

@@ -6,21 +6,25 @@ use crate::render;
 use manes_api::DriftReply;
 use std::path::Path;
 
-/// Prints the differences, except for the name that is about to change.
-pub(super) fn print(drift: &DriftReply, except: Option<&str>) {
+/// The part of the running host that a command is about to change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Changing<'a> {
+    Nothing,
+    /// An agent or a capability.
+    Component(&'a str),
+    Manifest,
+}
+
+/// Prints the differences, except for the part that is about to change.
+pub(super) fn print(drift: &DriftReply, changing: Changing<'_>) {
     let file = drift.file.as_deref().and_then(Path::file_name);
     let file = file.unwrap_or_default().to_string_lossy();
     let file = render::plain(&file);
-    if let Some(why) = &drift.invalid {
-        print_note!("{file} is invalid, so the running host keeps its current manifest:");
-        why.lines()
-            .for_each(|line| print_note!("  {}", render::plain(line)));
-    }
     let print = |names: &[String], one: &str, many: &str, help: &str| {
         let names: Vec<&str> = names
             .iter()
             .map(String::as_str)
-            .filter(|name| Some(*name) != except)
+            .filter(|name| changing != Changing::Component(name))
             .collect();
         match names.as_slice() {
             [] => {}
@@ -28,6 +32,20 @@ pub(super) fn print(drift: &DriftReply, except: Option<&str>) {
             names => print_note!("{} {many}; {help}", names.join(", ")),
         }
     };
+    print(
+        &drift.stale,
+        "is older than its sources",
+        "are older than their sources",
+        "run `manes build && manes swap NAME`, or use `manes up --watch`",
+    );
+    if changing == Changing::Manifest {
+        return;
+    }
+    if let Some(why) = &drift.invalid {
+        print_note!("{file} is invalid, so the running host keeps its current manifest:");
+        why.lines()
+            .for_each(|line| print_note!("  {}", render::plain(line)));
+    }
     let added = format!("in {file}, but not in the running host");
     print(
         &drift.added,
@@ -43,12 +61,6 @@ pub(super) fn print(drift: &DriftReply, except: Option<&str>) {
         &format!("is {removed}"),
         &format!("are {removed}"),
         "run `manes unload NAME`",
-    );
-    print(
-        &drift.stale,
-        "is older than its sources",
-        "are older than their sources",
-        "run `manes build && manes swap NAME`, or use `manes up --watch`",
     );
     if !drift.settings.is_empty() {
         print_note!(

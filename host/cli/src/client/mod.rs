@@ -6,6 +6,8 @@ mod event_stream;
 mod requests;
 mod socket;
 
+pub(crate) use drift::Changing;
+
 use crate::args::Global;
 use crate::exit::usage;
 use crate::output::print_note;
@@ -78,7 +80,7 @@ fn folders(global: &Global) -> anyhow::Result<LedgerFolders> {
 impl HostClient {
     /// Connects to the running host on the ledger. Without one, starts a host in this process.
     pub(crate) async fn open(global: &Global) -> anyhow::Result<Self> {
-        if let Some(running) = Self::running(global, None).await? {
+        if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
         let host = Arc::new(context::host(global).await?);
@@ -92,7 +94,7 @@ impl HostClient {
     /// Connects to the running host on the ledger. Without one, opens a host in this process that
     /// starts no attempts.
     pub(crate) async fn open_idle(global: &Global) -> anyhow::Result<Self> {
-        if let Some(running) = Self::running(global, None).await? {
+        if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
         // This command must not create a ledger.
@@ -110,7 +112,7 @@ impl HostClient {
     /// Connects to the running host on the ledger. Without one, opens the ledger for writing, which
     /// needs no manifest and no agent.
     pub(crate) async fn open_ledger(global: &Global) -> anyhow::Result<Self> {
-        if let Some(running) = Self::running(global, None).await? {
+        if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
         // This command must not create a ledger.
@@ -122,10 +124,10 @@ impl HostClient {
     }
 
     /// Connects to the running host on the ledger, if there is one. Prints where its files have
-    /// changes that it has not applied, except for `except`, which is about to change.
+    /// changes that it has not applied, except for the part that is about to change.
     pub(crate) async fn running(
         global: &Global,
-        except: Option<&str>,
+        changing: Changing<'_>,
     ) -> anyhow::Result<Option<Self>> {
         let Some((running, host)) = Self::find(global).await? else {
             return Ok(None);
@@ -149,7 +151,7 @@ impl HostClient {
         }
         // This comparison is only a service for the user. If it fails, the host can still be used.
         if let Ok(Ok(drift)) = tokio::time::timeout(DRIFT_TIMEOUT, running.drift()).await {
-            drift::print(&drift, except);
+            drift::print(&drift, changing);
         }
         Ok(Some(running))
     }

@@ -1,7 +1,7 @@
 //! `manes agents`: the deployed agents and capabilities, with their state and open work.
 
 use crate::args::Global;
-use crate::client::HostClient;
+use crate::client::{Changing, HostClient};
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::{context, render};
@@ -11,7 +11,7 @@ use manes_system::System;
 
 /// Lists the deployments in the ledger. A running host adds the current work of its agents.
 pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
-    let running = HostClient::running(global, None).await?;
+    let running = HostClient::running(global, Changing::Nothing).await?;
     let deployed = match &running {
         Some(host) => host.deployments().await?,
         None => query::deployed(&context::reader(global)?, System::real().clock.now_ns())?,

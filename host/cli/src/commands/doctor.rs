@@ -1,7 +1,7 @@
 //! `manes doctor`: checks this machine and its setup, and shows how to fix problems.
 
 use crate::args::Global;
-use crate::client::HostClient;
+use crate::client::{Changing, HostClient};
 use crate::daily_verification::LastAudit;
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
@@ -229,7 +229,7 @@ fn ledger(global: &Global) -> DoctorCheck {
 }
 
 async fn host(global: &Global) -> DoctorCheck {
-    match HostClient::running(global, None).await {
+    match HostClient::running(global, Changing::Nothing).await {
         Ok(Some(_)) => DoctorCheck::good("running host", "yes".into()),
         Ok(None) => DoctorCheck::open(
             "running host",

@@ -7,7 +7,6 @@ use crate::output::print_note;
 use crate::progress::Progress;
 use crate::{context, render};
 use manes_api::{ActivationView, CallView, FlowView, ForkRequest};
-use manes_format::ids::ActivationId;
 use manes_ledger::LedgerReader;
 use manes_policy::classifier::MODELS;
 use manes_runtime::query::{self, NamedId};
@@ -55,28 +54,37 @@ fn find(reader: &LedgerReader, args: &ForkArgs) -> anyhow::Result<ActivationView
             view(flow.unwrap_or_default(), &record).activations
         }
     };
-    let makes_call = |attempt: &ActivationView| {
-        let mut calls = attempt.calls.iter();
-        calls.any(|call| call.parent.is_none() && call.call == args.call)
-    };
-    let mut found: Vec<ActivationView> = attempts.into_iter().filter(makes_call).collect();
-    let mut ids: Vec<ActivationId> = found.iter().map(|attempt| attempt.activation).collect();
-    ids.dedup();
-    match (found.pop(), ids.as_slice()) {
-        (Some(attempt), [_]) => Ok(attempt),
-        (None, _) => Err(usage(format!(
+    let makes_call = |attempt: &ActivationView| chosen_call(attempt, args.call).is_some();
+    // Only the last attempt of each activation counts.
+    let mut found: Vec<ActivationView> = Vec::new();
+    for attempt in attempts.into_iter().filter(makes_call) {
+        found.retain(|earlier| earlier.activation != attempt.activation);
+        found.push(attempt);
+    }
+    if found.len() > 1 {
+        let line = |attempt: &ActivationView| {
+            let call = chosen_call(attempt, args.call).map(|call| call.function.as_str());
+            let (id, function) = (attempt.activation.short(), call.unwrap_or_default());
+            format!("\n  {id}  {}  {}", attempt.agent, render::plain(function))
+        };
+        return Err(usage(format!(
+            "several activations make call {} in this flow; name one of them instead of the flow:{}",
+            args.call,
+            found.iter().map(line).collect::<String>()
+        )));
+    }
+    found.pop().ok_or_else(|| {
+        usage(format!(
             "no attempt makes call {}; `manes flow {} --calls` lists the calls",
             args.call, args.id
-        ))),
-        (_, ids) => {
-            let ids: Vec<String> = ids.iter().map(ActivationId::short).collect();
-            Err(usage(format!(
-                "several agents make a call {} in this flow; name one of their activations: {}",
-                args.call,
-                ids.join(", ")
-            )))
-        }
-    }
+        ))
+    })
+}
+
+/// The call of the agent itself with this number.
+fn chosen_call(attempt: &ActivationView, number: u64) -> Option<&CallView> {
+    let mut calls = attempt.calls.iter();
+    calls.find(|call| call.parent.is_none() && call.call == number)
 }
 
 /// The calls of an attempt that have changed something outside.

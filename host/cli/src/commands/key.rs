@@ -1,7 +1,7 @@
 //! `manes key` and `manes restore`: the keys that may sign this ledger, and restored backups.
 
 use crate::args::{AddKeyArgs, Global, KeyCommand, RestoreArgs, RevokeArgs, RotateArgs};
-use crate::client::HostClient;
+use crate::client::{Changing, HostClient};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, paths, render};
@@ -203,7 +203,10 @@ fn find_key(view: &KeysView, prefix: &str) -> anyhow::Result<PublicKey> {
 
 /// Accepts a ledger that does not extend the last checkpoint seen by this machine.
 pub(crate) async fn restore(global: &Global, args: RestoreArgs) -> anyhow::Result<CommandExit> {
-    if HostClient::running(global, None).await?.is_some() {
+    if HostClient::running(global, Changing::Nothing)
+        .await?
+        .is_some()
+    {
         return Err(usage(
             "nothing to accept: a host is running on this ledger".to_owned(),
         ));

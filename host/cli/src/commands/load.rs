@@ -1,7 +1,7 @@
 //! `manes load`, `swap`, `unload` and `apply`: changes to a running host.
 
 use crate::args::{Global, LoadArgs, SwapArgs, UnloadArgs};
-use crate::client::HostClient;
+use crate::client::{Changing, HostClient};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::paths;
@@ -31,7 +31,7 @@ pub(crate) async fn swap(global: &Global, args: SwapArgs) -> anyhow::Result<Comm
 pub(crate) async fn unload(global: &Global, args: UnloadArgs) -> anyhow::Result<CommandExit> {
     let name = args.name;
     let query = UnloadQuery { force: args.force };
-    let host = running(global, Some(&name)).await?;
+    let host = running(global, Changing::Component(&name)).await?;
     let UnloadReply { waiting } = host.unload(&name, &query).await?;
     if global.json {
         print_line!(
@@ -48,7 +48,7 @@ pub(crate) async fn unload(global: &Global, args: UnloadArgs) -> anyhow::Result<
 
 /// Applies the whole manifest, and prints what has changed.
 pub(crate) async fn apply(global: &Global) -> anyhow::Result<CommandExit> {
-    let reply = running(global, None).await?.apply().await?;
+    let reply = running(global, Changing::Manifest).await?.apply().await?;
     if global.json {
         print_line!("{}", serde_json::to_string(&reply)?);
         return Ok(CommandExit::Done);
@@ -75,7 +75,7 @@ async fn send_load(
     file: Option<PathBuf>,
     swap: bool,
 ) -> anyhow::Result<LoadReply> {
-    let host = running(global, Some(name)).await?;
+    let host = running(global, Changing::Component(name)).await?;
     if let Some(file) = file.as_ref().filter(|_| host.is_on_another_machine()) {
         return Err(usage(format!(
             "the leader of this ledger runs on another machine and cannot read {}; run this command there",
@@ -92,8 +92,8 @@ async fn send_load(
 
 /// Connects to the running host. Without one there is nothing to change: the next start reads the
 /// manifest.
-async fn running(global: &Global, name: Option<&str>) -> anyhow::Result<HostClient> {
-    let running = HostClient::running(global, name).await?;
+async fn running(global: &Global, changing: Changing<'_>) -> anyhow::Result<HostClient> {
+    let running = HostClient::running(global, changing).await?;
     running.ok_or_else(|| {
         let ledger = paths::ledger(global);
         usage(format!(

@@ -84,13 +84,19 @@ pub(super) fn print(
         decided.is_some_and(|decided| a.agent == decided.agent && a.event == decided.event)
     };
     let last = activations.iter().rfind(same);
-    Ok(
-        match (outcome.ended, last.map(|last| last.status.as_str())) {
-            (false, _) => CommandExit::Unfinished,
-            (true, Some("done")) => CommandExit::Done,
-            (true, _) => CommandExit::Rejected,
-        },
-    )
+    Ok(match (outcome.ended, last) {
+        (false, _) => CommandExit::Unfinished,
+        (true, Some(last)) if last.status == "done" => {
+            if outcome.flow.status == "failed" {
+                print_note!(
+                    "{} is done, but another activation of the flow has failed; `manes dead` lists the dead letters",
+                    last.agent
+                );
+            }
+            CommandExit::Done
+        }
+        (true, _) => CommandExit::Rejected,
+    })
 }
 
 /// Cancels a flow. Its workflows can undo their steps in new flows.

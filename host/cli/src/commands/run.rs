@@ -1,7 +1,7 @@
 //! `manes run` and `manes emit`: submit events.
 
 use crate::args::{EmitArgs, EventArgs, Global, RunArgs};
-use crate::client::{HostClient, HostGone};
+use crate::client::{Changing, HostClient, HostGone};
 use crate::exit::{CommandExit, coded, usage};
 use crate::output::{self, print_line, print_note};
 use crate::paths;
@@ -126,7 +126,7 @@ pub(super) fn outcome(submitted: &SubmitReply) -> anyhow::Result<&FlowOutcome> {
 /// Submits an event. If no host is running, the event stays in the ledger for the next host.
 pub(crate) async fn emit(global: &Global, args: EmitArgs) -> anyhow::Result<CommandExit> {
     let submitted = event(args.event, None)?;
-    let running = HostClient::running(global, None).await?;
+    let running = HostClient::running(global, Changing::Nothing).await?;
     let is_deferred = running.is_none();
     let host = match running {
         Some(running) => running,
@@ -168,6 +168,7 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         to,
     } = event;
     let data = data(argument.as_deref().unwrap_or("{}"))?;
+    check_json(&content_type, &data)?;
     Ok(SubmitRequest {
         id: Some(id.map_or_else(random_id, Ok)?),
         topic,
@@ -176,6 +177,19 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         data,
         wait_ms,
     })
+}
+
+/// Refuses a JSON object with a syntax error. Other data may be plain text.
+fn check_json(content_type: &str, data: &str) -> anyhow::Result<()> {
+    if content_type != "application/json" || !data.trim_start().starts_with('{') {
+        return Ok(());
+    }
+    match serde_json::from_str::<serde::de::IgnoredAny>(data) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(usage(format!(
+            "the data is not valid JSON: {error}; correct it, or add --content-type text/plain"
+        ))),
+    }
 }
 
 pub(super) fn random_id() -> anyhow::Result<String> {

@@ -115,9 +115,16 @@ impl Manifest {
         }
     }
 
-    /// Checks that each target of a step exists.
+    /// Checks that each target of a step exists, and that each budget has an effect.
     pub(super) fn check_workflows(&self) -> Result<(), ([&str; 3], String)> {
         for (name, section) in &self.workflow {
+            if let Some(budget) = section.budget.iter().find(|one| one.is_for_models()) {
+                let why = format!(
+                    "\"{budget}\" would limit nothing, because a workflow calls no model itself; move it to the \
+                     top of the manifest, where it counts for all agents together, or to the section of a role"
+                );
+                return Err((["workflow", name, "budget"], why));
+            }
             let mut steps = section.steps.iter();
             steps
                 .try_for_each(|step| self.check_shares(step))

@@ -1,7 +1,7 @@
 //! Tracks the open work of each flow while records are read.
 
 use super::subscriptions::Subscriptions;
-use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::Entry;
@@ -23,6 +23,8 @@ pub(super) struct OpenWork {
     asking: HashMap<ActivationId, (Digest, String, FlowId)>,
     /// Events inside tasks. The agent that has started the task decides whether a failure matters.
     in_tasks: HashSet<Digest>,
+    /// Tasks whose attempt was forked. No agent waits for the fork, so its failures matter.
+    forked_tasks: HashSet<EventKey>,
     /// Events whose last attempt by an agent failed, with their flow. Without those inside tasks.
     failed: HashMap<(Digest, String), FlowId>,
 }
@@ -80,8 +82,12 @@ impl OpenWork {
     }
 
     fn event(&mut self, event: &Entry) {
-        if event.envelope.task.is_some() {
-            self.in_tasks.insert(event.leaf);
+        if let Some(task) = event.envelope.task {
+            if event.envelope.origin.is_some() {
+                self.forked_tasks.insert(task);
+            } else if !self.forked_tasks.contains(&task) {
+                self.in_tasks.insert(event.leaf);
+            }
         }
         let takers = self.known.routes.takers(&event.envelope);
         if let (Some(flow), false) = (event.envelope.flow, takers.is_empty()) {
