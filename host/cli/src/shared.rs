@@ -28,6 +28,9 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Time until a worker that the leader has refused asks again. Another leader may accept it.
 const REFUSED_RETRY: Duration = Duration::from_secs(30);
 
+/// Number of failures of the server in a row after which a single command stops trying to lead.
+const COMMAND_FAILURES_MAX: u32 = 3;
+
 /// Connects to the server of the ledger. `None` if the ledger is in a folder.
 pub(crate) fn connect(global: &Global) -> anyhow::Result<Option<SharedLedger>> {
     Ok(try_connect(global, false)?.transpose()?)
@@ -244,11 +247,21 @@ struct StandbyNotes {
     /// The address of the ledger.
     address: String,
     last: Option<StandbyStatus>,
-    is_cut_off: bool,
+    /// Number of failures of the server since its last answer.
+    failures: u32,
     /// True after another host has led.
     has_followed: bool,
     /// Number of records in the last snapshot.
     stored: u64,
+}
+
+impl StandbyNotes {
+    fn report(&mut self, obstacle: &'static str) {
+        if let Some(report) = self.obstacle.take() {
+            // `manes up` does not wait for this.
+            let _ = report.send(obstacle);
+        }
+    }
 }
 
 impl StandbyObserver for StandbyNotes {
@@ -258,13 +271,10 @@ impl StandbyObserver for StandbyNotes {
             (None, false) => Some("no host leads this ledger, and this machine may not lead it"),
             (None, true) => None,
         };
-        if let Some(obstacle) = obstacle
-            && let Some(report) = self.obstacle.take()
-        {
-            // `manes up` does not wait for this.
-            let _ = report.send(obstacle);
+        if let Some(obstacle) = obstacle {
+            self.report(obstacle);
         }
-        if std::mem::take(&mut self.is_cut_off) {
+        if std::mem::take(&mut self.failures) > 0 {
             print_note!("the server answers again");
         }
         if self.last.as_ref() == Some(status) {
@@ -296,8 +306,13 @@ impl StandbyObserver for StandbyNotes {
     }
 
     fn is_cut_off(&mut self, error: &ClusterError) {
-        if !std::mem::replace(&mut self.is_cut_off, true) {
-            print_note!("{error}; this host retries");
+        self.failures = self.failures.saturating_add(1);
+        match self.failures {
+            1 => print_note!("{error}; this host retries"),
+            COMMAND_FAILURES_MAX => {
+                self.report("the server of the ledger does not answer; repeat the command");
+            }
+            _ => {}
         }
     }
 

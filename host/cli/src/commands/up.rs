@@ -158,16 +158,20 @@ async fn run(
     };
     // The observers must see the first record of this host.
     let (observing, listeners) = observers.start(&host, routes);
-    host.begin().await?;
+    // Another host may have taken over already. The steps below then stop this host.
+    let begun = host.begin().await;
     let mut servers = vec![ClientServer::start(listener, &api)];
     let listeners = listeners.into_iter();
     servers.extend(listeners.map(|(listener, routes)| ClientServer::start(listener, &routes)));
     servers.extend(remote.map(|listener| ClientServer::start(listener, &api)));
     let workers = workers.map(|workers| tokio::spawn(lead_workers(workers, host.clone())));
     let watching = args.watch.then(|| HostClient::Own(api, host.clone()));
-    let ended = tokio::select! {
-        served = serve(global, &host, &path, &links, signals) => served,
-        never = background_work(global, &host, watching.as_ref(), shared.as_ref()) => match never {},
+    let ended = match begun {
+        Ok(()) => tokio::select! {
+            served = serve(global, &host, &path, &links, signals) => served,
+            never = background_work(global, &host, watching.as_ref(), shared.as_ref()) => match never {},
+        },
+        Err(error) => Err(error.into()),
     };
     // This must happen while the ledger is locked. Later the socket may belong to another host.
     let _missing = std::fs::remove_file(&path);
@@ -193,7 +197,7 @@ async fn run(
             server.abort();
         }
     }
-    if matches!(ended, Ok(ServeEnd::Failed)) && is_superseded(&host) {
+    if matches!(ended, Ok(ServeEnd::Failed) | Err(_)) && is_superseded(&host) {
         return Ok(None);
     }
     // If the host failed, this is the reason. Later errors are only consequences.

@@ -358,6 +358,10 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            let (process, errors) = (self.child.id(), self.errors());
+            eprintln!("standard error of process {process}:\n{errors}");
+        }
         let _ended = self.child.kill();
         let _reaped = self.child.wait();
     }
