@@ -179,6 +179,59 @@ impl NatsServer {
         answer
     }
 
+    /// Reads messages of the log. Any server that has the stream may answer each request.
+    fn read_from_any_server(&self, after: u64, max: usize) -> Result<Vec<LogMessage>, ServerError> {
+        let stream = self.opened.stream.clone();
+        let subject = self.subject("log");
+        self.ask(async move {
+            let get = |from: u64| stream.direct_get_next_for_subject(subject.clone(), Some(from));
+            let mut messages: Vec<LogMessage> = Vec::new();
+            // Most of the time there is no new message, so the first request is sent alone.
+            let mut window = 1;
+            let mut from = after + 1;
+            while messages.len() < max {
+                let requests = (from..).take(window).map(get);
+                for found in join_all(requests).await {
+                    match found {
+                        // Each server knows the log up to some message. So there is no other message
+                        // between the requested number and this one.
+                        Ok(found) => {
+                            if messages
+                                .last()
+                                .is_none_or(|last| last.sequence < found.sequence)
+                            {
+                                messages.push(message(found));
+                            }
+                        }
+                        Err(error) if error.kind() == DirectGetErrorKind::NotFound => {
+                            return Ok(messages);
+                        }
+                        Err(error) => return Err(ServerError::new(describe(&error))),
+                    }
+                }
+                from = messages.last().map_or(from, |last| last.sequence + 1);
+                window = max;
+            }
+            Ok(messages)
+        })
+    }
+
+    /// Reads messages of the log one by one. This is slower, but needs no other server.
+    fn read_from_stream_leader(
+        &self,
+        mut after: u64,
+        max: usize,
+    ) -> Result<Vec<LogMessage>, ServerError> {
+        let mut messages = Vec::new();
+        while messages.len() < max
+            && let Some(found) = self.next(after)?
+        {
+            after = found.sequence;
+            messages.push(found);
+        }
+        Ok(messages)
+    }
+
     fn publish(&self, subject: String, message: PublishMessage) -> Result<u64, ServerError> {
         let context = self.opened.context.clone();
         self.ask_stream_leader(async move {
@@ -282,39 +335,13 @@ impl LedgerServer for NatsServer {
     }
 
     fn read(&self, after: u64, max: usize) -> Result<Vec<LogMessage>, ServerError> {
-        let stream = self.opened.stream.clone();
-        let subject = self.subject("log");
-        self.ask(async move {
-            let get = |from: u64| stream.direct_get_next_for_subject(subject.clone(), Some(from));
-            let mut messages: Vec<LogMessage> = Vec::new();
-            // Most of the time there is no new message, so the first request is sent alone.
-            let mut window = 1;
-            let mut from = after + 1;
-            while messages.len() < max {
-                let requests = (from..).take(window).map(get);
-                for found in join_all(requests).await {
-                    match found {
-                        // Each server knows the log up to some message. So there is no other message
-                        // between the requested number and this one.
-                        Ok(found) => {
-                            if messages
-                                .last()
-                                .is_none_or(|last| last.sequence < found.sequence)
-                            {
-                                messages.push(message(found));
-                            }
-                        }
-                        Err(error) if error.kind() == DirectGetErrorKind::NotFound => {
-                            return Ok(messages);
-                        }
-                        Err(error) => return Err(ServerError::new(describe(&error))),
-                    }
-                }
-                from = messages.last().map_or(from, |last| last.sequence + 1);
-                window = max;
+        match self.read_from_any_server(after, max) {
+            // A frozen server gets a share of these requests for over a minute.
+            Err(error) if error == ServerError::new(NO_ANSWER) => {
+                self.read_from_stream_leader(after, max)
             }
-            Ok(messages)
-        })
+            read => read,
+        }
     }
 
     fn put_part(&self, content: &Digest, number: usize, part: Bytes) -> Result<(), ServerError> {

@@ -204,6 +204,25 @@ fn three_servers_that_fail_in_turn_lose_nothing() {
 }
 
 #[test]
+fn a_copy_is_updated_while_a_server_is_frozen() {
+    let cluster = NatsCluster::start();
+    let first = Desk::new(&manifest(""));
+    let _up = Up::ready(manes(&first, &cluster.ledger("orders")).arg("up"));
+    for _ in 0..EVENTS_PER_KILL {
+        let steps = json!([["emit", "a.out", "done"]]);
+        run(&first, &cluster.ledger("orders"), &steps).ok();
+    }
+    // After some seconds, all three servers get a share of the requests to read.
+    std::thread::sleep(Duration::from_secs(8));
+    let leader = cluster.leader("MANES_orders");
+    cluster.nodes[(leader + 1) % 3].signal("STOP");
+    let second = Desk::new(&manifest(""));
+    let ledger = cluster.nodes[leader].ledger("", "orders");
+    let flows = manes(&second, &ledger).arg("flows").json();
+    assert_eq!(flows.as_array().map(Vec::len), Some(EVENTS_PER_KILL));
+}
+
+#[test]
 fn a_server_with_an_older_copy_of_its_data_gets_the_rest_from_a_host() {
     let mut server = NatsServer::start("");
     let ledger = server.ledger("", "orders");
