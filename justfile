@@ -23,7 +23,8 @@ nats-cluster:
 dist *ARGS: build
     python3 host/cli/packages/build.py "$@"
 
-# This needs root on Debian, with mmdebstrap, systemd-container, podman and runc. arm64 also needs qemu-user-static.
+# This needs root on Debian, with mmdebstrap, systemd-container, podman and runc. arm64 also needs a static QEMU 10.
+# QEMU 7 runs out of memory, because it keeps data for each page of the address space that a host reserves.
 # Install each package from `dist` in a clean system, and use it there.
 [positional-arguments]
 test-packages *ARGS:
