@@ -17,6 +17,7 @@ mod dashboard;
 mod divergence;
 mod docs;
 mod files;
+mod fresh_memory;
 mod fuzz;
 mod hostile;
 mod http;
