@@ -28,7 +28,7 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Time until a worker that the leader has refused asks again. Another leader may accept it.
 const REFUSED_RETRY: Duration = Duration::from_secs(30);
 
-/// Number of failures of the server in a row after which a single command stops trying to lead.
+/// Number of failures of the server after which a single command stops trying to lead.
 const COMMAND_FAILURES_MAX: u32 = 3;
 
 /// Connects to the server of the ledger. `None` if the ledger is in a folder.
@@ -247,7 +247,7 @@ struct StandbyNotes {
     /// The address of the ledger.
     address: String,
     last: Option<StandbyStatus>,
-    /// Number of failures of the server since its last answer.
+    /// Number of failures of the server since this host last stood by.
     failures: u32,
     /// True after another host has led.
     has_followed: bool,
@@ -310,7 +310,9 @@ impl StandbyObserver for StandbyNotes {
         match self.failures {
             1 => print_note!("{error}; this host retries"),
             COMMAND_FAILURES_MAX => {
-                self.report("the server of the ledger does not answer; repeat the command");
+                self.report(
+                    "several requests to the server of the ledger failed; repeat the command",
+                );
             }
             _ => {}
         }

@@ -36,6 +36,8 @@ const NO_SPACE: &str = "the NATS server has no space left for this ledger. Raise
                         configuration, or the limits of the account or stream";
 /// Number of requests without an answer after which the client connects to another server.
 const UNANSWERED_MAX: u32 = 3;
+/// Number of reads that go to the leader of the stream after another server gave no answer.
+const LEADER_READS: u32 = 64;
 /// Delay before an error is reported, so that the caller can repeat the operation at once.
 const ERROR_DELAY: Duration = Duration::from_millis(100);
 /// Time limit for the leader to answer another host.
@@ -51,6 +53,8 @@ pub(crate) struct NatsServer {
     name: String,
     /// Number of requests without an answer since the last answer.
     unanswered: AtomicU32,
+    /// Number of further reads that go to the leader of the stream.
+    leader_reads: AtomicU32,
     /// Returns the number of attempts that are running in this process.
     attempts: fn() -> u64,
 }
@@ -77,6 +81,7 @@ impl NatsServer {
             opened,
             name,
             unanswered: AtomicU32::new(0),
+            leader_reads: AtomicU32::new(0),
             attempts,
         })
     }
@@ -335,9 +340,14 @@ impl LedgerServer for NatsServer {
     }
 
     fn read(&self, after: u64, max: usize) -> Result<Vec<LogMessage>, ServerError> {
+        if let Some(left) = self.leader_reads.load(Ordering::Relaxed).checked_sub(1) {
+            self.leader_reads.store(left, Ordering::Relaxed);
+            return self.read_from_stream_leader(after, max);
+        }
         match self.read_from_any_server(after, max) {
             // A frozen server gets a share of these requests for over a minute.
             Err(error) if error == ServerError::new(NO_ANSWER) => {
+                self.leader_reads.store(LEADER_READS, Ordering::Relaxed);
                 self.read_from_stream_leader(after, max)
             }
             read => read,
