@@ -17,7 +17,7 @@ const KILLS: u64 = 200;
 const KILLS_SOAK: u64 = 1_000;
 /// After this number of kills, a host may finish all events. An event whose attempts are
 /// interrupted five times in a row becomes a dead letter, and this test is not about dead letters.
-const KILLS_IN_A_ROW: usize = 3;
+pub(crate) const KILLS_IN_A_ROW: usize = 3;
 
 fn desk(server: &TestServer) -> Desk {
     let script = components::path("script");

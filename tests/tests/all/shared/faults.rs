@@ -4,9 +4,11 @@ use super::server::{NatsCluster, NatsServer};
 use super::{manes, manifest, run, two_machines};
 use crate::cli::cmd::{Running, until};
 use crate::cli::desk::{self, Desk, Up};
-use crate::cli::killed::check_records_and_requests;
+use crate::cli::killed::{KILLS_IN_A_ROW, check_records_and_requests};
 use manes_tests::{Seed, TestServer};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
@@ -71,24 +73,31 @@ impl TwoHosts {
         self.running[host] = Some(up.start());
     }
 
+    /// Fails if a host has ended by itself.
+    fn must_run(&mut self) {
+        self.running
+            .iter_mut()
+            .flatten()
+            .for_each(Running::must_run);
+    }
+
     /// Waits until all events are handled. Then checks the records and the requests.
     fn check(mut self, http: &TestServer, events: usize) {
-        let manes = || manes(&self.desks[0], &self.ledger);
+        let manes = |hosts: &Self| manes(&hosts.desks[0], &hosts.ledger);
         until("the results of all events", || {
             std::thread::sleep(Duration::from_secs(1));
-            self.running
-                .iter_mut()
-                .flatten()
-                .for_each(Running::must_run);
-            let log = manes().args(["log", "--topic", "a.out", "--json"]).run();
+            self.must_run();
+            let log = manes(&self)
+                .args(["log", "--topic", "a.out", "--json"])
+                .run();
             (log.stdout.lines().count() >= events).then_some(())
         });
         let verified = until("the end of all flows", || {
-            let verified = manes().arg("verify").json();
+            let verified = manes(&self).arg("verify").json();
             (verified["open_events"]["count"] == 0).then_some(verified)
         });
         assert_eq!(verified["verified"], true, "{verified}");
-        check_records_and_requests(manes(), http, events);
+        check_records_and_requests(manes(&self), http, events);
     }
 }
 
@@ -100,19 +109,44 @@ fn steps(http: &TestServer, id: &str) -> Value {
     ])
 }
 
+/// Collects the results of [`steps`] in the background, until it has `count` different ones.
+fn collect_results(server: &NatsServer, count: usize) -> Arc<Mutex<BTreeSet<String>>> {
+    let mut reader = server.client();
+    reader.subscribe("manes.orders.out.a.out");
+    let results = Arc::new(Mutex::new(BTreeSet::new()));
+    let collected = results.clone();
+    std::thread::spawn(move || {
+        while collected.lock().expect("the results").len() < count {
+            let (_, result) = reader.next();
+            let id = result["data"].as_str().expect("an id").to_owned();
+            collected.lock().expect("the results").insert(id);
+        }
+    });
+    results
+}
+
 #[test]
 fn killed_hosts_lose_nothing_and_do_nothing_twice() {
     let (_runtime, http) = counting_server();
     let server = NatsServer::start("");
     let mut hosts = TwoHosts::start(server.ledger("", "orders"), &http);
     let mut seed = Seed::new(0x5eed);
-    let mut writer = server.client();
     let kills = scale(KILLS, KILLS_SOAK);
+    let results = collect_results(&server, kills * EVENTS_PER_KILL);
+    let ids = |kill: usize| (0..EVENTS_PER_KILL).map(move |event| format!("{kill}-{event}"));
+    let mut writer = server.client();
     for kill in 0..kills {
-        for event in 0..EVENTS_PER_KILL {
-            let id = format!("{kill}-{event}");
+        for id in ids(kill) {
             let payload = steps(&http, &id).to_string();
             writer.publish_as(&id, "manes.orders.in.a.do", &payload);
+        }
+        // The events from several kills ago must end before the next kill.
+        for id in kill.checked_sub(KILLS_IN_A_ROW).into_iter().flat_map(ids) {
+            until(&format!("the result of the event {id}"), || {
+                hosts.must_run();
+                let results = results.lock().expect("the results");
+                results.contains(&id).then_some(())
+            });
         }
         let wait = seed.below(KILL_EVERY_MS) as u64;
         std::thread::sleep(Duration::from_millis(wait));

@@ -271,6 +271,9 @@ impl NatsClient {
             let read = self.0.read_line(&mut line).expect("the server answers");
             assert_ne!(read, 0, "the server has closed the connection");
             let words: Vec<&str> = line.split_whitespace().collect();
+            if line.starts_with("PING") {
+                self.send("PONG");
+            }
             if !line.starts_with("MSG") && !line.starts_with("HMSG") {
                 continue;
             }
