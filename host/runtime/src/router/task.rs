@@ -12,12 +12,13 @@ use crate::workers::{AttemptId, AttemptOrder, WorkerEvent};
 use manes_engine::attempt::cancelled;
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::SharedState;
+use manes_engine::threads::AgentLoad;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::NextStep;
 use manes_format::record::{AnswerStatus, EndStatus, Envelope, Record, RecordKind};
-use manes_ledger::LedgerError;
+use manes_ledger::{Entry, LedgerError};
 use manes_policy::topic::Pattern;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
@@ -26,9 +27,6 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 /// Number of entries that are read at a time.
 const READ_WINDOW: usize = 1024;
-/// Number of entries by which a long queue catches up in one step, while attempts are running. These
-/// entries usually come from the disk, and new events wait in the meantime.
-const REFILL_WINDOW: usize = 128;
 /// Maximum number of attempts on one host that all agents share. Each attempt holds one instance for
 /// the agent and one for each provider.
 pub(super) const ATTEMPTS_AT_ONCE: u32 = 64;
@@ -63,6 +61,9 @@ struct Router {
     left_open: VecDeque<(AttemptId, String)>,
     /// The running attempts of this host. An attempt is cancelled when its sender is used or dropped.
     attempts: HashMap<ActivationId, (u64, oneshot::Sender<()>)>,
+    /// The agents for whose queue a task is reading the ledger.
+    refilling: HashSet<String>,
+    pieces: mpsc::UnboundedSender<QueuePiece>,
     /// Other hosts that run attempts for this host.
     workers: Workers,
     notes: mpsc::UnboundedSender<RouterNote>,
@@ -121,10 +122,8 @@ impl SharedRouter {
             router.handle_note(note).and_then(|()| router.advance())
         }));
         // The router's task sleeps until the earliest due time. Wake it if that time changed or if
-        // there is more to do.
-        let is_awaited = router.stopping.is_some()
-            || router.state.next_due() != due
-            || router.state.has_long_queues;
+        // the host is stopping.
+        let is_awaited = router.stopping.is_some() || router.state.next_due() != due;
         match routed {
             Ok(Ok(())) if !is_awaited => {}
             Ok(Ok(())) => self.wake.notify_one(),
@@ -183,6 +182,14 @@ enum RouterNote {
     Failed(RouterError),
 }
 
+/// Entries that a task has read for the long queue of an agent.
+struct QueuePiece {
+    agent: String,
+    /// Position of the first entry.
+    from: u64,
+    entries: Result<Vec<Entry>, RouterError>,
+}
+
 /// Reads the records of earlier hosts and starts the router.
 ///
 /// # Errors
@@ -196,6 +203,7 @@ pub async fn start(
     state.results = results;
     let past = state.next;
     let (notes, noted) = mpsc::unbounded_channel();
+    let (pieces, read_pieces) = mpsc::unbounded_channel();
     let crowded = Arc::new(AtomicBool::new(true));
     let mut router = Router {
         context,
@@ -205,6 +213,8 @@ pub async fn start(
         open,
         left_open: VecDeque::new(),
         attempts: HashMap::new(),
+        refilling: HashSet::new(),
+        pieces,
         workers: Workers::new(),
         notes: notes.clone(),
         running: 0,
@@ -226,7 +236,7 @@ pub async fn start(
         }
     });
     let (workers, events) = mpsc::unbounded_channel();
-    let task = tokio::spawn(run(shared, inbox, noted, events));
+    let task = tokio::spawn(run(shared, inbox, noted, events, read_pieces));
     Ok(RouterHandle {
         commands,
         workers,
@@ -242,6 +252,7 @@ async fn run(
     mut inbox: mpsc::Receiver<RouterCommand>,
     mut noted: mpsc::UnboundedReceiver<RouterNote>,
     mut workers: mpsc::UnboundedReceiver<WorkerEvent>,
+    mut pieces: mpsc::UnboundedReceiver<QueuePiece>,
 ) -> Result<(), RouterError> {
     let mut ordered = shared.lock()?.context.ledger.ordered();
     loop {
@@ -272,6 +283,7 @@ async fn run(
                     None => router.stopping = Some(tokio::time::Instant::now()),
                 }
             }
+            Some(piece) = pieces.recv(), if !is_stopping => shared.lock()?.refill(piece)?,
             changed = ordered.changed() => {
                 if changed.is_err() {
                     return Err(shared.lock()?.context.ledger.stop_reason().into());
@@ -579,15 +591,14 @@ impl Router {
 
     /// Reads and routes new records, dispatches attempts, and answers callers whose flow has ended.
     fn advance(&mut self) -> Result<(), RouterError> {
-        let known = self.state.next;
         let actions = self.read()?;
         self.act(actions);
         self.sweep()?;
         let expired = self.state.wake(self.context.system.clock.now_ns());
         self.expire(&expired);
-        self.refill(self.state.next - known)?;
         self.continue_left_open()?;
         self.dispatch()?;
+        self.read_long_queues();
         self.crowded.store(self.state.is_crowded, Ordering::Relaxed);
         for flow in self.state.take_ended() {
             for waiter in self.waiters.remove(&flow).unwrap_or_default() {
@@ -610,51 +621,61 @@ impl Router {
         }
     }
 
-    /// Reads further events for agents whose queue window has plenty of room. It reads one piece at
-    /// a time, so that the router is never busy for long. `appended` is the number of new records
-    /// since the last piece. A smaller piece would never reach the end of the ledger.
-    fn refill(&mut self, appended: u64) -> Result<(), RouterError> {
+    /// Starts to read further events for agents whose queue window has plenty of room. Old entries
+    /// come from the disk, which must not delay the router. The task does not wait for a turn. Otherwise
+    /// other agents could append faster than it reads.
+    fn read_long_queues(&mut self) {
         if !self.state.has_long_queues {
-            return Ok(());
+            return;
         }
-        let piece = match usize::try_from(appended) {
-            Ok(appended) if self.running > 0 => READ_WINDOW.min(REFILL_WINDOW + appended),
-            _ => READ_WINDOW,
-        };
-        let mut refilled = Vec::new();
-        for (name, agent) in &mut self.state.agents {
+        self.state.has_long_queues = false;
+        for (name, agent) in &self.state.agents {
+            self.state.has_long_queues |= agent.queue.is_long();
             let Some(from) = agent.queue.refill_position() else {
                 continue;
             };
-            if !agent
-                .queue
-                .refill(name, &self.context.ledger.read(from, piece)?)
-            {
-                return Err(RouterError::Backlog(name.clone()));
+            if !self.refilling.insert(name.clone()) {
+                continue;
             }
-            refilled.push(name.clone());
+            let (ledger, pieces) = (self.context.ledger.clone(), self.pieces.clone());
+            let agent = name.clone();
+            self.context.threads.spawn(AgentLoad::Heavy, async move {
+                let entries =
+                    match catch_unwind(AssertUnwindSafe(|| ledger.read(from, READ_WINDOW))) {
+                        Ok(read) => read.map_err(RouterError::from),
+                        Err(_) => Err(RouterError::Panicked(
+                            "it panicked while it read a queue".to_owned(),
+                        )),
+                    };
+                // The receiver is dropped only when the host has ended.
+                let _ = pieces.send(QueuePiece {
+                    agent,
+                    from,
+                    entries,
+                });
+            });
         }
-        refilled.iter().for_each(|name| self.state.mark_busy(name));
-        self.state.has_long_queues = self
-            .state
-            .agents
-            .values()
-            .any(|agent| agent.queue.is_long());
+    }
+
+    /// Adds the events of a piece to the queue window of its agent.
+    fn refill(&mut self, piece: QueuePiece) -> Result<(), RouterError> {
+        let (name, entries) = (piece.agent, piece.entries?);
+        self.refilling.remove(&name);
+        // The window may have moved while the entries were read.
+        if let Some(agent) = self.state.agents.get_mut(&name)
+            && agent.queue.wants_any() == Some(piece.from)
+        {
+            if !agent.queue.refill(&name, &entries) {
+                return Err(RouterError::Backlog(name));
+            }
+            self.state.mark_busy(&name);
+        }
         Ok(())
     }
 
     fn until_next(&self) -> Duration {
         if self.is_full || self.stopping.is_some() {
             return CHECK_INTERVAL;
-        }
-        if self.state.has_long_queues
-            && self
-                .state
-                .agents
-                .values()
-                .any(|agent| agent.queue.refill_position().is_some())
-        {
-            return Duration::ZERO;
         }
         let now = self.context.system.clock.now_ns();
         let until = self
