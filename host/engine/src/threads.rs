@@ -32,18 +32,23 @@ const TASKS_BETWEEN_TIMERS: u32 = 2;
 /// The number of tasks that a thread runs before it looks for new ones. With a larger number, a new
 /// attempt would wait until each running attempt had many turns.
 const TASKS_BETWEEN_NEW_ONES: u32 = 2;
-/// The priority of the threads, as for `nice`. If the host's own threads have work, they get about
+/// The priority of the threads for heavy agents, as for `nice`. If the host's own threads have work, they get about
 /// three times as much time.
 const NICE: i32 = 5;
+/// The priority of the threads for light agents. They get twice as much time as those for heavy
+/// agents, and less than the host's own threads.
+const NICE_LIGHT: i32 = 2;
 /// The computing time after which an attempt has to take turns, and its agent is heavy. Most
 /// attempts end earlier.
 const ATTEMPT_TIME_WITHOUT_TURNS: Duration = Duration::from_millis(5);
-/// The period for which an agent's computing time is added up. The current and the previous period
+/// The period for which the load of an agent is remembered. The current and the previous period
 /// count.
 const PERIOD: Duration = Duration::from_secs(5);
-/// The computing time in one period after which an agent is heavy, and all its attempts take turns:
-/// 4 % of a core.
-const AGENT_TIME_WITHOUT_TURNS: Duration = Duration::from_millis(200);
+/// The computing time within one second after which an agent is heavy, and all its attempts take
+/// turns. A higher limit lets a flood of short attempts stay longer among the light agents. With a
+/// lower one, an agent with a hundred short attempts per second waits behind all heavy agents.
+const AGENT_TIME_WITHOUT_TURNS: Duration = Duration::from_millis(100);
+const SECOND: Duration = Duration::from_secs(1);
 
 /// How much an agent has computed recently. This decides which threads run its next attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,8 +75,8 @@ impl AgentThreads {
     /// Fails if the operating system does not provide the threads.
     pub fn new() -> io::Result<Self> {
         Ok(Self {
-            light: ThreadGroup::new("manes-light")?,
-            heavy: ThreadGroup::new("manes-heavy")?,
+            light: ThreadGroup::new("manes-light", NICE_LIGHT)?,
+            heavy: ThreadGroup::new("manes-heavy", NICE)?,
         })
     }
 
@@ -109,7 +114,7 @@ impl Drop for OwnedRuntime {
 }
 
 impl ThreadGroup {
-    fn new(name: &str) -> io::Result<Self> {
+    fn new(name: &str, nice: i32) -> io::Result<Self> {
         let host = Handle::current();
         if host.runtime_flavor() == RuntimeFlavor::CurrentThread {
             return Ok(Self {
@@ -122,7 +127,7 @@ impl ThreadGroup {
             .worker_threads(2 * cores())
             .event_interval(TASKS_BETWEEN_TIMERS)
             .global_queue_interval(TASKS_BETWEEN_NEW_ONES)
-            .on_thread_start(use_agent_priority)
+            .on_thread_start(move || lower_priority(nice))
             .enable_all()
             .build()?;
         Ok(Self {
@@ -132,12 +137,16 @@ impl ThreadGroup {
     }
 }
 
-/// Gives the calling thread the low priority of agents. Its new threads inherit this priority.
+/// Gives the calling thread the low priority of heavy agents. Its new threads inherit this priority.
 /// Long work in the background uses this, so that it does not displace agents.
 pub fn use_agent_priority() {
+    lower_priority(NICE);
+}
+
+fn lower_priority(nice: i32) {
     // A priority that is lower already must not be raised. After an error, the priority is unchanged.
-    if getpriority_process(None).is_ok_and(|nice| nice < NICE) {
-        let _lowered = setpriority_process(None, NICE);
+    if getpriority_process(None).is_ok_and(|current| current < nice) {
+        let _lowered = setpriority_process(None, nice);
     }
 }
 
@@ -213,12 +222,14 @@ struct AgentComputeTime {
     since: Instant,
     current: PeriodComputeTime,
     previous: PeriodComputeTime,
+    /// The start of the current second, and the computing time in it.
+    second: (Instant, Duration),
 }
 
 /// The computing time of an agent in one period.
 #[derive(Debug, Default, Clone, Copy)]
 struct PeriodComputeTime {
-    total: Duration,
+    busiest_second: Duration,
     longest_attempt: Duration,
 }
 
@@ -228,6 +239,7 @@ impl AgentComputeTime {
             since: Instant::now(),
             current: PeriodComputeTime::default(),
             previous: PeriodComputeTime::default(),
+            second: (Instant::now(), Duration::ZERO),
         }
     }
 
@@ -243,12 +255,19 @@ impl AgentComputeTime {
             self.since = now;
             self.current = PeriodComputeTime::default();
         }
-        self.current.total += time;
+        if now.saturating_duration_since(self.second.0) >= SECOND {
+            self.second = (now, Duration::ZERO);
+        }
+        self.second.1 += time;
+        self.current.busiest_second = self.current.busiest_second.max(self.second.1);
         self.current.longest_attempt = self.current.longest_attempt.max(attempt_time);
     }
 
     fn is_much(&self) -> bool {
-        self.current.total.max(self.previous.total) >= AGENT_TIME_WITHOUT_TURNS
+        self.current
+            .busiest_second
+            .max(self.previous.busiest_second)
+            >= AGENT_TIME_WITHOUT_TURNS
     }
 
     fn load(&self) -> AgentLoad {
@@ -356,6 +375,27 @@ mod tests {
             agent.add(agent.since, SHORT, SHORT);
         }
         assert_eq!(agent.load(), AgentLoad::Heavy);
+    }
+
+    #[test]
+    fn an_agent_with_a_steady_small_load_stays_light() {
+        let mut agent = AgentComputeTime::new();
+        let start = agent.since;
+        // 80 attempts per second for 20 seconds use 8 % of a core.
+        for attempt in 0..1_600 {
+            agent.add(start + SECOND * attempt / 80, SHORT, SHORT);
+            assert_eq!(agent.load(), AgentLoad::Light);
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn light_agents_have_a_higher_priority_than_heavy_ones() {
+        let threads = AgentThreads::new().unwrap();
+        let own = getpriority_process(None).unwrap();
+        for (load, nice) in [(AgentLoad::Light, NICE_LIGHT), (AgentLoad::Heavy, NICE)] {
+            let found = threads.spawn(load, async { getpriority_process(None) });
+            assert_eq!(found.await.unwrap(), Ok(nice.max(own)));
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]
