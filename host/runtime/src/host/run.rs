@@ -381,6 +381,8 @@ impl Host {
         }
         match host.deploy_all().await {
             Ok(()) => Ok(host),
+            // The router has ended, and its result says why.
+            Err(HostError::Stopped) => host.stop().await.and(Err(HostError::Stopped)),
             Err(error) => {
                 // No attempt was started yet. The original error matters, not an error from
                 // closing.

@@ -2,10 +2,12 @@
 
 use anyhow::{Context as _, Result, ensure};
 use manes_format::record::{EndStatus, RecordKind};
-use manes_ledger::Entry;
+use manes_ledger::{EmbeddedLedger, Entry, Ledger as _};
+use manes_system::System;
 use manes_tests::{TestHost, TestServer, view};
 use serde_json::json;
 use std::path::Path;
+use std::sync::Arc;
 
 /// An agent whose capability is loaded at the start, or not.
 fn waiting(loaded: bool) -> TestHost {
@@ -224,5 +226,16 @@ async fn an_attempt_that_was_cut_off_is_closed_as_interrupted_and_its_flow_ends(
     // The first host continues undisturbed. Its attempt ends when the server stops.
     server.stop().await;
     view::done_activation(&host.wait_for_end(&cut).await?)?;
+    Ok(())
+}
+
+/// `manes up` needs the reason: it stands by again if another host has taken over.
+#[tokio::test]
+async fn a_start_fails_with_the_error_of_its_ledger() -> Result<()> {
+    let ledger = Arc::new(EmbeddedLedger::in_memory(System::real())?);
+    ledger.close().await?;
+    let error = TestHost::script().start(ledger).await.err();
+    let error = format!("{:#}", error.context("the host has started")?);
+    ensure!(error.contains("the ledger is closed"), "{error}");
     Ok(())
 }
