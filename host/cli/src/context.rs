@@ -206,7 +206,7 @@ async fn start(
             let prover = CopyProver::new(paths::ledger(global), paths::home()?, wasm.clone());
             anyhow::Ok(Arc::new(worker.with_prover(Arc::new(prover))))
         });
-        let led = shared::lead(global, shared, worker.transpose()?).await?;
+        let led = shared::lead(global, shared, worker.transpose()?, has_led).await?;
         let ledger = Arc::new(led.ledger);
         let records: Arc<dyn Ledger> = ledger.clone();
         if led.is_taken_over || has_led {
@@ -282,7 +282,7 @@ pub(crate) async fn ledger(
     accept: RollbackPolicy,
 ) -> anyhow::Result<EmbeddedLedger> {
     if let Some(shared) = shared::connect_or_create(global)? {
-        return Ok(shared::lead(global, shared, None).await?.ledger);
+        return Ok(shared::lead(global, shared, None, false).await?.ledger);
     }
     let folder = paths::ledger(global);
     let home = paths::home()?;

@@ -164,11 +164,12 @@ pub(crate) struct LedLedger {
 }
 
 /// Keeps a copy of the ledger until this host leads it. Meanwhile, `worker` runs attempts for the host
-/// that leads.
+/// that leads. `has_led` is true if this process has led the ledger before.
 pub(crate) async fn lead(
     global: &Global,
     shared: SharedLedger,
     worker: Option<Arc<Worker>>,
+    has_led: bool,
 ) -> anyhow::Result<LedLedger> {
     let place = place(global)?;
     let folder = place.folder.clone();
@@ -184,6 +185,7 @@ pub(crate) async fn lead(
             worker,
             obstacle: Some(obstacle),
             address: address.unwrap_or_default(),
+            has_used_copy: has_led,
             ..StandbyNotes::default()
         };
         let ledger = shared.lead(&place, &host, &mut notes)?;
@@ -251,6 +253,10 @@ struct StandbyNotes {
     failures: u32,
     /// True after another host has led.
     has_followed: bool,
+    /// True after this process has had the copy open.
+    has_used_copy: bool,
+    /// True while another process has the copy open.
+    is_waiting: bool,
     /// Number of records in the last snapshot.
     stored: u64,
 }
@@ -318,7 +324,20 @@ impl StandbyObserver for StandbyNotes {
         }
     }
 
+    /// A running host releases its copy after a failure of the server, and a command can then take it.
+    fn waits_for_copy(&mut self) -> bool {
+        let waits = self.worker.is_some() && self.has_used_copy;
+        if waits && !std::mem::replace(&mut self.is_waiting, true) {
+            print_note!(
+                "another process has this machine's copy of the ledger open; this host waits"
+            );
+        }
+        waits
+    }
+
     fn has_grown(&mut self, copy: &LedgerCopy) {
+        self.has_used_copy = true;
+        self.is_waiting = false;
         if let Some(worker) = &self.worker
             && let Err(error) = worker.read_deployments(copy)
         {

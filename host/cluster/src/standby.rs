@@ -26,7 +26,7 @@ const SILENT_MAX: Duration = Duration::from_secs(2);
 /// Longest random time that is added, so that several hosts rarely try at the same moment.
 const RANDOM_MAX: Duration = Duration::from_millis(300);
 
-/// How often a host tries to open a copy that another process has open.
+/// How often a host tries to open a copy that another process has open, before it asks its observer.
 const LOCKED_MAX: u32 = 25;
 
 /// The state of a host that stands by.
@@ -48,6 +48,10 @@ pub trait StandbyObserver {
     fn is_cut_off(&mut self, error: &ClusterError);
     /// The copy has new records.
     fn has_grown(&mut self, copy: &LedgerCopy);
+    /// Another process has had the copy open for several seconds. Returns true to keep waiting.
+    fn waits_for_copy(&mut self) -> bool {
+        false
+    }
 }
 
 /// How long no leader has answered.
@@ -103,8 +107,10 @@ pub(crate) fn lead(
                 thread::sleep(ASK_EVERY);
             }
             // A command may be updating the copy at this moment.
-            Err(ClusterError::Open(OpenError::Locked { .. })) if locked < LOCKED_MAX => {
-                locked += 1;
+            Err(ClusterError::Open(OpenError::Locked { .. }))
+                if locked < LOCKED_MAX || observer.waits_for_copy() =>
+            {
+                locked = locked.saturating_add(1);
                 thread::sleep(ASK_EVERY);
                 continue;
             }

@@ -189,6 +189,32 @@ async fn a_host_stands_by_and_takes_over() {
 }
 
 #[tokio::test]
+async fn a_host_can_wait_until_another_process_releases_its_copy() {
+    /// Releases the copy when the host has reached its limit.
+    struct Releasing(Option<Follower>);
+    impl StandbyObserver for Releasing {
+        fn stands_by(&mut self, _: &StandbyStatus) {}
+        fn is_cut_off(&mut self, _: &ClusterError) {}
+        fn has_grown(&mut self, _: &LedgerCopy) {}
+        fn waits_for_copy(&mut self) -> bool {
+            self.0.take().is_some()
+        }
+    }
+    let first = TestHost::new(&Arc::default());
+    first.lead().close().await.unwrap();
+    let mut observer = Releasing(Some(first.follow().unwrap()));
+    let led = standby::lead(
+        &first.server,
+        &first.place,
+        &host("first"),
+        &mut observer,
+        true,
+    );
+    led.unwrap().close().await.unwrap();
+    assert!(observer.0.is_none());
+}
+
+#[tokio::test]
 async fn an_old_leader_writes_nothing_after_a_change() {
     let server = Arc::<SimulatedServer>::default();
     let (_first, old, second) = two_hosts(&server).await;
