@@ -14,6 +14,7 @@ use crate::{Seed, TestHost};
 use anyhow::{Context as _, Result};
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
+use manes_engine::threads::ComputeTurns;
 use manes_format::ids::Digest;
 use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions, OpenError, RollbackPolicy};
 use manes_runtime::host::{Host, PreparedManifest};
@@ -201,15 +202,19 @@ fn manifest() -> &'static Manifest {
     })
 }
 
-/// The providers that all simulated hosts share. WASI is compiled only once.
+/// The providers for one simulated host. WASI is compiled only once.
 fn providers() -> Arc<HostProviders> {
-    static PROVIDERS: OnceLock<Arc<HostProviders>> = OnceLock::new();
-    let providers = PROVIDERS.get_or_init(|| {
+    static PROVIDERS: OnceLock<HostProviders> = OnceLock::new();
+    let shared = PROVIDERS.get_or_init(|| {
         let providers = host_providers(engine());
         providers.wasi.prepare();
-        Arc::new(providers)
+        providers
     });
-    providers.clone()
+    let mut providers = shared.clone();
+    // The turns of the engine also count the real time of replays. An attempt would then wait for a
+    // turn that another simulation holds, and its simulated clock would jump to its deadline.
+    providers.quotas.turns = ComputeTurns::new();
+    Arc::new(providers)
 }
 
 pub(super) fn options(disk: &SimDisk) -> LedgerOptions {
