@@ -390,6 +390,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn light_agents_have_a_higher_priority_than_heavy_ones() {
+        const { assert!(NICE_LIGHT < NICE) };
         let threads = AgentThreads::new().unwrap();
         let own = getpriority_process(None).unwrap();
         for (load, nice) in [(AgentLoad::Light, NICE_LIGHT), (AgentLoad::Heavy, NICE)] {

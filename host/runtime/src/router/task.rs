@@ -187,6 +187,7 @@ struct QueuePiece {
     agent: String,
     /// Position of the first entry.
     from: u64,
+    /// The entries, without their bodies.
     entries: Result<Vec<Entry>, RouterError>,
 }
 
@@ -258,6 +259,12 @@ async fn run(
     loop {
         let (timer, is_stopping) = {
             let mut router = shared.lock()?;
+            // Each queue has at most one piece, and only `advance` requests the next one.
+            while router.stopping.is_none()
+                && let Ok(piece) = pieces.try_recv()
+            {
+                router.refill(piece)?;
+            }
             router.advance()?;
             if router.is_done() {
                 return Ok(());
@@ -265,8 +272,8 @@ async fn run(
             (router.until_next(), router.stopping.is_some())
         };
         // The branches are checked in this order, so that a simulated run is deterministic. No
-        // branch can starve: notes are few, commands are bounded, and new records are read in every
-        // round.
+        // branch can starve: notes are few, commands are bounded, and new records and pieces are
+        // read in every round.
         tokio::select! {
             biased;
             Some(note) = noted.recv() => shared.lock()?.handle_note(note)?,
@@ -640,13 +647,17 @@ impl Router {
             let (ledger, pieces) = (self.context.ledger.clone(), self.pieces.clone());
             let agent = name.clone();
             self.context.threads.spawn(AgentLoad::Heavy, async move {
-                let entries =
+                let mut entries =
                     match catch_unwind(AssertUnwindSafe(|| ledger.read(from, READ_WINDOW))) {
                         Ok(read) => read.map_err(RouterError::from),
                         Err(_) => Err(RouterError::Panicked(
                             "it panicked while it read a queue".to_owned(),
                         )),
                     };
+                // The queue needs only the envelopes, and many pieces can wait at the same time.
+                for entry in entries.iter_mut().flatten() {
+                    entry.body = None;
+                }
                 // The receiver is dropped only when the host has ended.
                 let _ = pieces.send(QueuePiece {
                     agent,
