@@ -199,17 +199,18 @@ async fn start(
         None => shared::connect_or_create(global)?,
     };
     let ledger: Arc<dyn Ledger> = if let Some(shared) = shared {
-        let has_led = role.as_ref().is_some_and(|role| role.has_led);
+        let history = role.as_ref().map(|role| role.history.clone());
+        let history = history.unwrap_or_default();
         let worker = role.map(|role| {
             let name = shared::this_host().to_string();
             let worker = Worker::new(name, wasm.clone(), providers.clone(), role.leaving)?;
             let prover = CopyProver::new(paths::ledger(global), paths::home()?, wasm.clone());
             anyhow::Ok(Arc::new(worker.with_prover(Arc::new(prover))))
         });
-        let led = shared::lead(global, shared, worker.transpose()?, has_led).await?;
-        let ledger = Arc::new(led.ledger);
+        let ledger = shared::lead(global, shared, worker.transpose()?, history.clone()).await?;
+        let ledger = Arc::new(ledger);
         let records: Arc<dyn Ledger> = ledger.clone();
-        if led.is_taken_over || has_led {
+        if history.has_seen_leader() {
             // The agents of the last leader continue, also if the files on this machine differ.
             let recorded =
                 manifest.with_recorded(&records, |digest| ledger.artifact_file(digest))?;
@@ -282,7 +283,7 @@ pub(crate) async fn ledger(
     accept: RollbackPolicy,
 ) -> anyhow::Result<EmbeddedLedger> {
     if let Some(shared) = shared::connect_or_create(global)? {
-        return Ok(shared::lead(global, shared, None, false).await?.ledger);
+        return shared::lead(global, shared, None, Arc::default()).await;
     }
     let folder = paths::ledger(global);
     let home = paths::home()?;

@@ -16,6 +16,7 @@ use manes_runtime::router::RouterSnapshot;
 use manes_runtime::workers::{Worker, WorkerEnd};
 use manes_system::System;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 
@@ -152,25 +153,44 @@ pub(crate) struct StandbyRole {
     pub(crate) shared: Option<SharedLedger>,
     /// The process runs attempts for that host. When this is true, it accepts no new ones.
     pub(crate) leaving: watch::Receiver<bool>,
-    /// True if this process has led the ledger before.
-    pub(crate) has_led: bool,
+    pub(crate) history: Arc<StandbyHistory>,
 }
 
-/// A ledger that this host leads now.
-pub(crate) struct LedLedger {
-    pub(crate) ledger: EmbeddedLedger,
-    /// True if this host followed another leader before.
-    pub(crate) is_taken_over: bool,
+/// What a process remembers when it starts its host again, for example after a failure of the server.
+#[derive(Default)]
+pub(crate) struct StandbyHistory {
+    /// True after this process has seen a running leader: another host, or its own.
+    has_seen_leader: AtomicBool,
+    /// True after this process has had the copy open.
+    has_used_copy: AtomicBool,
+}
+
+impl StandbyHistory {
+    pub(crate) fn note_leader(&self) {
+        self.has_seen_leader.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_seen_leader(&self) -> bool {
+        self.has_seen_leader.load(Ordering::Relaxed)
+    }
+
+    fn note_use_of_copy(&self) {
+        self.has_used_copy.store(true, Ordering::Relaxed);
+    }
+
+    fn has_used_copy(&self) -> bool {
+        self.has_used_copy.load(Ordering::Relaxed)
+    }
 }
 
 /// Keeps a copy of the ledger until this host leads it. Meanwhile, `worker` runs attempts for the host
-/// that leads. `has_led` is true if this process has led the ledger before.
+/// that leads.
 pub(crate) async fn lead(
     global: &Global,
     shared: SharedLedger,
     worker: Option<Arc<Worker>>,
-    has_led: bool,
-) -> anyhow::Result<LedLedger> {
+    history: Arc<StandbyHistory>,
+) -> anyhow::Result<EmbeddedLedger> {
     let place = place(global)?;
     let folder = place.folder.clone();
     let address = paths::shared_ledger(global)?.map(|address| address.to_string());
@@ -185,14 +205,12 @@ pub(crate) async fn lead(
             worker,
             obstacle: Some(obstacle),
             address: address.unwrap_or_default(),
-            has_used_copy: has_led,
+            history,
             ..StandbyNotes::default()
         };
         let ledger = shared.lead(&place, &host, &mut notes)?;
-        Ok::<_, ClusterError>(LedLedger {
-            ledger,
-            is_taken_over: notes.has_followed,
-        })
+        notes.history.note_use_of_copy();
+        Ok::<_, ClusterError>(ledger)
     });
     let led = tokio::select! {
         led = standby => led,
@@ -251,10 +269,7 @@ struct StandbyNotes {
     last: Option<StandbyStatus>,
     /// Number of failures of the server since this host last stood by.
     failures: u32,
-    /// True after another host has led.
-    has_followed: bool,
-    /// True after this process has had the copy open.
-    has_used_copy: bool,
+    history: Arc<StandbyHistory>,
     /// True while another process has the copy open.
     is_waiting: bool,
     /// Number of records in the last snapshot.
@@ -292,7 +307,9 @@ impl StandbyObserver for StandbyNotes {
             may_lead,
         } = status;
         let last = self.last.replace(status.clone());
-        self.has_followed |= leader.is_some();
+        if leader.is_some() {
+            self.history.note_leader();
+        }
         if let Some(leader) = leader
             && last.as_ref().and_then(|last| last.leader.as_ref()) != Some(leader)
         {
@@ -326,7 +343,7 @@ impl StandbyObserver for StandbyNotes {
 
     /// A running host releases its copy after a failure of the server, and a command can then take it.
     fn waits_for_copy(&mut self) -> bool {
-        let waits = self.worker.is_some() && self.has_used_copy;
+        let waits = self.worker.is_some() && self.history.has_used_copy();
         if waits && !std::mem::replace(&mut self.is_waiting, true) {
             print_note!(
                 "another process has this machine's copy of the ledger open; this host waits"
@@ -336,7 +353,7 @@ impl StandbyObserver for StandbyNotes {
     }
 
     fn has_grown(&mut self, copy: &LedgerCopy) {
-        self.has_used_copy = true;
+        self.history.note_use_of_copy();
         self.is_waiting = false;
         if let Some(worker) = &self.worker
             && let Err(error) = worker.read_deployments(copy)
@@ -351,5 +368,47 @@ impl StandbyObserver for StandbyNotes {
             Ok(past) => past.store(copy),
             Err(error) => tracing::debug!(%error, "cannot store the snapshot for a takeover"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use manes_engine::engine::WasmEngine;
+    use manes_format::ids::PublicKey;
+
+    fn worker() -> Arc<Worker> {
+        let wasm = WasmEngine::with_small_pool(None).unwrap();
+        let providers = crate::context::providers(&wasm);
+        let (_, leaving) = watch::channel(false);
+        Arc::new(Worker::new("test".to_owned(), wasm, providers, leaving).unwrap())
+    }
+
+    #[test]
+    fn a_leader_is_remembered_after_it_has_gone() {
+        let mut notes = StandbyNotes::default();
+        let history = notes.history.clone();
+        for (leader, has_seen_leader) in [(None, false), (Some(this_host()), true), (None, true)] {
+            notes.stands_by(&StandbyStatus {
+                leader,
+                key: PublicKey([7; 32]),
+                may_lead: true,
+            });
+            assert_eq!(history.has_seen_leader(), has_seen_leader);
+        }
+    }
+
+    #[tokio::test]
+    async fn only_a_host_that_has_used_its_copy_waits_for_it() {
+        let history = Arc::new(StandbyHistory::default());
+        let start = |worker| StandbyNotes {
+            worker,
+            history: history.clone(),
+            ..StandbyNotes::default()
+        };
+        assert!(!start(Some(worker())).waits_for_copy());
+        history.note_use_of_copy();
+        assert!(start(Some(worker())).waits_for_copy());
+        assert!(!start(None).waits_for_copy(), "a command must not wait");
     }
 }

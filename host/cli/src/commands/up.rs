@@ -5,7 +5,7 @@ use crate::client::{self, HostClient};
 use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
 use crate::output::{self, print_note};
-use crate::shared::StandbyRole;
+use crate::shared::{StandbyHistory, StandbyRole};
 use crate::{build, context, daily_verification, nats_events, paths, render, shared};
 use anyhow::Context as _;
 use manes_cluster::{LeaderService, RemoteListener, SharedLedger};
@@ -63,7 +63,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
     }
     build::refresh(&context::manifest(global)?).await?;
     let mut signals = Signals::new()?;
-    let mut has_led = false;
+    let history = Arc::new(StandbyHistory::default());
     let mut is_first = true;
     loop {
         let connected = shared::connect_or_create(global);
@@ -71,11 +71,11 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         let is_away = |error| !is_first && shared::is_temporary(error);
         if !connected.as_ref().is_err_and(is_away) {
             let shared = connected?;
-            let starting = start(global, &mut signals, shared.clone(), has_led);
+            let starting = start(global, &mut signals, shared.clone(), history.clone());
             match Box::pin(starting).await {
                 Ok(None) => break,
                 Ok(Some(host)) => {
-                    has_led = true;
+                    history.note_leader();
                     let ended = Box::pin(run(global, &args, host, shared, &mut signals)).await?;
                     if let Some(exit) = ended {
                         return Ok(exit);
@@ -103,13 +103,13 @@ async fn start(
     global: &Global,
     signals: &mut Signals,
     shared: Option<SharedLedger>,
-    has_led: bool,
+    history: Arc<StandbyHistory>,
 ) -> anyhow::Result<Option<Host>> {
     let (leave, leaving) = watch::channel(false);
     let role = StandbyRole {
         shared,
         leaving,
-        has_led,
+        history,
     };
     let mut starting = pin!(context::idle_host(global, Some(role)));
     tokio::select! {
