@@ -156,7 +156,7 @@ pub(crate) struct StandbyRole {
     pub(crate) history: Arc<StandbyHistory>,
 }
 
-/// What a process remembers when it starts its host again, for example after a failure of the server.
+/// The state that a process keeps between the starts of its host, for example after a failure of the server.
 #[derive(Default)]
 pub(crate) struct StandbyHistory {
     /// True after this process has seen a running leader: another host, or its own.
