@@ -1,58 +1,109 @@
 //! Instances use the same memory one after the other.
 //!
-//! Goal: an instance never finds data of an earlier one. Method: the first instance writes to its
-//! memory, the kernel moves that memory to swap, and the second instance reads it. On a machine
-//! without swap, the pages stay in place. The test then prints SKIPPED for this step, and only the
-//! rule in `clippy.toml` keeps the unsafe setting out.
+//! Goal: an instance never finds data of an earlier one. The engine asks the kernel which pages an instance has
+//! changed, and clears only these. So the answer must include pages that are in swap, or that the kernel is moving.
+//!
+//! Method: one instance fills its memory, and the next one compares the same memory with its initial content.
+//! `just test-fresh-memory` runs these tests with swap and with the rights that they need.
 
+use manes_engine::engine::WasmEngine;
 use manes_tests::host::fresh_engine;
+use manes_tests::skip;
 use rustix::mm::{Advice, madvise};
+use std::fs;
+use std::io::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use wasmtime::{Instance, Module, Result, Store};
 
 /// The first page of the memory comes from the module, and the others are empty.
 const MODULE: &str = r#"(module (memory (export "memory") 1) (data (i32.const 0) "initial"))"#;
+const NEED: &str = "run `./justw test-fresh-memory` as root";
+/// The number of instances while the kernel compacts memory.
+const INSTANCES: usize = 300_000;
+
+struct Instances {
+    engine: WasmEngine,
+    module: Module,
+    /// The address and the content of the first instance's memory.
+    first: Option<(usize, Vec<u8>)>,
+}
+
+impl Instances {
+    fn new() -> Result<Self> {
+        let engine = fresh_engine();
+        let module = Module::new(engine.engine(), wat::parse_str(MODULE)?)?;
+        Ok(Self {
+            engine,
+            module,
+            first: None,
+        })
+    }
+
+    /// Checks the memory of a new instance, fills it, and passes it to `before_end`.
+    fn next(&mut self, before_end: impl FnOnce(&mut [u8]) -> Result<()>) -> Result<()> {
+        let mut store = Store::new(self.engine.engine(), ());
+        store.set_fuel(u64::MAX)?;
+        store.set_epoch_deadline(u32::MAX.into());
+        let instance = Instance::new(&mut store, &self.module, &[])?;
+        let memory = instance.get_memory(&mut store, "memory");
+        let memory = memory.expect("an export").data_mut(&mut store);
+        let address = memory.as_ptr().addr();
+        let (first, initial) = self.first.get_or_insert_with(|| (address, memory.to_vec()));
+        assert_eq!(address, *first, "the slot is another one");
+        assert!(memory == initial, "bytes of the previous instance");
+        memory.fill(0xAB);
+        before_end(memory)
+    }
+}
 
 #[test]
 fn an_instance_finds_no_data_of_the_previous_one() -> Result<()> {
-    let engine = fresh_engine();
-    let module = Module::new(engine.engine(), wat::parse_str(MODULE)?)?;
-    let instantiate = || -> Result<_> {
-        let mut store = Store::new(engine.engine(), ());
-        store.set_fuel(u64::MAX)?;
-        store.set_epoch_deadline(u32::MAX.into());
-        let instance = Instance::new(&mut store, &module, &[])?;
-        let memory = instance.get_memory(&mut store, "memory");
-        Ok((store, memory.expect("the module exports its memory")))
-    };
+    let mut instances = Instances::new()?;
+    instances.next(|_| Ok(()))?;
+    instances.next(|_| Ok(()))
+}
 
-    let (mut store, memory) = instantiate()?;
-    let (address, initial) = (memory.data_ptr(&store), memory.data(&store).to_vec());
-    memory.data_mut(&mut store).fill(0xAB);
-    swap_out(memory.data_mut(&mut store))?;
-    drop(store);
-
-    let (store, memory) = instantiate()?;
-    assert_eq!(memory.data_ptr(&store), address, "the slot is another one");
-    let bytes = memory.data(&store).iter().zip(&initial);
-    let changed = bytes.filter(|(found, initial)| found != initial).count();
-    assert_eq!(changed, 0, "bytes of the previous instance");
-    Ok(())
+#[test]
+fn pages_in_swap_are_cleared() -> Result<()> {
+    // The first line is a heading.
+    if fs::read_to_string("/proc/swaps").map_or(0, |swaps| swaps.lines().count()) < 2 {
+        skip(NEED);
+        return Ok(());
+    }
+    let mut instances = Instances::new()?;
+    // The second instance gets pages that were cleared and kept, and the first one gets new pages.
+    instances.next(swap_out)?;
+    instances.next(swap_out)?;
+    instances.next(|_| Ok(()))
 }
 
 #[expect(unsafe_code, reason = "`madvise` has no safe form")]
 fn swap_out(memory: &mut [u8]) -> Result<()> {
-    // The first line is a heading.
-    if std::fs::read_to_string("/proc/swaps").map_or(0, |swaps| swaps.lines().count()) < 2 {
-        eprintln!("SKIPPED: this machine has no swap");
+    let (start, length) = (memory.as_mut_ptr().cast(), memory.len());
+    // SAFETY: the range is the borrowed memory, and this advice does not change its content.
+    Ok(unsafe { madvise(start, length, Advice::LinuxPageOut) }?)
+}
+
+#[test]
+fn pages_that_the_kernel_moves_are_cleared() -> Result<()> {
+    // Compaction slows the whole machine down, so it happens only on request.
+    if std::env::var_os("MANES_TEST_COMPACTION").is_none() {
+        skip(NEED);
         return Ok(());
     }
-    // SAFETY: the range is the borrowed memory, and this advice does not change its content.
-    unsafe {
-        madvise(
-            memory.as_mut_ptr().cast(),
-            memory.len(),
-            Advice::LinuxPageOut,
-        )?
-    };
-    Ok(())
+    let mut instances = Instances::new()?;
+    let mut compact = fs::File::create("/proc/sys/vm/compact_memory")?;
+    let has_ended = std::sync::Arc::new(AtomicBool::new(false));
+    let compacting = std::thread::spawn({
+        let has_ended = has_ended.clone();
+        move || {
+            while !has_ended.load(Ordering::Relaxed) {
+                compact.write_all(b"1").expect("a compaction");
+            }
+        }
+    });
+    let checked = (0..INSTANCES).try_for_each(|_| instances.next(|_| Ok(())));
+    has_ended.store(true, Ordering::Relaxed);
+    compacting.join().expect("the compaction works");
+    checked
 }

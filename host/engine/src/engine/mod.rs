@@ -26,7 +26,7 @@ use std::thread;
 use std::time::Duration;
 use thiserror::Error;
 use wasmtime::{
-    Cache, CacheConfig, CacheStore, Config, Engine, InstanceAllocationStrategy,
+    Cache, CacheConfig, CacheStore, Config, Enabled, Engine, InstanceAllocationStrategy,
     PoolingAllocationConfig,
 };
 
@@ -42,7 +42,9 @@ const SMALL_POOL_INSTANCES: u32 = 64;
 /// The address space for one memory. Only used pages take memory, and each attempt has its own
 /// limit.
 const POOL_MEMORY_BYTES: usize = 1 << 30;
-/// The part of a table that an unused slot of the pool clears and keeps for the next instance.
+/// The memory that an unused slot of the pool clears and keeps for the next instance. Most agents use less.
+const KEPT_MEMORY_BYTES: usize = 64 << 10;
+/// The same for a table.
 const KEPT_TABLE_BYTES: usize = 4 << 10;
 /// The same for a stack. An ordinary attempt uses 72 KiB of it, mostly for the host's own calls.
 const KEPT_STACK_BYTES: usize = 80 << 10;
@@ -221,9 +223,13 @@ fn pool(instances: u32) -> PoolingAllocationConfig {
     pool.max_memory_size(POOL_MEMORY_BYTES);
     pool.table_elements(limits::TABLE_ELEMENTS_MAX);
     pool.table_keep_resident(KEPT_TABLE_BYTES);
-    // A slot returns all pages of a guest's memory to the kernel. Keeping some is faster only with
-    // `pagemap_scan`, which is not safe: it does not clear pages that the kernel has swapped out or
-    // is moving. The next instance would find the data of the previous one there.
+    // Pages that stay in memory save page faults for the next instance. With this system call, wasmtime clears only
+    // the pages that were changed. Without the call, clearing takes longer than the page faults. A page that the call
+    // misses would show the data of one instance to the next, so run `just test-fresh-memory` after an update.
+    if PoolingAllocationConfig::is_pagemap_scan_available() {
+        pool.pagemap_scan(Enabled::Yes);
+        pool.linear_memory_keep_resident(KEPT_MEMORY_BYTES);
+    }
     pool
 }
 
