@@ -173,7 +173,8 @@ pub struct DeploymentBody {
     pub providers: BTreeMap<String, Digest>,
     /// Digest of each provider's component, by interface.
     pub provider_components: BTreeMap<String, Digest>,
-    /// Fingerprint of the engine: version, flags and target.
+    /// Fingerprint of the engine: version, flags and target. A capability runs in the engine of its agent, and gets
+    /// no new record when the engine changes.
     pub engine: Digest,
 }
 

@@ -158,7 +158,12 @@ impl Replayer {
         } else {
             Strictness::Exact
         };
-        let comparable = self.replacement.is_none() && body.engine == self.wasm.fingerprint();
+        // A resumed attempt has used its fuel in the engine of a later deployment.
+        let later = recorded.later_deployments.iter();
+        let later = later.filter_map(DeploymentBody::of).map(|body| body.engine);
+        let mut engines = later.chain([body.engine]);
+        let comparable =
+            self.replacement.is_none() && engines.all(|engine| engine == self.wasm.fingerprint());
         let envelope = &recorded.start.envelope;
         let grants = body.grants.clone();
         let recorded_deployment = Deployment::recorded(

@@ -1,45 +1,71 @@
 //! Goal: this version continues the ledgers of all releases, and loses or repeats no work.
 //!
 //! Method: each release has left a project in `tests/golden/releases`, with its components, keys and derived files. Its
-//! host was killed during an attempt. The built binary continues a copy of this project.
+//! host was killed during an attempt. The built binary continues a copy of this project. [`waiting`] does the same
+//! for work that waits, and [`programs`] builds the programs that were written for the SDKs of a release.
+
+mod programs;
+mod waiting;
 
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, copy, repository};
+use crate::shared::server::NatsServer;
 use crate::verifiers::check::{Verdict, python, rust};
 use serde_json::Value;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
 
 /// The copy of a golden project.
 struct Release {
     desk: Desk,
     /// The ids of its flows, by their state.
     flows: Value,
+    /// The folder of the ledger, or of this machine's copy of a shared ledger.
+    ledger: PathBuf,
+    /// The server of a shared ledger.
+    server: Option<NatsServer>,
+}
+
+fn golden(name: &str) -> PathBuf {
+    repository().join("tests/golden/releases").join(name)
 }
 
 impl Release {
     fn copy(version: &str) -> Self {
         let desk = Desk::new("");
-        copy(
-            &repository().join("tests/golden/releases").join(version),
-            desk.folder(),
-        );
+        copy(&golden(version), desk.folder());
+        let store = desk.folder().join("jetstream");
+        let server = store.exists().then(|| NatsServer::with_store(&store));
+        let ledger = match server {
+            Some(_) => desk.home().join("copies/orders"),
+            None => desk.ledger(),
+        };
         for entry in fs::read_dir(desk.home().join("keys")).expect("keys") {
             let path = entry.expect("a file").path();
             // Git does not keep these permissions.
             fs::set_permissions(&path, Permissions::from_mode(0o600)).expect("set");
             // A host uses the derived files only for the folder that the lock names.
             if path.extension().is_some_and(|ending| ending == "lock") {
-                fs::write(path, desk.ledger().display().to_string()).expect("written");
+                fs::write(path, ledger.display().to_string()).expect("written");
             }
         }
         let flows = fs::read(desk.folder().join("flows.json")).expect("flows");
         let flows = serde_json::from_slice(&flows).expect("JSON");
-        Self { desk, flows }
+        Self {
+            desk,
+            flows,
+            ledger,
+            server,
+        }
     }
 
     fn manes(&self, arguments: &[&str]) -> Cmd {
-        Cmd::manes(&self.desk).args(arguments)
+        let manes = match &self.server {
+            Some(server) => Cmd::bare(&self.desk).args(["--ledger", &server.ledger("", "orders")]),
+            None => Cmd::manes(&self.desk),
+        };
+        manes.args(arguments)
     }
 
     fn id(&self, name: &str) -> &str {
@@ -60,9 +86,13 @@ impl Release {
         flow
     }
 
+    fn checkpoint(&self) -> String {
+        fs::read_to_string(self.ledger.join("checkpoint")).expect("a checkpoint")
+    }
+
     /// Both verifiers accept the ledger, and it extends `checkpoint`.
     fn verify(&self, checkpoint: &str) {
-        let (ledger, held) = (self.desk.ledger(), [checkpoint.to_owned()]);
+        let (ledger, held) = (self.ledger.clone(), [checkpoint.to_owned()]);
         let first = rust(&ledger, &held);
         let second = python(&[ledger], &held, self.desk.folder());
         for verdict in second.into_iter().flatten().chain([first]) {
@@ -74,8 +104,7 @@ impl Release {
 /// Continues the work that all releases have. `more` runs while the host is up.
 fn continues(version: &str, more: impl FnOnce(&Release)) {
     let release = Release::copy(version);
-    let checkpoint =
-        fs::read_to_string(release.desk.ledger().join("checkpoint")).expect("a checkpoint");
+    let checkpoint = release.checkpoint();
     release.verify(&checkpoint);
     release.finish("done");
     assert_eq!(release.flow("interrupted")["status"], "open");

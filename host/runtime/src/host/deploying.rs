@@ -391,6 +391,7 @@ impl Host {
             settings,
         );
         let status = plan.status(name);
+        let body = registry.keep_engine(body, status);
         let deployment = self.change(registry, plan, body, status);
         if status == ACTIVE {
             let capability = ComponentCapability {
@@ -531,6 +532,7 @@ impl Host {
             status,
             is_agent,
             body: digest,
+            capability_engine: (!is_agent).then_some(body.engine),
             leaf,
             index: 0,
         };

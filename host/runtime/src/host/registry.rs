@@ -44,6 +44,8 @@ pub(super) struct RecordedDeployment {
     pub(super) status: u64,
     pub(super) is_agent: bool,
     pub(super) body: Digest,
+    /// The engine in the body, if the record is about a capability.
+    pub(super) capability_engine: Option<Digest>,
     pub(super) leaf: Digest,
     pub(super) index: u64,
 }
@@ -56,9 +58,12 @@ impl Registry {
             if let (RecordKind::Deployment, Some(name)) =
                 (entry.envelope.kind(), entry.envelope.agent.clone())
             {
+                let is_agent = entry.envelope.principal.as_deref() == Some(AGENT);
+                let capability = (!is_agent).then(|| DeploymentBody::of(&entry)).flatten();
                 let recorded = RecordedDeployment {
                     status: entry.envelope.status.unwrap_or(ACTIVE),
-                    is_agent: entry.envelope.principal.as_deref() == Some(AGENT),
+                    is_agent,
+                    capability_engine: capability.map(|body| body.engine),
                     body: Digest::of(entry.body.as_deref().unwrap_or_default()),
                     leaf: entry.leaf,
                     index: entry.index,
@@ -74,6 +79,25 @@ impl Registry {
     pub(super) fn known(&self, name: &str, status: u64, body: &Digest) -> Option<Digest> {
         let recorded = self.recorded.get(name)?;
         (recorded.status == status && recorded.body == *body).then_some(recorded.leaf)
+    }
+
+    /// Returns the body of a capability's last record if only its engine differs from `body`, and `body` otherwise.
+    ///
+    /// Deployments of agents pin the records of their capabilities. A new record would keep every open attempt from
+    /// continuing after an upgrade, although the capability is the same. The record of the agent has the new engine.
+    pub(super) fn keep_engine(&self, body: DeploymentBody, status: u64) -> DeploymentBody {
+        let recorded = self.recorded.get(&body.name);
+        let Some(engine) = recorded.and_then(|recorded| recorded.capability_engine) else {
+            return body;
+        };
+        let kept = DeploymentBody {
+            engine,
+            ..body.clone()
+        };
+        match self.known(&kept.name, status, &Digest::of(&kept.encode())) {
+            Some(_) => kept,
+            None => body,
+        }
     }
 }
 

@@ -40,8 +40,8 @@ impl Host {
             let Some(capabilities) = same_providers(&body, active) else {
                 continue;
             };
-            // Fuel that was used under another engine cannot be compared with fuel under this one.
-            if body.engine != self.wasm.fingerprint() || !can_resume(&body.grants, &active.grants) {
+            // The engine may be another one: the attempt runs from its start, and must follow its records.
+            if !can_resume(&body.grants, &active.grants) {
                 continue;
             }
             let Some(loaded) = self.stored_component(body.component).await? else {

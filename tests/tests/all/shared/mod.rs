@@ -10,7 +10,7 @@ mod credentials;
 mod faults;
 mod hosts;
 mod restore;
-mod server;
+pub(crate) mod server;
 
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up};

@@ -1,7 +1,7 @@
 //! NATS servers of a test's own: one server, or three that can be paused and cut off.
 
 use crate::cli::cmd::{Cmd, until};
-use crate::cli::desk::repository;
+use crate::cli::desk::{copy, repository};
 use serde_json::{Value, json};
 use std::fs;
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
@@ -23,7 +23,17 @@ pub(crate) struct NatsServer {
 impl NatsServer {
     /// Starts a server with JetStream and these further settings.
     pub(crate) fn start(settings: &str) -> Self {
+        Self::start_in(tempfile::tempdir().expect("a temporary folder"), settings)
+    }
+
+    /// Starts a server with a copy of the messages in `store`.
+    pub(crate) fn with_store(store: &Path) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
+        copy(store, &folder.path().join("jetstream"));
+        Self::start_in(folder, "")
+    }
+
+    fn start_in(folder: TempDir, settings: &str) -> Self {
         let process = start(folder.path(), settings, 0);
         let mut server = Self {
             process,
@@ -295,6 +305,9 @@ impl NatsClient {
 fn program() -> &'static PathBuf {
     static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
     PROGRAM.get_or_init(|| {
+        // Tests in other processes must not install it at the same time.
+        let lock = fs::File::create(repository().join("target/nats.lock")).expect("a file");
+        lock.lock().expect("a lock");
         let script = repository().join("tests/nats/server.py");
         let found = Cmd::program("python3").arg(script).arg("--install").ok();
         found.stdout.trim().into()
