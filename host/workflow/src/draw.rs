@@ -2,6 +2,7 @@
 
 use crate::recipient::Recipient;
 use crate::step::{Names, Step, TIMES, Target, Workflow};
+use crate::take::Take;
 use serde::Serialize;
 use std::fmt::Write as _;
 
@@ -14,6 +15,11 @@ pub struct DrawnStep<'a> {
     targets: Vec<&'a String>,
     /// The rules of the step, in words.
     rules: Vec<String>,
+    /// The number of answers with which the step can succeed. `None` if it needs all of them.
+    enough: Option<usize>,
+    /// The name of the step that is done if this step fails.
+    #[serde(rename = "else")]
+    otherwise: Option<&'a str>,
 }
 
 /// Arranges the steps in rows.
@@ -29,6 +35,8 @@ pub fn arrange(workflow: &Workflow) -> Vec<DrawnStep<'_>> {
             row,
             targets: step.targets.iter().collect(),
             rules: rules(workflow, place, step),
+            enough: step.take.as_ref().and_then(Take::enough),
+            otherwise: step.otherwise.as_deref(),
         });
     }
     drawn

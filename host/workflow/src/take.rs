@@ -129,6 +129,16 @@ impl Take {
         }
     }
 
+    /// The number of answers with which a step can succeed. `None` if it needs all of them.
+    pub(crate) const fn enough(&self) -> Option<usize> {
+        match self {
+            Self::All => None,
+            Self::First(count) | Self::Agree(count, _) => Some(*count),
+            Self::Most(_) | Self::Least(_) | Self::Greatest(_) => Some(1),
+            Self::Sum(_) | Self::Merge => Some(0),
+        }
+    }
+
     /// The answer of a step, when no task is missing.
     pub(crate) fn answer(&self, outcomes: &[Outcome]) -> Result<Json, String> {
         let failure = outcomes.iter().find_map(|outcome| match outcome {

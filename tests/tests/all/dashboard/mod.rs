@@ -8,6 +8,7 @@
 mod access;
 mod pages;
 mod text;
+mod workflows;
 
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, Up};

@@ -44,55 +44,6 @@ fn a_flow_can_be_stepped_through_with_keys() {
 }
 
 #[test]
-fn a_run_of_a_workflow_is_shown_on_its_drawing() {
-    let example = repository().join("examples/refund");
-    let manifest = std::fs::read_to_string(example.join("manes.toml")).expect("a manifest");
-    let guests = repository().join("guests").display().to_string();
-    let desk = Desk::new(&manifest.replace("../../guests", &guests));
-    std::fs::create_dir(desk.folder().join("shop")).expect("a folder");
-    std::fs::copy(example.join("model.toml"), desk.folder().join("model.toml")).expect("a copy");
-    let up = desk.up();
-    let order = json!({ "order": "X1", "amount": 12 }).to_string();
-    Cmd::manes(&desk).args(["run", "refund", &order]).exits(3);
-    let Some(mut browser) = open(&up) else { return };
-    browser.until("document.querySelectorAll('.step').length == 4");
-    let steps = browser.text(".steps");
-    for words in [
-        "vote",
-        "takes 2 of ok = true",
-        "not done",
-        "failed",
-        "undone by the tool shop/charge",
-    ] {
-        assert!(steps.contains(words), "{words} is not in: {steps}");
-    }
-    browser.js("document.querySelector('.step.failed').click()");
-    browser.until("document.querySelector('.moment h2')?.textContent.includes('shop/close')");
-    check_console(&mut browser);
-    up.terminate();
-}
-
-#[test]
-fn a_proof_is_drawn_as_a_step_of_its_own() {
-    let pattern = repository().join("host/build/templates/patterns/proof");
-    let manifest = std::fs::read_to_string(pattern.join("manes.toml.in")).expect("a manifest");
-    let desk = Desk::new(&manifest);
-    std::fs::copy(
-        pattern.join("model.toml.in"),
-        desk.folder().join("model.toml"),
-    )
-    .expect("a copy");
-    let up = desk.up();
-    Cmd::manes(&desk).args(["run", "pay", "2 chairs"]).ok();
-    let Some(mut browser) = open(&up) else { return };
-    browser.until("document.querySelectorAll('.step').length == 4");
-    let done = "[...document.querySelectorAll('.step.done b')].map((name) => name.textContent)";
-    assert_eq!(browser.js(done), json!(["accountant", "proof", "clerk"]));
-    check_console(&mut browser);
-    up.terminate();
-}
-
-#[test]
 fn a_denied_call_is_shown_first_with_the_line_that_would_allow_it() {
     let desk = Desk::csv();
     let up = desk.up();
@@ -250,7 +201,7 @@ fn axe() -> Option<String> {
 #[test]
 fn all_pages_are_accessible_and_fit_on_small_screens() {
     let Some(axe) = axe() else {
-        eprintln!("skipped: this test needs `just setup-browser`");
+        manes_tests::skip("run `./justw setup-browser`");
         return;
     };
     let desk = Desk::csv();
