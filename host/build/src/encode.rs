@@ -8,7 +8,7 @@ use wac_graph::{CompositionGraph, EncodeOptions};
 use wasmparser::BinaryReader;
 use wit_component::ComponentEncoder;
 
-/// Implements `manes:http/client` with `wasi:http`. `just http-client` builds it from
+/// Implements `manes:http/client` with `wasi:http`. `just components` builds it from
 /// `guests/capabilities/http-client`.
 const HTTP_CLIENT: &[u8] = include_bytes!("../http-client.wasm");
 const HTTP_INTERFACE: &str = "manes:http/client@";

@@ -4,7 +4,7 @@
 //! Method: the built binary runs a manifest that grants nothing but a topic. Each program reads the
 //! sources of differences between two runs (clock, randomness, hash seeds, environment) and makes
 //! the calls that std makes by itself. Python's component comes from `just setup-languages`, which
-//! needs a network. Where it is missing, its tests print SKIPPED and pass, unless
+//! needs a network. Where it is missing, its tests are skipped, unless
 //! `MANES_TEST_LANGUAGES` is set.
 
 mod projects;
@@ -14,21 +14,16 @@ use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, component};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use std::sync::Once;
 
 /// Python's component, if it was built here.
 fn python() -> Option<PathBuf> {
     let path = tools::python_component();
     if path.is_file() {
-        // Compiling Python's interpreter takes most of a minute, so it is done once for all tests.
-        static COMPILED: Once = Once::new();
-        COMPILED.call_once(|| {
-            drop(run(
-                &desk(&path, "python.asked", "python.answered", ""),
-                "python.asked",
-                "{}",
-            ))
-        });
+        // Compiling Python's interpreter takes long. The first test does it, and the others wait for the cache.
+        let lock = std::fs::File::create(path.with_extension("lock")).expect("a file");
+        lock.lock().expect("a lock");
+        let desk = desk(&path, "python.asked", "python.answered", "");
+        run(&desk, "python.asked", "{}");
         return Some(path);
     }
     tools::skip(&path);

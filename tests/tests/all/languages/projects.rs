@@ -5,6 +5,8 @@
 use super::tools;
 use crate::cli::cmd::{Cmd, Ran};
 use crate::cli::desk::{Desk, component, copy, repository};
+use manes_format::ids::Digest;
+use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -232,30 +234,38 @@ fn the_tests_of_each_sdk_pass() {
     }
 }
 
-/// The files depend on the folder of the compiler's libraries, so they are not compared byte by byte.
+/// The bytes of a component depend on the version of the compiler. So `just components` lists the hashes of the
+/// components and of all their sources, and the test compares these hashes.
 #[test]
 fn the_components_in_manes_are_built_from_their_sources() {
-    for (stored, built, command) in [
-        ("http-client", "http_client", "just http-client"),
-        ("workflow", "workflow", "just components"),
-        ("role", "role", "just components"),
+    let listed = repository().join("host/build/components.sha256");
+    let listed = std::fs::read_to_string(listed).expect("the hashes");
+    let files: BTreeMap<&str, &str> = listed
+        .lines()
+        .map(|line| line.split_once("  ").expect("a hash and a file"))
+        .map(|(hash, file)| (file, hash))
+        .collect();
+    for (name, kind) in [
+        ("http-client", "capabilities"),
+        ("workflow", "agents"),
+        ("role", "agents"),
     ] {
-        let stored = repository().join(format!("host/build/{stored}.wasm"));
-        let built = component(built);
-        let shape = |path: &Path| {
-            let desk = Desk::new("");
-            let inspect = Cmd::bare(&desk).args(["inspect", "--functions"]).arg(path);
-            let shape = inspect.json();
-            (shape["imports"].clone(), shape["exports"].clone())
-        };
-        assert_eq!(shape(&stored), shape(&built), "run `{command}`");
-        let size = |path: &Path| std::fs::metadata(path).expect("a file").len();
-        let (stored, built) = (size(&stored), size(&built));
-        assert!(
-            stored.abs_diff(built) * 50 < stored,
-            "run `{command}`: {stored} and {built} bytes"
-        );
+        let source = format!("guests/{kind}/{name}/src/lib.rs");
+        for file in [format!("host/build/{name}.wasm"), source] {
+            assert!(files.contains_key(file.as_str()), "{file} has no hash");
+        }
     }
+    let is_unchanged = |file: &str, hash: &str| {
+        let bytes = std::fs::read(repository().join(file));
+        bytes.is_ok_and(|bytes| Digest::of(&bytes).to_string() == hash)
+    };
+    let mut changed = files;
+    changed.retain(|file, hash| !is_unchanged(file, hash));
+    assert!(
+        changed.is_empty(),
+        "run `./justw components`, because these files have changed: {:?}",
+        changed.keys()
+    );
 }
 
 /// A source file with an agent that sends a request.

@@ -27,7 +27,7 @@ pub(crate) fn skip(file: &Path) {
         std::env::var_os("MANES_TEST_LANGUAGES").is_none(),
         "{missing}"
     );
-    eprintln!("SKIPPED: {missing}");
+    manes_tests::skip("run `./justw setup-languages`");
 }
 
 /// The folders with programs for the unit tests of a project.
