@@ -2,7 +2,7 @@
 //! reference.
 
 use super::live::{IN_FLIGHT, folder, relay, submit};
-use super::{BenchRow, dashboard, process};
+use super::{BenchRow, Target, dashboard, process};
 use anyhow::{Context as _, Result, ensure};
 use manes_tests::TestHost;
 use std::process::{Child, Command, Stdio};
@@ -129,33 +129,33 @@ pub(crate) async fn measure(flows: u64) -> Result<Vec<BenchRow>> {
         many.time(&["flow", &many.flow])?,
         few.time(&["flow", &few.flow])?,
     );
-    add("manes flow ID", "ms", "<= 50", flow_times);
+    add("manes flow ID", "ms", Target::AtMost(5.0), flow_times);
     let list = ["flows", "--last", "20"];
     add(
         "manes flows --last 20",
         "ms",
-        "<= 50",
+        Target::AtMost(5.0),
         (many.time(&list)?, few.time(&list)?),
     );
     add(
         "manes dead",
         "ms",
-        "<= 50",
+        Target::AtMost(5.0),
         (many.time(&["dead"])?, few.time(&["dead"])?),
     );
     let replay_times = (
         many.time(&["replay", &many.flow])?,
         few.time(&["replay", &few.flow])?,
     );
-    add("manes replay ID", "ms", "<= 11", replay_times);
+    add("manes replay ID", "ms", Target::AtMost(1.2), replay_times);
     if let (Some(many), Some(few)) = (
         dashboard::pages(many.folder.path(), &many.flow)?,
         dashboard::pages(few.folder.path(), &few.flow)?,
     ) {
         let targets = [
-            ("new page of the dashboard", ""),
-            ("list in the dashboard", "<= 200"),
-            ("flow in the dashboard", "<= 200"),
+            ("new page of the dashboard", Target::None),
+            ("list in the dashboard", Target::AtMost(4.0)),
+            ("flow in the dashboard", Target::AtMost(4.0)),
         ];
         for ((what, target), times) in targets.into_iter().zip(many.into_iter().zip(few)) {
             add(what, "ms", target, times);
@@ -166,19 +166,19 @@ pub(crate) async fn measure(flows: u64) -> Result<Vec<BenchRow>> {
     add(
         "start after a clean stop",
         "ms",
-        "<= 100",
+        Target::AtMost(4.0),
         (many_clean, few_clean),
     );
     add(
         "start after a crash",
         "ms",
-        "<= 500",
+        Target::AtMost(19.0),
         (many_crashed, few_crashed),
     );
     add(
         "memory after the start",
         "MiB",
-        "<= 60",
+        Target::AtMost(1.6),
         (many_memory, few_memory),
     );
     Ok(rows)

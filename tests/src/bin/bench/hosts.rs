@@ -42,7 +42,7 @@ impl Machine {
     }
 
     pub(crate) fn command(&self, args: &[&str]) -> Command {
-        let program = components::root().join("target/release/manes");
+        let program = components::binary("manes");
         let mut command = match self.core {
             Some(core) => {
                 let mut command = Command::new("taskset");

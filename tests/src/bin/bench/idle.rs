@@ -1,7 +1,7 @@
 //! Measures the memory of idle agents.
 
 use super::live::{folder, relay};
-use super::{BenchRow, process};
+use super::{BenchRow, Target, process};
 use anyhow::Result;
 use manes_tests::TestHost;
 use std::time::Duration;
@@ -40,7 +40,7 @@ pub(crate) fn measure(agents: usize) -> Result<BenchRow> {
     let mut row = BenchRow::new(
         format!("memory of each of {agents} idle agents"),
         "KiB",
-        "<= 4",
+        Target::AtMost(27.0),
         "its part of the manifest, KiB",
     );
     row.add((

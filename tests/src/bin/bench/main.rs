@@ -1,5 +1,5 @@
 //! `bench [--rounds N] [--agents N] [--flows N] [--json FILE]` measures the speed of a host. Each
-//! row has a reference value, measured in the same run.
+//! row has a reference value, measured in the same run, and its target is a ratio to this value.
 //!
 //! Each round measures every row once, in the same order. The table shows the median and the range
 //! of all rounds. The rows about idle agents and about history are measured once, with `--agents`
@@ -33,6 +33,26 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 /// The number of calls of a long flow.
 const CALLS: usize = 5_000;
 
+/// The wanted ratio of a value to its reference.
+#[derive(Debug, Clone, Copy, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Target {
+    AtMost(f64),
+    AtLeast(f64),
+    None,
+}
+
+impl Target {
+    fn verdict(self, ratio: f64) -> String {
+        let missed = |is_met| if is_met { "" } else { " MISSED" };
+        match self {
+            Self::AtMost(most) => format!("<= {most}{}", missed(ratio <= most)),
+            Self::AtLeast(least) => format!(">= {least}{}", missed(ratio >= least)),
+            Self::None => String::new(),
+        }
+    }
+}
+
 /// One line of the table.
 #[derive(Debug, Serialize)]
 struct BenchRow {
@@ -43,14 +63,14 @@ struct BenchRow {
     /// The description of the reference, which is measured in the same rounds.
     reference: &'static str,
     reference_values: Vec<f64>,
-    target: &'static str,
+    target: Target,
 }
 
 impl BenchRow {
     fn new(
         what: impl Into<String>,
         unit: &'static str,
-        target: &'static str,
+        target: Target,
         reference: &'static str,
     ) -> Self {
         Self {
@@ -73,9 +93,12 @@ impl BenchRow {
         let range = format!("{low:.2}-{high:.2}");
         let value = format!("{:.2} {}", median(&self.values), self.unit);
         let reference = median(&self.reference_values);
+        let ratio = median(&self.values) / reference;
         println!(
-            "{:<48} {value:>14} {range:>17}  {:<8} {:<40} {reference:>9.2}",
-            self.what, self.target, self.reference
+            "{:<56} {value:>16} {range:>17}  {:<42} {reference:>9.2} {ratio:>7.2}  {}",
+            self.what,
+            self.reference,
+            self.target.verdict(ratio)
         );
     }
 }
@@ -107,31 +130,31 @@ fn main() -> Result<()> {
         BenchRow::new(
             "activation with one recorded call, in memory",
             "us",
-            "<= 60",
+            Target::AtMost(6.7),
             "instance of the same component, us",
         ),
         BenchRow::new(
             "pipeline of six agents, durable, p50",
             "ms",
-            "<= 1",
+            Target::AtMost(8.0),
             "write of 4 KiB and fdatasync, p50, ms",
         ),
         BenchRow::new(
             "the same with 64 flows in flight",
             "flows/s",
-            ">= 4000",
+            Target::AtLeast(0.5),
             "fdatasync calls per second",
         ),
         BenchRow::new(
             "one event to 1,000 agents, durable",
             "ms",
-            "<= 45",
+            Target::AtMost(5.0),
             "1,000 instances on one core, ms",
         ),
         BenchRow::new(
             "1,000 tasks of one agent, durable",
             "ms",
-            "<= 2x",
+            Target::AtMost(2.0),
             "one event to 1,000 agents, ms",
         ),
     ];
@@ -160,7 +183,7 @@ fn main() -> Result<()> {
             let mut row = BenchRow::new(
                 format!("step in the dashboard, flow of {CALLS} calls"),
                 "ms",
-                "<= 150",
+                Target::AtMost(7.0),
                 "the same with 1 % of the calls",
             );
             row.add((many, few));
@@ -194,8 +217,8 @@ fn nats() -> Result<()> {
 
 fn print_head() {
     println!(
-        "{:<48} {:>14} {:>17}  {:<8} {:<40} {:>9}",
-        "work", "median", "range", "target", "reference", "median"
+        "{:<56} {:>16} {:>17}  {:<42} {:>9} {:>7}  target",
+        "work", "median", "range", "reference", "median", "ratio"
     );
 }
 

@@ -1,7 +1,7 @@
 //! Measures the memory of agents.
 
 use super::live::{folder, submit_json};
-use super::{BenchRow, median};
+use super::{BenchRow, Target, median};
 use anyhow::{Context as _, Result};
 use manes_tests::{RunningHost, TestHost};
 use rusqlite::{Connection, params};
@@ -99,19 +99,19 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
         BenchRow::new(
             "get from the memory, recorded",
             "us",
-            "<= 5x",
+            Target::AtMost(5.0),
             "plain read in SQLite, us",
         ),
         BenchRow::new(
             format!("search {ENTRIES} entries for a rare word"),
             "ms",
-            "",
+            Target::None,
             "attempt without calls, ms",
         ),
         BenchRow::new(
             "the same for a word in each entry",
             "ms",
-            "",
+            Target::None,
             "attempt without calls, ms",
         ),
     ];

@@ -1,10 +1,10 @@
 //! Measures a ledger that several hosts share on a NATS server. The references do the same work with
 //! plain messages of JetStream, or with a ledger in a folder.
 
-use super::BenchRow;
 use super::hosts::{self, Machine, TwoHosts};
 use super::live::{self, CROWD, STAGES, relay};
 use super::process::stop;
+use super::{BenchRow, Target};
 use anyhow::{Context as _, Result, ensure};
 use async_nats::jetstream::consumer::{AckPolicy, pull};
 use async_nats::jetstream::{self, Context, stream};
@@ -50,7 +50,7 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "events through one agent",
         "events/s",
-        ">= 0.7x",
+        Target::AtLeast(0.7),
         "plain messages per second",
         (events(shared).await?, bare_events(&bare).await?),
     );
@@ -58,7 +58,7 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "pipeline of six agents, p50",
         "ms",
-        "<= 1.5x",
+        Target::AtMost(1.5),
         "plain messages through six steps, ms",
         (pipeline(shared).await?, bare_pipeline(&bare).await?),
     );
@@ -72,7 +72,7 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "one event to 1,000 agents",
         "ms",
-        "<= 3x",
+        Target::AtMost(3.0),
         "the same on a ledger in a folder, ms",
         (crowd(shared).await?, crowd(Arc::new(embedded)).await?),
     );
@@ -80,7 +80,7 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "agents that compute, on two hosts with one core each",
         "s",
-        "<= 0.56x",
+        Target::AtMost(0.56),
         "the same on one host, s",
         (
             hosts::computing(folder.path(), &address, "two", 2)?,
@@ -90,7 +90,7 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "six plain programs that compute, on two cores",
         "s",
-        "",
+        Target::None,
         "the same on one core, s",
         (hosts::computing_alone(2)?, hosts::computing_alone(1)?),
     );
@@ -98,14 +98,14 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "an answer after the leader was killed",
         "ms",
-        "<= 1000",
+        Target::AtMost(200.0),
         "an answer before that, ms",
         hosts.next_commit().await?,
     );
     add(
         "an attempt of a killed host continues on another host",
         "ms",
-        "<= 4000",
+        Target::AtMost(330.0),
         "an attempt begins, ms",
         hosts.next_attempt().await?,
     );
@@ -113,7 +113,7 @@ pub(crate) async fn measure() -> Result<Vec<BenchRow>> {
     add(
         "a new host copies and verifies a ledger of 1 GB",
         "s",
-        "",
+        Target::None,
         "a plain program reads its messages, s",
         join(folder.path(), &address, &bare).await?,
     );

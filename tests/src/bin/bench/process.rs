@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// Returns a command for the ledger in `folder`.
 pub(crate) fn command(folder: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(components::root().join("target/release/manes"));
+    let mut command = Command::new(components::binary("manes"));
     command
         .args(args)
         .arg("--ledger")

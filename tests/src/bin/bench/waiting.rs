@@ -1,7 +1,7 @@
 //! Measures attempts that wait for the approval of a person.
 
 use super::live::folder;
-use super::{BenchRow, median, process};
+use super::{BenchRow, Target, median, process};
 use anyhow::{Context as _, Result, ensure};
 use manes_tests::components;
 use serde_json::{Value, json};
@@ -82,6 +82,18 @@ fn approve(socket: &Path, waiting: &Value) -> Result<Value> {
     )
 }
 
+/// Approves calls one after the other, and returns the median time until the end of a flow, in ms.
+fn approve_all(socket: &Path, calls: &[Value]) -> Result<f64> {
+    let mut times = Vec::new();
+    for waiting in calls {
+        let began = Instant::now();
+        let ended = approve(socket, waiting)?;
+        times.push(began.elapsed().as_secs_f64() * 1e3);
+        ensure!(ended["outcome"]["ended"] == true, "{ended}");
+    }
+    Ok(median(&times))
+}
+
 /// The attempts that wait, as soon as there are so many.
 fn waiting(socket: &Path, attempts: usize) -> Result<Vec<Value>> {
     loop {
@@ -116,35 +128,32 @@ pub(crate) fn measure(attempts: usize) -> Result<Vec<BenchRow>> {
     let with_waiting = rested(folder)?;
     let (child, _) = process::up(folder)?;
     let host = socket(folder)?;
-    let mut times = Vec::new();
-    for waiting in open.iter().take(ANSWERED) {
-        let began = Instant::now();
-        let ended = approve(&host, waiting)?;
-        times.push(began.elapsed().as_secs_f64() * 1e3);
-        ensure!(ended["outcome"]["ended"] == true, "{ended}");
-    }
-    for waiting in open.iter().skip(ANSWERED) {
+    let (first, rest) = open.split_at(ANSWERED);
+    let (last, rest) = rest.split_at(ANSWERED);
+    let among_many = approve_all(&host, first)?;
+    for waiting in rest {
         let flow = waiting["flow"].as_str().context("a flow")?;
         let path = format!("/v1/flows/{flow}/cancel");
         send(&host, "POST", &path, &json!({}))?;
     }
-    waiting(&host, 0)?;
+    waiting(&host, ANSWERED)?;
+    let among_few = approve_all(&host, last)?;
     std::thread::sleep(REST);
     process::stop(child)?;
     let without = rested(folder)?;
     let mut memory = BenchRow::new(
         format!("memory of {attempts} waiting attempts"),
         "MiB",
-        "<= 20",
+        Target::AtMost(1.1),
         "the host after they were cancelled, MiB",
     );
     memory.add((with_waiting - without, without));
     let mut time = BenchRow::new(
         "from its approval to the end of its flow",
         "ms",
-        "<= 200",
-        "waiting attempts",
+        Target::AtMost(2.0),
+        "the same with 50 waiting attempts, ms",
     );
-    time.add((median(&times), attempts as f64));
+    time.add((among_many, among_few));
     Ok(vec![memory, time])
 }
