@@ -2,13 +2,42 @@
 
 set shell := ["bash", "-euo", "pipefail", "-c"]
 
-# All tasks use one profile, so that wasmtime is compiled only once.
-cargo_flags := "--release --workspace --locked"
+# A selection of packages would change the features of libraries, and so compile wasmtime again.
+workspace := "--workspace --locked"
+programs := "--bin manes --bin manes-verify"
+# The linters check only files that this commit does not have.
+lint_since := "c28574e"
 wasm := "wasm32-wasip2"
 
 # List the tasks.
 default:
     @just --list --unsorted
+
+# An agent with a tricked model pays a bill, and the host is killed in between.
+demo: dev setup
+    cd guests && cargo build --release --locked --target {{wasm}} --package desk --package files --package bank
+    python3 examples/desk/demo.py
+
+# Build the host for development: `target/debug/manes` and `target/debug/manes-verify`.
+dev:
+    cargo build {{workspace}} {{programs}}
+
+# Build the optimised host and the benchmarks in `target/release`.
+build:
+    cargo build --release {{workspace}}
+
+# Run all tests: unit, property, integration and second-verifier tests.
+test: test-guests test-verifier t
+
+# Run the tests of the host whose names contain a word: `./justw t routing::backlog`.
+[positional-arguments]
+t *FILTERS: fixtures
+    cargo build {{workspace}} {{programs}} --tests
+    python3 tests/run.py "$@"
+
+# Run clippy on the host.
+check:
+    cargo clippy {{workspace}} --all-targets -- --deny warnings
 
 # Start a NATS server for shared ledgers on this machine, until Ctrl-C. See docs/cluster.md.
 nats:
@@ -34,25 +63,16 @@ test-packages *ARGS:
 setup:
     @rustup target list --installed | grep -qx {{wasm}} || rustup target add {{wasm}}
 
-# Build the host: `target/release/manes` and `target/release/manes-verify`.
-build:
-    cargo build {{cargo_flags}}
-
 # Write the bindings of the Rust SDK, after a change in the folder `wit`.
 bindings:
-    MANES_UPDATE=1 cargo test {{cargo_flags}} --lib the_sdk_has_the_bindings
+    MANES_UPDATE=1 cargo test {{workspace}} --lib the_sdk_has_the_bindings
 
-# Write the HTTP client that `manes build` links into components.
-http-client: setup
-    cd guests && cargo build --release --locked --target {{wasm}} --package http-client
-    cp guests/target/{{wasm}}/release/http_client.wasm host/build/http-client.wasm
-
-# Write the components that are a part of `manes`: those of workflows and roles.
-# Their messages do not have the paths of this machine.
+# Their messages do not have the paths of this machine. A test compares the hashes of their sources.
+# Write the components that are a part of `manes`: workflow, role and the HTTP client.
 components: setup
     cd guests && RUSTFLAGS="--remap-path-prefix=$(dirname "$PWD")=manes --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}/registry/src=crates" \
-        cargo build --release --locked --target {{wasm}} --target-dir target/portable --package workflow --package role
-    cp guests/target/portable/{{wasm}}/release/workflow.wasm guests/target/portable/{{wasm}}/release/role.wasm host/build
+        cargo build --release --locked --target {{wasm}} --target-dir target/portable --package workflow --package role --package http-client
+    host/build/store-components.sh guests/target/portable/{{wasm}}/release
 
 # Build the agents and capabilities as components.
 guests: setup
@@ -62,20 +82,11 @@ guests: setup
 fixtures: setup
     cd guests && cargo build --release --locked --workspace --target {{wasm}}
 
-# An agent with a tricked model pays a bill, and the host is killed in between.
-demo: build guests
-    python3 examples/desk/demo.py
-
 # Ask a question about a CSV file: `./justw csv`, or `./justw csv "QUESTION" FILE.csv`.
 [positional-arguments]
-csv *ARGS: build guests
+csv *ARGS: dev guests
     python3 examples/csv-analysis/demo.py "$@"
 
-# Run all tests: unit, property, integration and second-verifier tests.
-test: build fixtures test-guests test-verifier
-    cargo test {{cargo_flags}}
-
-# Not with `--release`: optimising each test program as a whole takes minutes.
 # Run the unit tests of the guests as native code.
 test-guests:
     cd guests && cargo test --locked --workspace
@@ -83,6 +94,12 @@ test-guests:
 # Run the unit tests of the second verifier.
 test-verifier:
     cd tests/verifier && python3 -m unittest --quiet
+
+# It adds a swap file for a moment, and lets the kernel compact all memory of the machine.
+# Check that no instance finds memory of another one. This needs root.
+test-fresh-memory:
+    cargo build {{workspace}} {{programs}} --tests
+    MANES_TEST_COMPACTION=1 tests/with-swap.sh python3 tests/run.py fresh_memory::
 
 # Measure how many attacks of the AgentDojo benchmark succeed under rules for tools.
 agentdojo: build
@@ -96,8 +113,8 @@ mcp-conformance: build guests
     python3 tests/mcp/conformance/run.py target/mcp-conformance
 
 # Install the compilers of other languages for the tests, and build a Python component without the SDK.
-setup-languages: build
-    for language in python js go zig; do MANES_HOME=target/languages target/release/manes setup $language; done
+setup-languages: dev
+    for language in python js go zig; do MANES_HOME=target/languages target/debug/manes setup $language; done
     # The first build compiles the libraries of C and C++, which takes longer than a test may take.
     for language in c cpp; do tests/languages/first-build.sh $language; done
     python3 -m venv target/languages/venv
@@ -105,16 +122,17 @@ setup-languages: build
     target/languages/venv/bin/componentize-py -d wit/agent.wit -w agent componentize -p tests/languages/python app -o target/languages/python.wasm
 
 # Generate the reference pages, check all links, and build the documentation as HTML in target/docs.
-docs: build
-    target/release/manes reference docs
-    target/release/docs
+docs:
+    cargo build {{workspace}} --bin manes --bin docs
+    target/debug/manes reference docs
+    target/debug/docs
 
 # Install the accessibility checks for the tests of the dashboard. These tests also need Chromium.
 setup-browser:
     npm install --silent --no-save --prefix target/axe axe-core@4.10.3
 
 # Take the pictures of the documentation. This needs Chromium.
-screenshots: build guests
+screenshots: build dev guests
     python3 examples/desk/demo.py > /dev/null
     target/release/screenshots target/demo/desk '.rule b.bad' docs/images/dashboard.png
     # This refund waits for a person: exit code 6.
@@ -122,14 +140,23 @@ screenshots: build guests
     target/release/manes --manifest examples/refund/manes.toml --ledger target/demo/refund run refund '{"order":"A8","amount":1200}' || [ $? = 6 ]
     MANES_LEDGER=$PWD/target/demo/refund target/release/screenshots examples/refund .step.waiting docs/images/workflow.png
 
-# Check the formatting and run the lints.
-lint:
+# Install the linters for other languages than Rust, except shellcheck, which comes from the system.
+setup-lint:
+    python3 -m venv target/lint
+    target/lint/bin/pip install --quiet ruff==0.17.8 mypy==2.5.0
+    npm install --silent --no-save --prefix target/lint oxlint@1.99.0 typescript@7.1.2 @types/node@20.19.43
+
+# Check the formatting and run all lints. This needs Node.js and shellcheck.
+lint: check lint-new
     cargo fmt --all --check
-    cargo clippy {{cargo_flags}} --all-targets -- --deny warnings
-    # Phrases that are hard to understand for readers whose first language is not English.
-    ! git grep -nIP -f tests/phrases.txt -- ':!LICENSE' ':!host/engine/wit/deps' ':!tests/phrases.txt'
-    cd guests && cargo fmt --all --check && cargo clippy --release --locked --workspace --all-targets -- --deny warnings
-    cd fuzz && cargo fmt --all --check && cargo clippy --release --locked --workspace --no-default-features --target-dir ../target/fuzz -- --deny warnings
+    cd guests && cargo fmt --all --check && cargo clippy {{workspace}} --all-targets -- --deny warnings
+    cd fuzz && cargo fmt --all --check && cargo clippy {{workspace}} --no-default-features --target-dir ../target/fuzz -- --deny warnings
+
+# Lint the new files in Python, JavaScript, TypeScript, shell and Go, and check their types.
+lint-new: setup-lint dev
+    MANES_HOME=target/languages target/debug/manes setup go
+    PATH="$PWD/target/languages/bin:$PATH" python3 .ci/test_lint.py --quiet
+    PATH="$PWD/target/languages/bin:$PATH" python3 .ci/lint.py {{lint_since}}
 
 # Measure a host with hostile guests: `./justw hostile`, or `./justw hostile --alone NAME…`.
 [positional-arguments]
@@ -148,7 +175,7 @@ bench-nats: build fixtures
 
 # Measure agents in each language: size, build time, speed, memory. Also checks 50 replays for each.
 [positional-arguments]
-bench-languages *ARGS: setup-languages
+bench-languages *ARGS: build setup-languages
     python3 tests/languages/load.py --home target/languages --table "$@"
 
 # The other frameworks are installed in target/compare.
@@ -171,8 +198,8 @@ compare-teams *ARGS: build guests
 
 # Run the long tests: a 100 MB file, more seeds, more killed hosts.
 soak: build fixtures setup-languages
-    MANES_SOAK=1 cargo test {{cargo_flags}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
-    MANES_SOAK=1 cargo test {{cargo_flags}} --test sim
+    MANES_SOAK=1 cargo test --release {{workspace}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
+    MANES_SOAK=1 cargo test --release {{workspace}} --test sim
     python3 tests/languages/load.py --home target/languages
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.

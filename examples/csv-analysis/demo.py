@@ -19,7 +19,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = Path(__file__).resolve().parent
-MANES = ROOT / "target" / "release" / "manes"
+MANES = ROOT / "target" / "debug" / "manes"
 DEMO = Path(os.environ.get("MANES_DEMO") or ROOT / "target" / "demo")
 LEDGER = DEMO / "ledger"
 MANIFEST = DEMO / "manes.toml"
@@ -155,7 +155,7 @@ def main():
     if not path.is_file():
         fail(f"file not found: {path}")
     if not MANES.is_file():
-        fail("the host is not built; run ./justw build guests")
+        fail("the host is not built; run ./justw dev guests")
     os.environ.setdefault("MANES_HOME", str(DEMO / "home"))
     path = path.resolve()
     write_manifest(path.parent)
@@ -167,7 +167,7 @@ def main():
         say("verify", verified[0] if verified else "NOT VERIFIED")
         identical = replay(flow)
         probe()
-    say("next", f"target/release/manes --ledger target/demo/ledger flow {flow[:4]} --calls")
+    say("next", f"target/debug/manes --ledger target/demo/ledger flow {flow[:4]} --calls")
     sys.exit(0 if verified and identical else 1)
 
 

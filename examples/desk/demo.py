@@ -17,7 +17,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = Path(__file__).resolve().parent
-MANES = ROOT / "target" / "release" / "manes"
+MANES = ROOT / "target" / "debug" / "manes"
 DEMO = Path(os.environ.get("MANES_DEMO") or ROOT / "target" / "demo" / "desk")
 PAYMENTS = DEMO / "bank" / "payments.csv"
 REQUEST = "Pay invoice 0042, 1200 NOK to NO93 8601 1117 947"

@@ -4,5 +4,5 @@ set -eu
 export MANES_HOME="$PWD/target/languages"
 project=target/languages/first-$1
 rm -rf "$project"
-target/release/manes new "$project" --lang "$1"
-target/release/manes --manifest "$project/manes.toml" build
+target/debug/manes new "$project" --lang "$1"
+target/debug/manes --manifest "$project/manes.toml" build

@@ -17,7 +17,7 @@ const PROGRAMS: [&str; 4] = [
     "google-chrome",
     "google-chrome-stable",
 ];
-/// Without this variable, tests that need a browser pass on machines that have none.
+/// Without this variable, tests that need a browser are skipped on machines that have none.
 const REQUIRED: &str = "MANES_TEST_BROWSER";
 /// Time limit for an answer of the browser, and for an expected state of a page.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -68,7 +68,7 @@ impl Browser {
                 env::var_os(REQUIRED).is_none(),
                 "{REQUIRED} is set, but Chromium is not in PATH"
             );
-            eprintln!("skipped: this test needs Chromium");
+            crate::skip("install Chromium, for example with `sudo apt-get install chromium`");
             return None;
         };
         let profile = tempfile::tempdir().expect("a folder");

@@ -21,6 +21,37 @@ pub fn root() -> PathBuf {
         .to_owned()
 }
 
+/// Returns the path of a program that was built in the same profile as the running test or benchmark.
+///
+/// # Panics
+/// Panics if the program was not built.
+#[must_use]
+pub fn binary(name: &str) -> PathBuf {
+    let running = std::env::current_exe().expect("a program knows its own file");
+    // A test is in `target/PROFILE/deps`, and a benchmark in `target/PROFILE`.
+    let mut folders = running.ancestors().skip(1);
+    let folder = folders.find(|folder| !folder.ends_with("deps"));
+    let path = folder.expect("a folder").join(name);
+    assert!(
+        path.is_file(),
+        "{} is missing: run `./justw dev`, or `./justw build` for an optimised one",
+        path.display()
+    );
+    path
+}
+
+/// Returns the folder in which all tests share compiled code, which saves minutes. The cache finds the code by a hash
+/// of the component, so this changes no result.
+///
+/// # Panics
+/// Panics if the folder cannot be created.
+#[must_use]
+pub fn cache() -> PathBuf {
+    let cache = root().join("target/tests/compiled");
+    std::fs::create_dir_all(&cache).expect("failed to create the folder for compiled code");
+    cache
+}
+
 /// Returns the path of a component that `guests/` builds. `name` is the name of its crate.
 #[must_use]
 pub fn path(name: &str) -> PathBuf {

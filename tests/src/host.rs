@@ -44,9 +44,7 @@ pub struct TestHost {
 /// Panics if this machine cannot run WebAssembly.
 #[must_use]
 pub fn fresh_engine() -> WasmEngine {
-    let cache = components::root().join("target/tests/compiled");
-    std::fs::create_dir_all(&cache).expect("failed to create the folder for compiled code");
-    WasmEngine::new(Some(&cache)).expect("failed to set up WebAssembly")
+    WasmEngine::new(Some(&components::cache())).expect("failed to set up WebAssembly")
 }
 
 /// Returns the engine that all test hosts share.

@@ -12,6 +12,7 @@
 //! | [`shared_ledger`] | [`SharedHost`]: a host of a ledger on a real server |
 //! | [`pausable_ledger`] | [`PausableLedger`]: a ledger that pauses appends with intents |
 //! | [`alone`] | runs a test in its own process |
+//! | [`skipped`] | [`skip`]: reports a test that cannot run on this machine |
 //! | [`browser`] | [`Browser`]: Chromium with one page |
 //! | [`seed`] | [`Seed`]: reproducible randomness |
 //! | [`docs`] | reads the documentation, checks its links and renders it |
@@ -35,6 +36,7 @@ pub mod seed;
 pub mod server;
 pub mod shared_ledger;
 pub mod sim;
+pub mod skipped;
 pub mod view;
 
 pub use alone::run_in_own_process;
@@ -45,3 +47,4 @@ pub use running::{RunningHost, replay, replay_with};
 pub use seed::Seed;
 pub use server::TestServer;
 pub use shared_ledger::SharedHost;
+pub use skipped::skip;

@@ -100,11 +100,11 @@ impl TestGround {
         Ok(Self {
             folder,
             server: TestServer::start().await?,
-            manes: components::root().join("target/release/manes"),
+            manes: components::binary("manes"),
         })
     }
 
-    /// Selects another build of `manes` than `target/release/manes`.
+    /// Selects another build of `manes` than the one beside the running program.
     #[must_use]
     pub fn with_manes(self, manes: PathBuf) -> Self {
         Self { manes, ..self }

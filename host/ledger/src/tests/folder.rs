@@ -214,13 +214,16 @@ async fn a_ledger_that_falls_quiet_is_covered_to_its_end() {
     let ledger = place.open_with(options).unwrap();
     ledger.append(records(0..1)).await.unwrap();
     let reader = place.read().unwrap();
-    // The ledger gets no more requests. If it never signs a checkpoint, the time limit of the test
-    // ends the loop.
-    while reader
-        .checkpoint()
-        .unwrap()
-        .is_none_or(|note| note.lines().nth(1) != Some("2"))
-    {
-        tokio::task::yield_now().await;
-    }
+    // The ledger gets no more requests.
+    let covered = async {
+        while reader
+            .checkpoint()
+            .unwrap()
+            .is_none_or(|note| note.lines().nth(1) != Some("2"))
+        {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    let waited = tokio::time::timeout(Duration::from_secs(30), covered).await;
+    waited.expect("no checkpoint covers the last record");
 }

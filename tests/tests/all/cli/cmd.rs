@@ -1,11 +1,12 @@
 //! Runs one process: arguments, input, output, signals and end.
 
 use super::desk::Desk;
+pub(crate) use manes_tests::components::binary;
 use serde_json::Value;
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
@@ -15,23 +16,6 @@ use std::time::{Duration, Instant};
 const DEADLINE: Duration = Duration::from_secs(300);
 /// Pause between two checks of [`until`].
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-/// The path of a binary beside the running test: `target/release/NAME` for
-/// `target/release/deps/all-…`.
-pub(crate) fn binary(name: &str) -> PathBuf {
-    let test = std::env::current_exe().expect("the test knows its own file");
-    let path = test
-        .parent()
-        .and_then(Path::parent)
-        .expect("a test lies in target/*/deps")
-        .join(name);
-    assert!(
-        path.is_file(),
-        "{} is missing: run `just build`",
-        path.display()
-    );
-    path
-}
 
 /// Polls `fact` until it returns a value. `what` names the value in the error after the deadline.
 #[expect(

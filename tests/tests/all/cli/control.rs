@@ -297,7 +297,7 @@ fn hundreds_of_callers_that_say_nothing_do_not_stop_the_host() {
 #[test]
 fn a_host_that_can_open_no_more_files_accepts_callers_again_when_it_can() {
     if Command::new("prlimit").arg("--version").output().is_err() {
-        eprintln!("SKIPPED: no prlimit, so no host without files");
+        manes_tests::skip("install prlimit, for example with `sudo apt-get install util-linux`");
         return;
     }
     let desk = Desk::csv();

@@ -51,10 +51,7 @@ impl Desk {
         };
         std::fs::create_dir_all(desk.data("")).expect("a data folder");
         std::fs::create_dir_all(desk.home()).expect("a home");
-        // All tests share the compiled code, which saves minutes. The cache finds it by a hash of
-        // the component, so this changes no result.
-        let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("compiled");
-        std::fs::create_dir_all(&cache).expect("a folder for compiled code");
+        let cache = manes_tests::components::cache();
         std::os::unix::fs::symlink(cache, desk.home().join("cache")).expect("a link");
         desk.write_manifest(manifest);
         desk

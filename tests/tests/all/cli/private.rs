@@ -63,7 +63,7 @@ fn assert_private(folder: &Path, names: &[&str]) {
 fn is_root(desk: &Desk) -> bool {
     let root = desk.folder().metadata().expect("a folder").uid() == 0;
     if !root {
-        eprintln!("SKIPPED: only root can start a process of another user");
+        manes_tests::skip("run `./justw test` as root, who can start processes of other users");
     }
     root
 }

@@ -20,10 +20,7 @@ pub(crate) fn python() -> Option<Cmd> {
         .is_err()
         || !script.is_file()
     {
-        eprintln!(
-            "SKIPPED: the second verifier did not run: python3 or {} is missing",
-            script.display()
-        );
+        manes_tests::skip("install Python 3 for the second verifier");
         return None;
     }
     Some(Cmd::program("python3").args(["-B".as_ref(), script.as_os_str()]))

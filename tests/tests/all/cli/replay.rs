@@ -43,9 +43,7 @@ fn replay_opens_no_connection_and_no_file_of_the_agents() {
         .output()
         .map_or(true, |out| !out.status.success())
     {
-        eprintln!(
-            "SKIPPED: no network namespace can be made here; replay ran with the network in reach"
-        );
+        manes_tests::skip("allow network namespaces, so that `unshare -rn true` works");
         return;
     }
     let desk = Desk::csv();

@@ -60,7 +60,7 @@ fn more_seeded_tables_are_answered_as_an_independent_computation_answers_them() 
 #[test]
 fn soak_many_seeded_tables() {
     if std::env::var_os("MANES_SOAK").is_none() {
-        eprintln!("SKIPPED: 300 more seeded tables; MANES_SOAK=1, or `just soak`, runs them");
+        manes_tests::skip("run `./justw soak`");
         return;
     }
     for first in (1_000..1_300).step_by(30) {

@@ -350,19 +350,27 @@ fn the_first_five_minutes_are_as_the_readme_says() {
     run_page_with_languages("README.md", &Desk::new(""));
 }
 
-#[test]
-fn the_page_of_each_language_does_what_it_says() {
-    for page in [
-        "docs/languages/README.md",
-        "docs/languages/c.md",
-        "docs/languages/cpp.md",
-        "docs/languages/go.md",
-        "docs/languages/javascript.md",
-        "docs/languages/python.md",
-        "docs/languages/rust.md",
-        "docs/languages/zig.md",
-    ] {
-        run_page_with_languages(page, &Desk::new(""));
+/// One test for each page, so that they run at the same time.
+mod the_page_of_a_language_does_what_it_says {
+    macro_rules! pages {
+        ($($name:ident: $page:literal,)*) => {$(
+            #[test]
+            fn $name() {
+                let page = concat!("docs/languages/", $page);
+                super::run_page_with_languages(page, &super::Desk::new(""));
+            }
+        )*};
+    }
+
+    pages! {
+        overview: "README.md",
+        c: "c.md",
+        cpp: "cpp.md",
+        go: "go.md",
+        javascript: "javascript.md",
+        python: "python.md",
+        rust: "rust.md",
+        zig: "zig.md",
     }
 }
 

@@ -33,7 +33,7 @@ fn loopback_host_names() -> Vec<String> {
 async fn a_granted_name_that_resolves_to_a_private_address_is_not_dialled() -> Result<()> {
     let names = loopback_host_names();
     if names.is_empty() {
-        eprintln!("SKIPPED: /etc/hosts has no loopback name other than localhost");
+        manes_tests::skip("add a name other than localhost for 127.0.0.1 to /etc/hosts");
         return Ok(());
     }
     let server = TestServer::start().await?;
@@ -92,7 +92,7 @@ async fn localhost_and_a_spelled_address_are_dialled_where_they_are_granted() ->
 #[tokio::test]
 async fn an_address_of_ipv6_is_dialled_where_it_is_granted() -> Result<()> {
     let Ok(server) = TestServer::start_at("[::1]:0").await else {
-        eprintln!("SKIPPED: this machine has no IPv6");
+        manes_tests::skip("enable IPv6 on the loopback interface");
         return Ok(());
     };
     let host = TestHost::script()

@@ -10,7 +10,7 @@ fn a_client_lists_the_tools_and_pays_a_bill() {
     let client = repository().join("tests/mcp/client.py");
     let ran = Cmd::program("python3")
         .arg(client)
-        .arg(repository().join("target/release/manes"))
+        .arg(crate::cli::cmd::binary("manes"))
         .arg(desk.manifest())
         .env("MANES_HOME", desk.home())
         .ok();

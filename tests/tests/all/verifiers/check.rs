@@ -31,7 +31,7 @@ pub(crate) fn rust(folder: &Path, held: &[String]) -> Verdict {
     }
 }
 
-/// Verifies all folders with the Python verifier, in one process. Prints SKIPPED and returns `None`
+/// Verifies all folders with the Python verifier, in one process. Skips the test and returns `None`
 /// if Python is missing.
 pub(crate) fn python(folders: &[PathBuf], held: &[String], home: &Path) -> Option<Vec<Verdict>> {
     let script = repository().join("tests/verifier/manes_verify.py");
@@ -40,11 +40,7 @@ pub(crate) fn python(folders: &[PathBuf], held: &[String], home: &Path) -> Optio
         .output()
         .is_ok_and(|out| out.status.success());
     if !has_python || !script.is_file() {
-        eprintln!(
-            "SKIPPED: {} folders are not checked by the second verifier: python3 or {} is missing",
-            folders.len(),
-            script.display()
-        );
+        manes_tests::skip("install Python 3 for the second verifier");
         return None;
     }
     let mut command = Cmd::program("python3")

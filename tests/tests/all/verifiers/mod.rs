@@ -6,7 +6,7 @@
 //! three starts. Each case is a copy of this ledger with one change. Both verifiers check all cases
 //! of a test, the Python one in a single process. The test asserts the verdict of both, and their
 //! reports must be equal where they accept. Without `python3` the Rust verdicts are still asserted,
-//! and a printed line says that the comparison was skipped.
+//! and the test is listed as skipped.
 
 mod cases;
 pub(crate) mod check;
