@@ -98,13 +98,15 @@ pub(crate) enum CliCommand {
     Doctor,
     /// Submit an event, wait for the end of its flow, and print the results
     #[command(
-        after_help = "Example: manes run csv.question '{\"question\": \"mean price by city?\", \
+        after_help = "Data that begins with `{` must be valid JSON, unless --content-type names another type.\n\
+            Example: manes run csv.question '{\"question\": \"mean price by city?\", \
             \"file\": \"sales.csv\"}'"
     )]
     Run(RunArgs),
     /// Submit an event without waiting
     #[command(
-        after_help = "If no host is running, the next host handles the event.\n\
+        after_help = "If no host is running, the next host handles the event. Data that begins with `{` \
+            must be valid JSON, unless --content-type names another type.\n\
             Example: manes emit csv.question @question.json"
     )]
     Emit(EmitArgs),
@@ -168,7 +170,7 @@ pub(crate) enum CliCommand {
     /// Run a dead letter again from the start, and wait for the end of its flow
     #[command(
         after_help = "The event is handled as if it were new: its writes are repeated with new \
-            idempotency keys.\n\
+            idempotency keys. The exit code is about this activation, even if another one of the flow has failed.\n\
             Example: manes requeue 7c1e"
     )]
     Requeue(RequeueArgs),
