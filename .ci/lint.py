@@ -51,7 +51,7 @@ def run(*command: str | Path, folder: str | Path = ".", **variables: str) -> str
 
 
 def about(files: list[str], output: str) -> str:
-    """Removes the findings about other files. A finding begins with `FILE:` or `FILE(`, and its details are indented."""
+    """Removes findings about other files. A finding begins with `FILE:` or `FILE(`, and its details are indented."""
     kept = []
     is_kept = True
     for line in output.splitlines():

@@ -71,6 +71,9 @@ def summary(totals: Totals, notes: str) -> str:
 def main() -> None:
     filters = sys.argv[1:]
     os.chdir(ROOT)
+    commit = subprocess.run("git rev-parse HEAD", shell=True, capture_output=True, text=True, check=False).stdout
+    rotation = os.environ.setdefault("MANES_ROTATION", str(int(commit[:6] or "0", 16)))
+    print(f"random tests choose their seeds by MANES_ROTATION={rotation}", flush=True)
     totals = Totals()
     with tempfile.NamedTemporaryFile("r") as notes:
         os.environ["MANES_TEST_SKIPPED"] = notes.name

@@ -1,5 +1,13 @@
 //! Reproducible randomness: the SplitMix64 generator, so a failing seed fails on every machine.
 
+/// A number that changes with each commit, so that short runs of random tests together cover as much as a long one.
+/// `tests/run.py` derives it from the commit. Without that script, it is zero.
+#[must_use]
+pub fn rotation() -> u64 {
+    let rotation = std::env::var("MANES_ROTATION").ok();
+    rotation.and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
 /// A generator of pseudo-random numbers.
 #[derive(Debug, Clone)]
 pub struct Seed(u64);

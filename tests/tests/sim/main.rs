@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-const SEEDS: u64 = 500;
+/// The number of seeds in a normal run. They are a part of those of a long run, and rotate with the commit.
+const SEEDS: u64 = 125;
 const SEEDS_SOAK: u64 = 10_000;
 /// The attempts of one in this many runs are replayed at the end.
 const REPLAYED: u64 = 10;
@@ -30,11 +31,11 @@ fn seeds() -> std::ops::Range<u64> {
     {
         return seed..seed + 1;
     }
-    0..if std::env::var_os("MANES_SOAK").is_some() {
-        SEEDS_SOAK
-    } else {
-        SEEDS
+    if std::env::var_os("MANES_SOAK").is_some() {
+        return 0..SEEDS_SOAK;
     }
+    let first = manes_tests::seed::rotation() % (SEEDS_SOAK / SEEDS) * SEEDS;
+    first..first + SEEDS
 }
 
 /// Calls `work` for each seed, on all cores.
@@ -85,6 +86,7 @@ fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + 
     });
     let failed = failed.into_inner().unwrap_or_default();
     let hits = hits.into_inner().unwrap_or_default();
+    eprintln!("cuts: {hits:?}");
     let list = failed
         .iter()
         .take(20)

@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Number of kills in a normal test run.
-const KILLS: u64 = 200;
+/// Number of kills in a normal test run. Their moments rotate with the commit.
+const KILLS: u64 = 50;
 /// Number of kills with `MANES_SOAK`.
 const KILLS_SOAK: u64 = 1_000;
 /// After this number of kills, a host may finish all events. An event whose attempts are
@@ -29,6 +29,24 @@ fn desk(server: &TestServer) -> Desk {
     Desk::new(&manifest)
 }
 
+/// The time of the first run in a new host. It depends on the machine, and on the profile of the build.
+#[expect(clippy::disallowed_methods, reason = "the time of another process")]
+fn run_time_us() -> u64 {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let server = runtime.block_on(TestServer::start()).expect("a server");
+    let desk = desk(&server);
+    let work = json!([["http", "PUT", server.url("/echo")], ["emit", "a.out", "x"]]).to_string();
+    let time = |_| {
+        let _up = desk.up();
+        let began = std::time::Instant::now();
+        Cmd::manes(&desk).args(["run", "a.do", &work]).ok();
+        u64::try_from(began.elapsed().as_micros()).expect("a short time")
+    };
+    let mut times = [(); 3].map(time);
+    times.sort_unstable();
+    times[1]
+}
+
 #[test]
 fn a_host_killed_at_any_moment_loses_nothing_and_does_nothing_twice() {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
@@ -39,7 +57,8 @@ fn a_host_killed_at_any_moment_loses_nothing_and_does_nothing_twice() {
     } else {
         KILLS
     };
-    let mut random = 0x5eed_u64;
+    let run_us = run_time_us();
+    let mut random = 0x5eed + manes_tests::seed::rotation();
     let mut submitted = Vec::new();
     let mut acknowledged = BTreeSet::new();
     for round in 0..kills {
@@ -56,9 +75,8 @@ fn a_host_killed_at_any_moment_loses_nothing_and_does_nothing_twice() {
         let run = Cmd::manes(&desk)
             .args(["run", "a.do", &work, "--id", &id, "--timeout", "20"])
             .start();
-        // A run takes about 30 ms. The kill comes after 0 to 60 ms: before the event is submitted,
-        // during its flow, or after its end.
-        std::thread::sleep(Duration::from_micros((random >> 33) % 60_000));
+        // The kill comes before the event is submitted, during its flow, or after its end.
+        std::thread::sleep(Duration::from_micros((random >> 33) % (2 * run_us)));
         up.kill();
         if run.end("a run whose host is killed").code == Some(0) {
             acknowledged.insert(id.clone());
@@ -113,6 +131,11 @@ fn an_interrupted_write_becomes_a_question_if_its_grant_says_so() {
     let first = Cmd::manes(&desk).args(run).start();
     until("the request", || {
         (!server.requests().is_empty()).then_some(())
+    });
+    // The request can arrive before the outcome of the call that has sent it is in the ledger.
+    until("the outcome", || {
+        let log = Cmd::reading(&desk).args(["log", "--kind", "outcome", "--json"]);
+        log.ok().stdout.contains("#handle\"").then_some(())
     });
     up.kill();
     assert_ne!(first.end("a run whose host is killed").code, Some(0));

@@ -115,6 +115,8 @@ impl Reader {
         let guests = guests();
         let actual: Vec<String> = actual
             .iter()
+            // A command prints this note only if the machine needs more than a second.
+            .filter(|line| !line.starts_with("compiling components; "))
             .map(|line| line.replace(&guests, "{{guests}}"))
             .collect();
         let actual: Vec<&str> = actual.iter().map(String::as_str).collect();

@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
-/// Number of killed hosts in a normal test run.
-const KILLS: usize = 200;
+/// Number of killed hosts in a normal test run. Their moments rotate with the commit.
+const KILLS: usize = 50;
 /// Number of killed hosts with `MANES_SOAK`.
 const KILLS_SOAK: usize = 2_000;
 /// Number of events between two kills.
@@ -130,7 +130,7 @@ fn killed_hosts_lose_nothing_and_do_nothing_twice() {
     let (_runtime, http) = counting_server();
     let server = NatsServer::start("");
     let mut hosts = TwoHosts::start(server.ledger("", "orders"), &http);
-    let mut seed = Seed::new(0x5eed);
+    let mut seed = Seed::new(0x5eed + manes_tests::seed::rotation());
     let kills = scale(KILLS, KILLS_SOAK);
     let results = collect_results(&server, kills * EVENTS_PER_KILL);
     let ids = |kill: usize| (0..EVENTS_PER_KILL).map(move |event| format!("{kill}-{event}"));
