@@ -154,9 +154,9 @@ lint: check lint-new
 
 # Lint the new files in Python, JavaScript, TypeScript, shell and Go, and check their types.
 lint-new: setup-lint dev
-    MANES_HOME=target/languages target/debug/manes setup go
-    PATH="$PWD/target/languages/bin:$PATH" python3 .ci/test_lint.py --quiet
-    PATH="$PWD/target/languages/bin:$PATH" python3 .ci/lint.py {{lint_since}}
+    MANES_HOME=target/lint target/debug/manes setup go
+    PATH="$PWD/target/lint/bin:$PATH" python3 .ci/test_lint.py --quiet
+    PATH="$PWD/target/lint/bin:$PATH" python3 .ci/lint.py {{lint_since}}
 
 # Measure a host with hostile guests: `./justw hostile`, or `./justw hostile --alone NAME…`.
 [positional-arguments]

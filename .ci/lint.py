@@ -96,8 +96,14 @@ def go_vet(package: Path, files: list[str]) -> str:
         modules = Path(folder) / "go.mod"
         text = (module / "go.mod").read_text()
         modules.write_text(re.sub(r"(?m)^replace manes => .*$", lambda _: f'replace manes => "{sdk}"', text))
-        output = run("go", "vet", f"-modfile={modules}", ".", folder=package, GOPROXY="off", GOTOOLCHAIN="local")
-    return about([Path(file).name for file in files if Path(file).parent == package], output)
+        own = [Path(file).name for file in files if Path(file).parent == package]
+        # The native build leaves out the files for WebAssembly.
+        is_for_wasm = any("wasip1" in name + (package / name).read_text() for name in own)
+        outputs = [
+            run("go", "vet", f"-modfile={modules}", ".", folder=package, GOPROXY="off", GOTOOLCHAIN="local", **target)
+            for target in ([{}, {"GOOS": "wasip1", "GOARCH": "wasm"}] if is_for_wasm else [{}])
+        ]
+    return about(own, "\n".join(outputs)).strip()
 
 
 def findings(files: list[str]) -> Iterator[tuple[str, str]]:

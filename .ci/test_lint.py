@@ -18,6 +18,7 @@ FAULTS = {
     "wrong.ts": ("export const count: number = 'one';\n", "tsc"),
     "unquoted": ("#!/bin/sh\nrm $1\n", "shellcheck"),
     "example/print.go": (BAD_GO.format("Print"), "go vet"),
+    "example/print_wasip1.go": (BAD_GO.format("PrintInComponent"), "go vet"),
 }
 
 

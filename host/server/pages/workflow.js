@@ -5,7 +5,7 @@ import { inert } from './value.js';
 import { many, short } from './words.js';
 
 /** The state of a call as a part of a step. */
-const callPart = (call) => ({ status: call.denied || call.outcome?.err ? 'failed' : call.status === 'open' ? 'open' : 'done', record: call.record });
+const callPart = (call) => ({ status: call.denied || call.outcome?.err ? 'failed' : call.status === 'open' ? 'open' : 'done', record: call.record, begun: call.record });
 
 class Workflow extends LitElement {
   static properties = { flow: {} };
@@ -18,17 +18,21 @@ class Workflow extends LitElement {
     return activations.filter(({ activation }) => activation === activations[0].activation);
   }
 
-  /** What was done for a step: the attempts of agents, and the calls of tools. */
+  /** The calls of the workflow itself to a function. */
+  calls(name) {
+    return this.own.flatMap(({ calls }) => calls).filter((call) => call.function.endsWith(`#${name}`));
+  }
+
+  /** What was done for a step: the attempts of agents, and the calls of tools. `begun` orders the parts of all steps. */
   parts(step) {
     const { own, flow: { activations, events } } = this;
-    const calls = own.flatMap((activation) => activation.calls);
     const asked = (topic) => events.filter((event) => event.topic === topic && event.emitted_by === own[0].activation);
-    const dismissed = calls.filter((call) => call.function.endsWith('#cancel')).flatMap((call) => call.args?.[0] ?? []);
+    const cancels = this.calls('cancel');
     const taskPart = (event) => {
       const { status = 'open', next_step: next, record = event.record } = activations.findLast((activation) => activation.event === event.id) ?? {};
       // The workflow cancels the tasks that it does not need any more.
-      if (status !== 'done' && dismissed.includes(event.task)) return { status: 'dismissed', record };
-      return { status: next === 'retry' ? 'open' : status, record };
+      const dismissed = status !== 'done' && cancels.find((call) => call.args?.[0].includes(event.task))?.record;
+      return { status: dismissed ? 'dismissed' : next === 'retry' ? 'open' : status, record, begun: event.record, dismissed };
     };
     return step.targets.flatMap((target) => {
       if (!target.includes('/')) {
@@ -37,37 +41,49 @@ class Workflow extends LitElement {
       if (target.startsWith('proof/')) {
         const proven = this.flow.workflow.steps.find(({ name }) => target === `proof/${name}`);
         const tasks = (proven?.targets ?? []).flatMap(asked).map((event) => event.task);
-        return calls.filter((call) => call.function.endsWith('#replay') && call.args?.[0].some((task) => tasks.includes(task))).map(callPart);
+        return this.calls('replay').filter((call) => call.args?.[0].some((task) => tasks.includes(task))).map(callPart);
       }
-      const called = calls.filter((call) => call.function.endsWith('#call') && call.args?.[0] === target);
+      const called = this.calls('call').filter((call) => call.args?.[0] === target);
       const asks = own.filter(({ question }) => question?.about === target);
       return [
         ...called.map(callPart),
-        ...asks.map(({ record }) => ({ status: 'waiting', record })),
+        ...asks.map(({ record }) => ({ status: 'waiting', record, begun: Number.MAX_SAFE_INTEGER })),
       ];
     });
   }
 
-  /** Whether the workflow has given a step up. This can happen although all its parts are done, as in a lost vote. */
-  hasFailed(step) {
-    const { steps } = this.flow.workflow;
-    const other = steps.find(({ name }) => name === step.else);
-    // Parts are found by their targets, so they prove nothing about a step that shares a target.
-    const shares = (one) => one !== other && one.targets.some((target) => other.targets.includes(target));
-    if (other && !steps.some(shares) && this.parts(other).length) return true;
+  /** The step with whose failure the workflow has ended, if it has. */
+  get failedStep() {
     const last = this.own.at(-1);
-    return last.status === 'rejected' && last.message.startsWith(`${step.name}: `);
+    return last?.status === 'rejected' && this.flow.workflow.steps.find(({ name }) => last.message.startsWith(`${name}: `));
+  }
+
+  /** Whether the workflow has continued with the `else` of a step. */
+  isReplaced(step, parts) {
+    if (!step.else || !parts.length) return false;
+    const end = parts.reduce((latest, { begun }) => Math.max(latest, begun), 0);
+    const next = (other) => this.parts(other).reduce((first, { begun }) => (begun > end ? Math.min(first, begun) : first), Infinity);
+    const { steps } = this.flow.workflow;
+    const replacement = steps.find(({ name }) => name === step.else);
+    return steps.every((other) => other === replacement || next(replacement) < next(other));
+  }
+
+  /** Whether the workflow has cancelled a part because a step beside it has failed. It waits for nothing after that. */
+  isAborted({ dismissed }) {
+    const failed = dismissed && this.failedStep ? this.parts(this.failedStep) : [];
+    return failed.length && failed.every(({ begun }) => begun < dismissed) && this.calls('wait').every(({ record }) => record < dismissed);
   }
 
   state(step, parts) {
     const count = (wanted) => parts.filter(({ status }) => status === wanted).length;
-    if (this.own.length && this.hasFailed(step)) return 'failed';
+    // A step can fail although all its parts are done, as in a lost vote.
+    if (step === this.failedStep || this.isReplaced(step, parts)) return 'failed';
     if (!parts.length) return this.flow.status === 'open' ? 'to do' : 'not done';
     if (count('waiting')) return 'waiting';
     if (count('open')) return 'running';
-    if (count('cancelled')) return 'cancelled';
-    if (count('done') >= (step.enough ?? parts.length)) return 'done';
-    return count('dismissed') ? 'cancelled' : 'failed';
+    const dismissed = parts.findLast((part) => part.dismissed);
+    if (count('cancelled') || (dismissed && this.isAborted(dismissed))) return 'cancelled';
+    return count('done') >= (step.enough ?? parts.length) ? 'done' : 'failed';
   }
 
   step(step) {

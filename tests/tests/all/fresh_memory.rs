@@ -65,23 +65,25 @@ fn an_instance_finds_no_data_of_the_previous_one() -> Result<()> {
 
 #[test]
 fn pages_in_swap_are_cleared() -> Result<()> {
-    // The first line is a heading.
-    if fs::read_to_string("/proc/swaps").map_or(0, |swaps| swaps.lines().count()) < 2 {
-        skip(NEED);
-        return Ok(());
-    }
     let mut instances = Instances::new()?;
-    // The second instance gets pages that were cleared and kept, and the first one gets new pages.
+    // The first instance gets new pages, and the second one gets pages that were cleared and kept.
     instances.next(swap_out)?;
     instances.next(swap_out)?;
     instances.next(|_| Ok(()))
 }
 
+/// Moves the memory to swap, or skips the test if the kernel leaves it in place.
 #[expect(unsafe_code, reason = "`madvise` has no safe form")]
 fn swap_out(memory: &mut [u8]) -> Result<()> {
     let (start, length) = (memory.as_mut_ptr().cast(), memory.len());
     // SAFETY: the range is the borrowed memory, and this advice does not change its content.
-    Ok(unsafe { madvise(start, length, Advice::LinuxPageOut) }?)
+    unsafe { madvise(start, length, Advice::LinuxPageOut) }?;
+    let status = fs::read_to_string("/proc/self/status")?;
+    let swapped = status.lines().find_map(|line| line.strip_prefix("VmSwap:"));
+    if swapped.is_none_or(|size| size.trim() == "0 kB") {
+        skip(NEED);
+    }
+    Ok(())
 }
 
 #[test]

@@ -18,8 +18,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 /// The number of seeds in a normal run. They are a part of those of a long run, and rotate with the commit.
-const SEEDS: u64 = 125;
+const SEEDS: u64 = 100;
 const SEEDS_SOAK: u64 = 10_000;
+/// The machine must be cut off at each point so often.
+const CUTS: u64 = 10;
+/// The number of further seeds that may aim at one point, until it has these cuts.
+const AIMED_SEEDS: usize = 100;
 /// The attempts of one in this many runs are replayed at the end.
 const REPLAYED: u64 = 10;
 
@@ -72,7 +76,7 @@ fn run(seed: u64, is_shared: bool) -> anyhow::Result<SimOutcome> {
 fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + Sync) {
     let failed = Mutex::new(BTreeMap::new());
     let hits: Mutex<BTreeMap<CutPoint, u64>> = Mutex::default();
-    each(seeds(), |seed| match run(seed) {
+    let run_seed = |seed| match run(seed) {
         Ok(outcome) => {
             let mut hits = hits.lock().unwrap_or_else(PoisonError::into_inner);
             for (point, times) in outcome.hits {
@@ -83,21 +87,35 @@ fn check(points: &[CutPoint], run: impl Fn(u64) -> anyhow::Result<SimOutcome> + 
             let mut failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
             failed.insert(seed, format!("{error:#}"));
         }
+    };
+    each(seeds(), run_seed);
+    let is_one_seed = std::env::var_os("MANES_SEED").is_some();
+    // The first cut of a run aims at the point whose place is the remainder of its seed.
+    let places = points.len() as u64;
+    each(0..if is_one_seed { 0 } else { places }, |place| {
+        let is_rare = |_: &u64| {
+            let hits = hits.lock().unwrap_or_else(PoisonError::into_inner);
+            hits.get(&points[place as usize]) < Some(&CUTS)
+        };
+        let aimed = (seeds().end..).filter(|seed| seed % places == place);
+        aimed
+            .take(AIMED_SEEDS)
+            .take_while(is_rare)
+            .for_each(run_seed);
     });
     let failed = failed.into_inner().unwrap_or_default();
     let hits = hits.into_inner().unwrap_or_default();
-    eprintln!("cuts: {hits:?}");
     let list = failed
         .iter()
         .take(20)
         .map(|(seed, problem)| format!("MANES_SEED={seed}: {problem}\n"))
         .collect::<String>();
     assert!(failed.is_empty(), "{} seeds failed\n{list}", failed.len());
-    if std::env::var_os("MANES_SEED").is_none() {
+    if !is_one_seed {
         for point in points {
             let times = hits.get(point).copied().unwrap_or_default();
             assert!(
-                times >= 10,
+                times >= CUTS,
                 "the machine was cut off at {point:?} only {times} times: {hits:?}"
             );
         }

@@ -1,4 +1,4 @@
-//! Sixty random tables with four questions each are compared with an independent computation, then
+//! Random tables with four questions each are compared with an independent computation, then
 //! replayed.
 
 use super::analyst::Analyst;
@@ -6,9 +6,14 @@ use super::{draw, oracle};
 use manes_tests::Seed;
 
 const QUESTIONS: usize = 4;
+/// A long run has this number of groups of tables. A normal run has one group, which rotates with the commit.
+const GROUPS: u64 = 24;
+const TABLES_IN_A_GROUP: u64 = 15;
 
-/// Asks about the tables of these seeds, compares the answers, and replays every flow.
-fn answers_are_right(seeds: std::ops::Range<u64>) {
+/// Asks about the tables of a group, compares the answers, and replays every flow.
+fn answers_are_right(group: u64) {
+    let first = 1_000 + group * TABLES_IN_A_GROUP;
+    let seeds = first..first + TABLES_IN_A_GROUP;
     let analyst = Analyst::new();
     let question_count = QUESTIONS * seeds.clone().count();
     for number in seeds {
@@ -49,12 +54,7 @@ fn answers_are_right(seeds: std::ops::Range<u64>) {
 
 #[test]
 fn seeded_tables_are_answered_as_an_independent_computation_answers_them() {
-    answers_are_right(0..30);
-}
-
-#[test]
-fn more_seeded_tables_are_answered_as_an_independent_computation_answers_them() {
-    answers_are_right(30..60);
+    answers_are_right(manes_tests::seed::rotation() % GROUPS);
 }
 
 #[test]
@@ -63,7 +63,5 @@ fn soak_many_seeded_tables() {
         manes_tests::skip("run `./justw soak`");
         return;
     }
-    for first in (1_000..1_300).step_by(30) {
-        answers_are_right(first..first + 30);
-    }
+    (0..GROUPS).for_each(answers_are_right);
 }

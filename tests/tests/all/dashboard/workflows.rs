@@ -165,6 +165,44 @@ fn a_vote_that_an_operator_has_cancelled_has_not_failed() {
     ]);
 }
 
+/// Replaces the steps of the example.
+fn with_steps(steps: &str) -> impl Fn(String) -> String {
+    move |manifest| {
+        let (before, rest) = manifest.split_once("steps = [").expect("steps");
+        let (_, after) = rest.split_once("\n]").expect("their end");
+        format!("{before}steps = [{steps}]{after}")
+    }
+}
+
+#[test]
+fn only_the_step_that_has_failed_is_blamed() {
+    // Two steps have the same replacement.
+    let steps = r#"
+        { do = "clerk", else = "finance" },
+        { do = "shop/close", with = ["event.order"], else = "finance" },
+        { do = "people/finance", with = ["event"] }"#;
+    let refund = Refund::start("", with_steps(steps));
+    refund.ask("X1", &[]);
+    until("the question", || refund.manes(&["answer"]).get(0).cloned());
+    refund.shows(&["clerk: done", "close: failed", "finance: waiting"]);
+
+    // A step fails while a vote beside it has two answers, of which only one agrees.
+    let steps = r#"
+        { do = "shop/refund", with = ["event.order"] },
+        { name = "vote", do = ["clerk", "auditor", "fraud"], with = "event", take = "2 of ok = true" },
+        { do = "broken", after = "refund" }"#;
+    let replies = "[[reply]]\ninstructions = \"Broken\"\nerror = { status = 400 }";
+    let refund = Refund::start(replies, |manifest| {
+        with_steps(steps)(manifest) + "\n[role.broken]\nprompt = \"Broken\"\n"
+    });
+    let flow = refund.ask("B1", &["fraud", "broken"]);
+    refund.ends(&flow, "clerk", "done");
+    refund.ends(&flow, "auditor", "done");
+    refund.manes(&["resume", "broken"]);
+    refund.ends(&flow, "refund", "rejected");
+    refund.shows(&["refund: done", "vote: cancelled, 3 parts", "broken: failed"]);
+}
+
 #[test]
 fn a_proof_is_drawn_as_a_step_of_its_own() {
     let pattern = repository().join("host/build/templates/patterns/proof");

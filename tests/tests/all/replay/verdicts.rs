@@ -101,6 +101,7 @@ async fn an_erased_body_is_expired_and_never_a_difference() -> Result<()> {
 #[tokio::test]
 async fn fuel_of_another_engine_is_not_compared() -> Result<()> {
     let (host, mut attempt) = recorded().await?;
+    let same_engine = attempt.deployment.clone();
     let deployment = attempt.deployment.as_mut().context("recorded")?;
     let body = deployment
         .body
@@ -114,11 +115,19 @@ async fn fuel_of_another_engine_is_not_compared() -> Result<()> {
     deployment.body = Some(other.encode().into());
     // If the fuel were compared, this would be a difference.
     Arc::make_mut(&mut attempt.end.as_mut().context("ended")?.envelope).fuel = Some(1);
-    let verdict = replayed(&host, &attempt).await?;
-    ensure!(
-        verdict.identical && verdict.fuel == FuelComparison::NotComparable,
-        "{verdict:?}"
-    );
+    // The second attempt began under this engine, and was resumed under the other one.
+    let resumed = AttemptRecord {
+        deployment: same_engine,
+        later_deployments: Vec::from_iter(attempt.deployment.clone()),
+        ..attempt.clone()
+    };
+    for attempt in [attempt, resumed] {
+        let verdict = replayed(&host, &attempt).await?;
+        ensure!(
+            verdict.identical && verdict.fuel == FuelComparison::NotComparable,
+            "{verdict:?}"
+        );
+    }
     Ok(())
 }
 
