@@ -11,7 +11,7 @@ wasm := "wasm32-wasip2"
 
 # List the tasks.
 default:
-    @just --list --unsorted
+    @"{{just_executable()}}" --list --unsorted
 
 # An agent with a tricked model pays a bill, and the host is killed in between.
 demo: dev setup

@@ -45,7 +45,7 @@ def nextest(totals: Totals, filters: list[str]) -> None:
 
 
 def cargo_test(totals: Totals, targets: str, filters: list[str]) -> None:
-    command = ["cargo", "test", *WORKSPACE, "--no-fail-fast", targets, "--", *filters]
+    command = ["cargo", "test", *WORKSPACE, "--no-fail-fast", "--quiet", targets, "--", *filters]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, errors="replace") as cargo:
         for line in cargo.stdout or []:
             print(line, end="", flush=True)
