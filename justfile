@@ -71,7 +71,8 @@ bindings:
 # Write the components that are a part of `manes`: workflow, role and the HTTP client.
 components: setup
     cd guests && RUSTFLAGS="--remap-path-prefix=$(dirname "$PWD")=manes --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}/registry/src=crates" \
-        cargo build --release --locked --target {{wasm}} --target-dir target/portable --package workflow --package role --package http-client
+        cargo build --release --locked --target {{wasm}} --target-dir target/portable \
+        --package workflow --package role --package http-client --features workflow/exact-numbers,role/exact-numbers
     host/build/store-components.sh guests/target/portable/{{wasm}}/release
 
 # Build the agents and capabilities as components.

@@ -6,6 +6,8 @@
 
 /* Maximum number of messages that a model can send for one answer. */
 enum { TURNS_MAX = 50 };
+/* The cases of `stop` that mean an incomplete answer. */
+enum { STOP_LENGTH = 2, STOP_FILTERED = 3 };
 
 static void *fail(abi_error error) {
   static const manes_error_kind kinds[] = {MANES_DENIED, MANES_BUDGET, MANES_INVALID, MANES_MALFORMED,
@@ -94,6 +96,18 @@ const manes_message *manes_complete(manes_conversation *conversation) {
                      &answer);
   if (answer.is_error) return fail(answer.result.error);
   const abi_turn *turn = &answer.result.reply.turn;
+  if (answer.result.reply.stop == STOP_LENGTH) {
+    manes_set_error(MANES_MALFORMED,
+                    "the answer of %s was cut off after %u tokens; raise `max_tokens` of the model, unless a budget or "
+                    "its context is the limit",
+                    manes_from_abi(answer.result.reply.model), (unsigned)answer.result.reply.usage.output);
+    return NULL;
+  }
+  if (answer.result.reply.stop == STOP_FILTERED) {
+    manes_set_error(MANES_MALFORMED, "%s refused to answer, or its provider filtered the answer",
+                    manes_from_abi(answer.result.reply.model));
+    return NULL;
+  }
   manes_add_message(conversation, (manes_message){.role = MANES_ASSISTANT,
                                                   .text = manes_from_abi(turn->text),
                                                   .calls = calls_from_abi(turn->calls),

@@ -56,7 +56,7 @@ void manes_use_tools(manes_conversation *conversation, const manes_tool *tools);
 /* Adds a message to the conversation. */
 void manes_add_message(manes_conversation *conversation, manes_message message);
 
-/* Sends the conversation and adds the next message of the model. Returns NULL if there is no answer. */
+/* Sends the conversation and adds the next message of the model. Returns NULL if there is no whole answer. */
 const manes_message *manes_complete(manes_conversation *conversation);
 
 /* Adds a text of the user, and returns the answer, or NULL. The tools that the model wants to call are called before.

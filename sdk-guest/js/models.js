@@ -24,6 +24,32 @@ export const complete = ({ model = '', messages, tools = [], schema, maxTokens, 
     temperature: temperature ?? null,
   });
 
+/** Returns the turn of a reply, unless a part of it is missing. */
+function whole({ turn, stop, model, usage }) {
+  if (stop === 'length') {
+    throw new CallError(
+      'malformed',
+      `the answer of ${model} was cut off after ${usage?.output} tokens; raise \`max_tokens\` of ` +
+        'the model, unless a budget or its context is the limit',
+    );
+  }
+  if (stop === 'filtered') {
+    const reason = `${model} refused to answer, or its provider filtered the answer`;
+    throw new CallError('malformed', `${reason}: ${turn.text.slice(0, 200)}`);
+  }
+  return turn;
+}
+
+/** Parses arguments for a function. An integer that JavaScript would round is refused. */
+function parseExactly(text) {
+  for (const [token] of text.matchAll(/"(?:[^"\\]|\\.)*"|[-+.\deE]+/g)) {
+    if (/^-?\d+$/.test(token) && String(Number(token)) !== token && token !== '-0') {
+      throw new CallError('invalid', `the number ${token} would lose digits; pass it as a text`);
+    }
+  }
+  return JSON.parse(text);
+}
+
 /** Keeps the messages, and calls the tools that the model asks for. */
 export class Conversation {
   constructor(instructions, options = {}) {
@@ -34,7 +60,7 @@ export class Conversation {
   answer(text) {
     this.messages.push({ tag: 'user', val: text.toWellFormed() });
     for (let turns = 0; turns < TURNS_MAX; turns += 1) {
-      const { turn } = complete({ ...this.options, messages: this.messages });
+      const turn = whole(complete({ ...this.options, messages: this.messages }));
       this.messages.push({ tag: 'assistant', val: turn });
       if (turn.calls.length === 0) return turn.text;
       for (const { id, name, arguments: given } of turn.calls) {
@@ -50,7 +76,7 @@ export class Conversation {
     const tool = this.options.tools?.find((candidate) => candidate.name === name);
     if (!tool) return `unavailable: there is no tool ${name}`;
     try {
-      const output = tool.call(JSON.parse(given));
+      const output = tool.call.withText ? tool.call.withText(given) : tool.call(parseExactly(given));
       return typeof output === 'string'
         ? output
         : (output?.text ?? JSON.stringify(output) ?? 'done');

@@ -9,11 +9,18 @@ export const available = () =>
   host.available().map((tool) => ({
     ...tool,
     parameters: JSON.parse(tool.parameters),
-    call: (given) => call(tool.name, given),
+    // A conversation passes the text of the model, so that large numbers keep their digits.
+    call: Object.assign((given) => call(tool.name, given), {
+      withText: (text) => callWithText(tool.name, text),
+    }),
   }));
 
 /** Calls the tool `SERVER/TOOL`. */
 export function call(name, given = {}) {
-  const { text, data } = callHost(host.call, name, JSON.stringify(given));
+  return callWithText(name, JSON.stringify(given));
+}
+
+function callWithText(name, given) {
+  const { text, data } = callHost(host.call, name, given);
   return { text, data: data == null ? undefined : JSON.parse(data) };
 }

@@ -49,6 +49,19 @@ pub fn complete(request: Request) Error!Reply {
     return manes.unwrap(Error, abi.call(interface, "complete", fn (Request) manes.Result(Reply, Refusal), .{request}));
 }
 
+/// Returns the turn, unless a part of it is missing.
+fn whole(reply: Reply) Error!Turn {
+    return switch (reply.stop) {
+        .done, .calls => reply.turn,
+        .length => manes.fail(
+            error.Malformed,
+            "the answer of {s} was cut off after {d} tokens; raise `max_tokens` of the model, unless a budget or its context is the limit",
+            .{ reply.model, reply.usage.output },
+        ),
+        .filtered => manes.fail(error.Malformed, "{s} refused to answer, or its provider filtered the answer", .{reply.model}),
+    };
+}
+
 /// A conversation. It keeps the messages, and lets the model call tools.
 ///
 /// ```zig
@@ -89,7 +102,7 @@ pub const Conversation = struct {
     pub fn answer(conversation: *Conversation, text: []const u8) Error![]const u8 {
         conversation.add(.{ .user = text });
         for (0..answers_max) |_| {
-            const turn = (try complete(conversation.request)).turn;
+            const turn = try whole(try complete(conversation.request));
             conversation.add(.{ .assistant = turn });
             if (turn.calls.len == 0) return turn.text;
             for (turn.calls) |call| {

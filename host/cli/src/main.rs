@@ -6,6 +6,7 @@
 mod args;
 mod build;
 mod client;
+mod cloud_events;
 mod commands;
 mod context;
 mod daily_verification;
@@ -128,7 +129,7 @@ fn log(verbose: u8, host: bool) -> Option<WorkerGuard> {
     // Other commands print how their flow ended. A host in the foreground has only its log.
     let default = match (verbose, host) {
         // The errors of the NATS client are repeated by the code that uses it.
-        (0, false) => "error,async_nats=off",
+        (0, false) => "error,manes::manifest=warn,async_nats=off",
         (0, true) => "warn,async_nats=off",
         (1, _) => "info",
         _ => "debug",

@@ -1,11 +1,11 @@
 //! Exchanges events with other NATS programs, while this host leads a shared ledger.
 
+use crate::cloud_events::{self, ForeignEvent};
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
 use manes_engine::event::{Event, EventContent, EventData};
-use manes_engine::time::rfc3339;
 use manes_format::record::RecordKind;
 use manes_runtime::host::{Host, HostError, Submission};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -61,17 +61,42 @@ async fn submit(host: &Host, event: IncomingEvent) {
         EventData::Bytes(_) => "application/octet-stream",
     };
     let content_type = event.content_type.clone();
-    let submission = Submission {
-        submitter: PRINCIPAL.to_owned(),
-        id: event.id.clone(),
-        topic: event.topic.clone(),
-        content: EventContent {
-            content_type: content_type.unwrap_or_else(|| by_content.to_owned()),
-            data,
-            extensions: BTreeMap::new(),
-        },
+    let content = EventContent {
+        content_type: content_type.unwrap_or_else(|| by_content.to_owned()),
+        data,
+        extensions: BTreeMap::new(),
     };
-    match host.submit(submission).await {
+    let submit = |id: &str, content| {
+        host.submit(Submission {
+            submitter: PRINCIPAL.to_owned(),
+            id: id.to_owned(),
+            topic: event.topic.clone(),
+            content,
+        })
+    };
+    let is_unpacked = event.topic.parse().is_ok_and(|topic| {
+        let manifest = host.manifest();
+        manifest
+            .cloudevents
+            .iter()
+            .any(|pattern| pattern.matches(&topic))
+    });
+    let submitted = match ForeignEvent::read(&event.headers, &content) {
+        None => submit(&event.id, content).await,
+        Some(foreign) => {
+            let content = if is_unpacked {
+                foreign.content
+            } else {
+                content
+            };
+            match submit(&foreign.id, content.clone()).await {
+                // The sender has used an id for two different events, and neither may be lost.
+                Err(HostError::Conflict { .. }) => submit(&event.id, content).await,
+                submitted => submitted,
+            }
+        }
+    };
+    match submitted {
         Ok(_) => event.confirm().await,
         // These messages can never become events.
         Err(
@@ -114,7 +139,7 @@ async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, Serve
                     .and_then(|body| Event::from_record(&entry.envelope, body))
             {
                 let id = event.key.to_string();
-                let message = cloud_event(&event).to_string().into_bytes();
+                let message = cloud_events::write(&event).into_bytes();
                 outgoing
                     .publish(entry.index, &id, &event.topic, message)
                     .await?;
@@ -122,37 +147,4 @@ async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, Serve
             next = entry.index + 1;
         }
     }
-}
-
-/// The event in the JSON format of CloudEvents 1.0.
-fn cloud_event(event: &Event) -> Value {
-    let content = &event.content;
-    let mut attributes: Map<String, Value> = content
-        .extensions
-        .iter()
-        .map(|(name, value)| (name.clone(), json!(value)))
-        .collect();
-    let known = json!({
-        "specversion": "1.0",
-        "id": event.key,
-        "source": event.source,
-        "type": event.topic,
-        "time": rfc3339(event.time_ns),
-        "datacontenttype": content.content_type,
-        "flow": event.flow,
-    });
-    attributes.extend(known.as_object().cloned().unwrap_or_default());
-    let (name, data) = match &content.data {
-        EventData::Text(text) if content.content_type.contains("json") => (
-            "data",
-            serde_json::from_str(text).unwrap_or_else(|_| json!(text)),
-        ),
-        EventData::Text(text) => ("data", json!(text)),
-        EventData::Bytes(bytes) => {
-            let encoded = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, bytes);
-            ("data_base64", json!(encoded))
-        }
-    };
-    attributes.insert(name.to_owned(), data);
-    Value::Object(attributes)
 }

@@ -64,6 +64,11 @@ impl Progress {
         self.bar.inc(1);
     }
 
+    /// Prints a line on standard error, above the progress.
+    pub(crate) fn note(&self, line: &str) {
+        self.bar.suspend(|| crate::output::print_note!("{line}"));
+    }
+
     /// Shows a text behind the elapsed time.
     pub(crate) fn set_message(&self, text: String) {
         self.bar.set_message(text);

@@ -14,6 +14,7 @@ use async_nats::jetstream::stream::{Config, DiscardPolicy, RetentionPolicy, Stre
 use async_nats::jetstream::{AckKind, Message};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ pub struct IncomingEvent {
     pub id: String,
     /// The MIME type, if the message has one.
     pub content_type: Option<String>,
+    /// The headers, by their names in lower case.
+    pub headers: BTreeMap<String, String>,
     pub data: Bytes,
     message: Message,
 }
@@ -83,6 +86,13 @@ impl IncomingEvents {
             let headers = message.headers.as_ref()?;
             Some(headers.get(name)?.as_str().to_owned())
         };
+        let headers = message.headers.iter().flat_map(HeaderMap::iter);
+        let headers = headers.filter_map(|(name, values)| {
+            Some((
+                name.to_string().to_ascii_lowercase(),
+                values.first()?.as_str().to_owned(),
+            ))
+        });
         let info = message.info().map_err(|error| failed(&*error))?;
         // The sequence numbers begin again if the stream is created again.
         let time = info.published.unix_timestamp_nanos();
@@ -96,6 +106,7 @@ impl IncomingEvents {
                 .to_owned(),
             id,
             content_type: header("Content-Type"),
+            headers: headers.collect(),
             data: message.payload.clone(),
             message,
         })

@@ -51,6 +51,18 @@ pub enum AbortReason {
         /// The record of the write, if an operator decides whether it is repeated.
         asks: Option<Digest>,
     },
+    /// The attempt has left the way on which an earlier attempt caused an effect. An operator decides whether it
+    /// goes on.
+    #[error(
+        "{what}. Check what has taken effect, then answer with `manes answer`: `repeat` lets the agent decide anew, \
+         and `give-up` ends its work"
+    )]
+    Departed {
+        /// What was stopped, and why.
+        what: String,
+        /// The leaf hash of the start of the earlier attempt.
+        attempt: Digest,
+    },
     /// The attempt waits for an answer, without an instance. It has no end, and continues from its records.
     #[error("the attempt waits for an answer")]
     Parked,
@@ -87,7 +99,7 @@ impl AbortReason {
             Self::Guest(_) | Self::Diverged(_) => EndStatus::Trapped,
             Self::Provider { .. } | Self::Exhausted(_) => EndStatus::Fault,
             Self::Recorded { status, .. } => *status,
-            Self::Unknown { .. } => EndStatus::Unknown,
+            Self::Unknown { .. } | Self::Departed { .. } => EndStatus::Unknown,
             Self::Ledger(_) | Self::Interrupted(_) | Self::Stopped | Self::Parked => {
                 EndStatus::Interrupted
             }

@@ -13,6 +13,7 @@ use crate::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
 use crate::guest;
 use crate::journal::Journal;
 use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, STDERR_TAIL_BYTES};
+use crate::prior_calls::PriorCalls;
 use crate::provider::{GuestContext, GuestEnvironment, ProviderSet};
 use crate::quota::{QuotaShare, Quotas};
 use crate::scope::CallScope;
@@ -203,14 +204,15 @@ pub const fn cancelled(is_in_task: bool) -> &'static str {
 }
 
 /// Runs one attempt. With a live journal the calls reach their providers. With a replaying journal
-/// they do not.
+/// they do not. `prior` has the calls that led to the effects of an earlier attempt.
 pub async fn run(
     deployment: &Deployment,
     event: &Event,
     attempt: u32,
     journal: &Journal,
+    prior: PriorCalls,
 ) -> AttemptResult {
-    let run = Box::pin(handle(deployment, event, attempt, journal)).await;
+    let run = Box::pin(handle(deployment, event, attempt, journal, prior)).await;
     AttemptResult {
         log_cut: journal.log_cut(),
         ..run
@@ -222,10 +224,11 @@ async fn handle(
     event: &Event,
     attempt: u32,
     journal: &Journal,
+    prior: PriorCalls,
 ) -> AttemptResult {
     let quotas = &deployment.providers.quotas;
     let deadline = Deadline::new(deployment, journal);
-    let call_path = call_path(deployment, attempt, journal);
+    let call_path = call_path(deployment, attempt, journal).following(prior);
     let mut computing = deployment.compute_time();
     // These large futures are pinned where they are created, so that they are never copied.
     let instantiate = pin!(guest::instantiate(
@@ -260,6 +263,9 @@ async fn handle(
         deadline.run_until(computing.run(handle)).await
     };
     let mut run = match returned {
+        Some(Ok(Ok(_))) if let Err(departed) = store.data().call_path.check_end() => {
+            AttemptResult::stopped(departed)
+        }
         Some(Ok(Ok(drafts))) => {
             let evidence = store.data().call_path.evidence();
             emit(deployment, drafts, journal, quotas, &evidence)
@@ -301,7 +307,6 @@ fn clipped(message: &str) -> String {
 struct Deadline<'a> {
     at: Option<tokio::time::Instant>,
     ms: u64,
-    agent: &'a str,
     journal: &'a Journal,
 }
 
@@ -314,12 +319,7 @@ impl<'a> Deadline<'a> {
         let at = live
             .then(|| tokio::time::Instant::now().checked_add(Duration::from_millis(ms)))
             .flatten();
-        Self {
-            at,
-            ms,
-            agent: &deployment.name,
-            journal,
-        }
+        Self { at, ms, journal }
     }
 
     /// Returns the output of `work`, or `None` if the deadline passed. Time in which the ledger is
@@ -342,11 +342,8 @@ impl<'a> Deadline<'a> {
     }
 
     fn passed(&self) -> AttemptResult {
-        let advice = LimitKey::DeadlineMs.advice(
-            &CallScope::Agent.section(self.agent),
-            self.ms,
-            self.ms + 1,
-        );
+        let advice =
+            LimitKey::DeadlineMs.advice(&self.journal.subject().section, self.ms, self.ms + 1);
         AttemptResult::end(
             EndStatus::Deadline,
             format!("the attempt took longer than {} ms; {advice}", self.ms),
@@ -361,7 +358,7 @@ fn used(store: &Store<StoreData>, fuel: u64) -> u64 {
 fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPath {
     let environment = GuestEnvironment {
         name: deployment.name.clone(),
-        section: CallScope::Agent.section(&deployment.name),
+        section: deployment.section(),
         env: deployment.env.clone(),
         config: deployment.config.clone(),
         attempt,
@@ -406,7 +403,7 @@ fn classify(error: &wasmtime::Error, during: &str, deployment: &Deployment) -> A
             AttemptResult::end(EndStatus::OutOfFuel, guest::INSTANTIATION_OUT_OF_FUEL)
         }
         Some(wasmtime::Trap::OutOfFuel) => {
-            let section = CallScope::Agent.section(&deployment.name);
+            let section = deployment.section();
             let fuel = deployment.limits.fuel;
             let advice = LimitKey::Fuel.advice(&section, fuel, fuel.saturating_add(1));
             AttemptResult::end(
@@ -437,11 +434,7 @@ fn emit(
     let max = deployment.limits.drafts_max;
     if drafts.len() as u64 > max {
         let what = format!("the number of emitted events ({max})");
-        let advice = LimitKey::DraftsMax.advice(
-            &CallScope::Agent.section(&deployment.name),
-            max,
-            drafts.len() as u64,
-        );
+        let advice = LimitKey::DraftsMax.advice(&deployment.section(), max, drafts.len() as u64);
         return AttemptResult::stopped(AbortReason::Limit { what, advice });
     }
     let emitted: Vec<Emitted> = drafts.into_iter().map(Emitted::from).collect();

@@ -29,6 +29,8 @@ pub const CAPABILITY: &str = "manes:agent/capability@0.1";
 
 /// The role of an agent in deployment records.
 pub const AGENT: &str = "agent";
+/// The setting of an agent that comes from another kind of section than `[agent.NAME]`: `role` or `workflow`.
+pub const SECTION_SETTING: &str = "manes.section";
 
 /// Status of a deployment record: active.
 pub const ACTIVE: u64 = 0;
@@ -85,6 +87,13 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    /// The section of the manifest that defines the agent, for advice.
+    #[must_use]
+    pub fn section(&self) -> String {
+        let kind = self.config.get(SECTION_SETTING);
+        format!("[{}.{}]", kind.map_or(AGENT, String::as_str), self.name)
+    }
+
     /// How much the agent has computed recently on this host.
     #[must_use]
     pub fn load(&self) -> AgentLoad {
@@ -168,6 +177,9 @@ pub struct DeploymentBody {
     /// Topics whose events are results, for all agents of the manifest.
     #[serde(default)]
     pub results: Vec<Pattern>,
+    /// The manifest's `cloudevents`, for a host that takes over.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cloudevents: Vec<Pattern>,
     /// The capability that provides each granted interface: leaf hash of its deployment, by
     /// interface.
     pub providers: BTreeMap<String, Digest>,

@@ -5,7 +5,7 @@ use crate::call_path::CallPath;
 use crate::component::CompiledComponent;
 use crate::deploy::{CAPABILITY, HANDLER};
 use crate::guest;
-use crate::journal::{AttemptContext, Journal, MemoryChanges, SharedState};
+use crate::journal::{AttemptContext, Journal};
 use crate::limits::Limits;
 use crate::provider::{
     Capabilities, ComponentConfig, GuestContext, GuestEnvironment, HostProviders, ProviderFailure,
@@ -13,9 +13,8 @@ use crate::provider::{
 };
 use crate::providers::{ComponentInstance, TOOLBOX};
 use crate::scope::CallScope;
-use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
+use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::budget::Budgets;
 use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
@@ -104,21 +103,7 @@ async fn call_export(
     } = *of;
     let subject = AttemptContext {
         agent: name.to_owned(),
-        flow: FlowId::default(),
-        event: EventKey::default(),
-        hops: 0,
-        activation: ActivationId::default(),
-        attempt: 0,
-        cause: Digest::default(),
-        deployment: Digest::default(),
-        generation: 0,
-        root: None,
-        budgets: Budgets::default(),
-        flow_events_max: 0,
-        call_kib: 0,
-        shared: SharedState::default(),
-        copied_before: 0,
-        memory: MemoryChanges::default(),
+        ..AttemptContext::default()
     };
     let Digest([a, b, c, d, e, f, g, h, ..]) = loaded.digest;
     let system = System {
@@ -141,7 +126,7 @@ async fn call_export(
     };
     let environment = GuestEnvironment {
         name: name.to_owned(),
-        section: scope.section(""),
+        section: scope.section(journal.subject()),
         env: Vec::new(),
         config: ComponentConfig::default(),
         attempt: 0,

@@ -20,8 +20,8 @@ mod tasks;
 
 pub use body::unknown;
 pub use call::{
-    AttemptContext, CallEnd, CallRecord, ForkedCalls, JournalAnswer, RecordedPrefix, RootEvent,
-    SharedState,
+    AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, RecordedPrefix,
+    RootEvent, SharedState,
 };
 pub use memory::{MemoryChange, MemoryChanges};
 pub use observer::{CallObserver, ObservedCall};
@@ -30,7 +30,6 @@ use crate::abort::AbortReason;
 use crate::bodies::{QuestionBody, StoredArgs, call_body};
 use crate::limits::LimitKey;
 use crate::prior_writes::{GivenAnswer, PriorWrite, PriorWrites};
-use crate::scope::CallScope;
 use body::{encoded, not_made, text};
 use buffer::{RecordBuffer, stored_bytes};
 use manes_format::absent::CHILD_BODY_BYTES_MAX;
@@ -188,7 +187,7 @@ impl Journal {
             recorded_bytes: 0,
             recorded_mib_max,
             log_cut: 0,
-            section: CallScope::Agent.section(&subject.agent),
+            section: subject.section.clone(),
         };
         Self {
             subject: Arc::new(subject),
@@ -261,7 +260,7 @@ impl Journal {
             recorded_bytes: prefix.recorded_bytes,
             recorded_mib_max,
             log_cut: 0,
-            section: CallScope::Agent.section(&subject.agent),
+            section: subject.section.clone(),
         };
         let mode = JournalMode::Recovering(ReplayCursor::new(calls, Strictness::Exact), live);
         Self {

@@ -209,7 +209,7 @@ const fn is_own_failure(status: EndStatus) -> bool {
 }
 
 /// True if the call was refused or interrupted before it was made.
-fn was_not_made(ended: Option<&str>) -> bool {
+pub(crate) fn was_not_made(ended: Option<&str>) -> bool {
     let not_made = [EndStatus::Denied.name(), EndStatus::Interrupted.name()];
     ended
         .and_then(|text| text.split_once(": "))

@@ -17,15 +17,3 @@ pub enum CallScope {
         served: Digest,
     },
 }
-
-impl CallScope {
-    /// The section of the manifest that has the grants and limits for these calls, in an attempt of
-    /// `agent`.
-    #[must_use]
-    pub fn section(&self, agent: &str) -> String {
-        match self {
-            Self::Agent => format!("[agent.{agent}]"),
-            Self::Capability { name, .. } => format!("[capability.{name}]"),
-        }
-    }
-}

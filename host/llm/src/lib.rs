@@ -4,7 +4,14 @@
 //! |---|---|
 //! | `provider` | answers the calls of agents |
 //! | `model` | one model: retries, fallbacks and time limits |
-//! | `endpoint` | one request to a server, through `genai` |
+//! | `cost` | prices, and the tokens that a budget leaves to an answer |
+//! | `endpoint` | one request to a server |
+//! | `service` | the providers that `uses` can name |
+//! | `dialect` | the details in which servers of one format differ |
+//! | `prompt`, `names`, `schema` | a request in the form that servers accept |
+//! | `formats` | the wire format of each provider |
+//! | `frames`, `received`, `calls` | an answer while it arrives |
+//! | `error` | why a request has failed |
 //! | `breaker` | stops requests to a server that fails again and again |
 //! | `script` | a model that answers from a file |
 //! | `answer` | checks answers against a JSON schema |
@@ -17,12 +24,34 @@
 
 mod answer;
 mod breaker;
+mod calls;
+mod cost;
+mod dialect;
 mod endpoint;
+mod error;
+mod formats;
+mod frames;
 mod local;
 mod model;
+mod names;
+mod prompt;
 mod provider;
+mod received;
+mod schema;
 mod script;
+mod service;
 mod setup;
 mod types;
 
 pub use setup::ModelFactory;
+
+/// Settings for property tests that give the same cases in each run.
+#[cfg(test)]
+fn seeded() -> proptest::test_runner::Config {
+    proptest::test_runner::Config {
+        cases: 2_000,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..proptest::test_runner::Config::default()
+    }
+}

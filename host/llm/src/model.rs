@@ -2,12 +2,15 @@
 
 use crate::answer;
 use crate::breaker::Breaker;
-use crate::endpoint::{
-    AfterError, Endpoint, EndpointAnswer, EndpointError, RequestSettings, TIMEOUT,
-};
+use crate::cost::{higher, is_within, left, sum};
+use crate::endpoint::Endpoint;
+use crate::error::EndpointError;
+use crate::prompt::{RequestSettings, TokenLimit};
+use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
+use crate::schema;
 use crate::script::{self, Script};
-use crate::types::{ChatError, Message, Reply, Request, Usage};
-use manes_engine::spending::CallCost;
+use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
+use manes_engine::spending::{Allowance, CallCost, CostRange};
 use manes_runtime::manifest::{ModelPrice, ModelSection};
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -17,12 +20,12 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 /// Number of requests to one model for one answer.
 const TRIES_MAX: u32 = 4;
+/// Number of them that may break off, because each one can cost money.
+const BROKEN_MAX: u32 = 2;
 /// Wait before the first retry. Each further wait is twice as long.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
-/// Bytes that count as one token, if a server does not report the number of tokens.
-const TOKEN_BYTES: u64 = 4;
-/// Bytes that count as one token before a request is sent. Few texts have shorter tokens.
-const TOKEN_BYTES_MIN: u64 = 2;
+/// The longest wait for a model whose fallback could answer instead.
+const WAIT_WITH_FALLBACK_MAX: Duration = Duration::from_secs(60);
 
 /// The source of the answers of a model.
 #[derive(Debug)]
@@ -36,9 +39,13 @@ pub(crate) enum ModelSource {
 /// One model.
 #[derive(Debug)]
 pub(crate) struct Model {
+    /// The name of its section.
+    pub(crate) name: String,
     /// The name in replies and notes: `provider/model`, or `script/FILE`.
     pub(crate) label: String,
     pub(crate) section: ModelSection,
+    /// The price for a million tokens, if it is known.
+    pub(crate) price: Option<ModelPrice>,
     pub(crate) source: ModelSource,
     pub(crate) breaker: Breaker,
 }
@@ -56,225 +63,266 @@ pub(crate) struct FailedTry {
     wait_ms: u64,
 }
 
-/// The answer of the host to one call.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Completion {
-    pub(crate) result: Result<Reply, ChatError>,
-    /// The requests that failed before.
+/// One call of an agent, with the requests that were made for it.
+pub(crate) struct ModelCall<'a> {
+    /// Gets the text while it arrives.
+    pub(crate) on_text: &'a (dyn Fn(&str) + Sync),
+    /// Between 0 and 1. It spreads the retries of many hosts.
+    pub(crate) jitter: f64,
+    pub(crate) allowance: Allowance,
+    /// True if the agent can see in its result that an answer is incomplete.
+    pub(crate) takes_parts: bool,
+    /// The requests that have failed.
     pub(crate) failed: Vec<FailedTry>,
     /// The cost of all requests.
     pub(crate) cost: CallCost,
 }
 
-/// The requests for one answer, so far.
-#[derive(Debug)]
-struct Tries {
-    failed: Vec<FailedTry>,
-    cost: CallCost,
-    /// The cost that the host has reserved for the call.
-    reserved: CallCost,
+/// One model's share of a call.
+struct Share {
+    deadline: Instant,
+    /// The cost that stays for the fallbacks. `None` if no fallback is left.
+    kept: Option<CallCost>,
 }
 
-impl Tries {
-    /// Fails if the requests have used more than the reserved cost. So a call exceeds it by one request at
-    /// most.
-    fn check(&self) -> Result<(), EndpointError> {
-        if self.cost.tokens <= self.reserved.tokens {
-            return Ok(());
-        }
-        let last = self.failed.last().map_or("", |failed| &failed.reason);
-        let reason = format!("{last}; requests that broke off have used up the cost of this call");
-        Err(EndpointError {
-            after: AfterError::Fallback,
-            ..EndpointError::refused(reason)
-        })
-    }
-
-    fn add(&mut self, cost: CallCost) {
-        self.cost.tokens = self.cost.tokens.saturating_add(cost.tokens);
-        let sum = self.cost.money.zip(cost.money);
-        self.cost.money = sum.map(|(sum, money)| sum.saturating_add(money));
-    }
+/// Why a model gives no reply.
+enum NoReply {
+    /// It has not answered, so its fallback is asked.
+    Failed(EndpointError),
+    /// It has answered, and the answer cannot be used.
+    Unusable(ChatError),
 }
 
 impl ModelSet {
-    /// Answers a request. `on_text` gets the text while it arrives. `jitter` is between 0 and 1, and
-    /// spreads the retries of many hosts.
-    pub(crate) async fn complete(
-        &self,
-        request: &Request,
-        on_text: &(dyn Fn(&str) + Sync),
-        jitter: f64,
-    ) -> Completion {
-        let mut tries = Tries {
-            failed: Vec::new(),
-            cost: CallCost::NOTHING,
-            reserved: self.cost(request),
-        };
-        let result = self.run(request, on_text, jitter, &mut tries).await;
-        let Tries { failed, cost, .. } = tries;
-        Completion {
-            result,
-            failed,
-            cost,
+    /// What one answer can cost. Any model of the chain has to be able to answer, and each of them may be asked.
+    pub(crate) fn cost(&self, request: &Request) -> CostRange {
+        let mut range = CostRange::NOTHING;
+        for model in self.chain(&request.model) {
+            let TokenLimit { tokens, least } = model.limit(request);
+            range.needed = higher(range.needed, model.most(request, least));
+            range.most = sum(range.most, model.most(request, tokens));
         }
-    }
-
-    /// The most that one answer can cost, from the model or from one of its fallbacks.
-    pub(crate) fn cost(&self, request: &Request) -> CallCost {
-        let mut most = CallCost::NOTHING;
-        for cost in self.chain(&request.model).map(|model| model.most(request)) {
-            most.tokens = most.tokens.max(cost.tokens);
-            let money = most.money.zip(cost.money);
-            most.money = money.map(|(most, money)| most.max(money));
-        }
-        most
+        range
     }
 
     /// A model and its fallbacks.
-    fn chain(&self, name: &str) -> impl Iterator<Item = &Model> {
+    pub(crate) fn chain(&self, name: &str) -> Vec<&Model> {
         let first = self.0.get(name);
         let fallbacks = first.map_or(&[][..], |model| &model.section.fallback);
         let fallbacks = fallbacks.iter().filter_map(|name| self.0.get(name));
-        first.into_iter().chain(fallbacks)
+        first.into_iter().chain(fallbacks).collect()
     }
 
-    async fn run(
+    /// Answers a request.
+    pub(crate) async fn complete(
         &self,
         request: &Request,
-        on_text: &(dyn Fn(&str) + Sync),
-        jitter: f64,
-        tries: &mut Tries,
+        call: &mut ModelCall<'_>,
     ) -> Result<Reply, ChatError> {
-        let unknown = || {
+        let chain = self.chain(&request.model);
+        if chain.is_empty() {
             let known: Vec<&str> = self.0.keys().map(String::as_str).collect();
-            let known = known.join(", ");
-            let name = &request.model;
-            ChatError::Invalid(format!(
+            let (name, known) = (&request.model, known.join(", "));
+            return Err(ChatError::Invalid(format!(
                 "the manifest has no model {name:?}; it has: {known}"
-            ))
-        };
-        let first = self.0.get(&request.model).ok_or_else(unknown)?;
+            )));
+        }
         let schema = request.schema.as_deref().map(answer::schema).transpose();
         let schema = schema.map_err(|why| ChatError::Invalid(format!("invalid schema: {why}")))?;
-        let deadline = Instant::now() + Duration::from_secs(first.section.timeout_s);
-        let mut last = "no model is available".to_owned();
-        for model in self.chain(&request.model) {
-            let mut spent = Usage::default();
-            let mut current = request.clone();
-            // One more answer, if the first one does not match its schema.
-            for is_second in [false, true] {
-                let answer = model
-                    .answer(&current, deadline, on_text, jitter, tries)
-                    .await;
-                let mut answer = match answer {
-                    Ok(answer) => answer,
-                    Err(error) if error.after == AfterError::GiveUp => {
-                        return Err(ChatError::Invalid(error.reason));
-                    }
-                    Err(error) => {
-                        last = format!("{}: {}", model.label, error.reason);
-                        break;
-                    }
-                };
-                let usage = model.usage(&current, &answer);
-                spent.add(&usage);
-                tries.add(model.cost(&usage));
-                match check(request, schema.as_ref(), &mut answer) {
-                    Ok(()) => {
-                        spent.cost = model.cost(&spent).money;
-                        return Ok(Reply {
-                            turn: answer.turn,
-                            stop: answer.stop,
-                            model: model.label.clone(),
-                            usage: spent,
-                        });
-                    }
-                    Err(why) if is_second => {
-                        return Err(ChatError::Malformed(format!("{}: {why}", model.label)));
-                    }
-                    Err(why) => {
-                        let advice = format!("{why}. Answer again, and follow the schema exactly.");
-                        current
-                            .messages
-                            .push(Message::Assistant(answer.without_calls()));
-                        current.messages.push(Message::User(advice));
-                    }
+        let (mut reasons, mut may_pass) = (Vec::new(), false);
+        for (place, model) in chain.iter().enumerate() {
+            let later = chain.iter().skip(place + 1);
+            let later = later.map(|model| model.most(request, model.limit(request).least));
+            let share = Share {
+                deadline: Instant::now() + Duration::from_secs(model.section.timeout_s()),
+                kept: later.reduce(sum),
+            };
+            match model.reply(request, schema.as_ref(), &share, call).await {
+                Ok(reply) => return Ok(reply),
+                Err(NoReply::Unusable(error)) => return Err(error),
+                Err(NoReply::Failed(error)) => {
+                    may_pass |= error.may_pass;
+                    reasons.push(format!("{}: {}", model.label, error.with_advice()));
                 }
             }
         }
-        Err(ChatError::Unavailable(last))
+        let reasons = reasons.join("; then ");
+        Err(if may_pass {
+            ChatError::Unavailable(reasons)
+        } else {
+            ChatError::Invalid(reasons)
+        })
     }
-}
-
-/// Checks the text and the tool calls of an answer against their schemas.
-fn check(
-    request: &Request,
-    schema: Option<&Json>,
-    answer: &mut EndpointAnswer,
-) -> Result<(), String> {
-    for call in &mut answer.turn.calls {
-        let Some(tool) = request.tools.iter().find(|tool| tool.name == call.name) else {
-            return Err(format!("the tool {} does not exist", call.name));
-        };
-        let schema: Json = serde_json::from_str(&tool.parameters).unwrap_or_default();
-        call.arguments = answer::check(&schema, &call.arguments)
-            .map_err(|why| format!("the arguments of {} are wrong: {why}", call.name))?;
-    }
-    if let Some(schema) = schema.filter(|_| answer.turn.calls.is_empty()) {
-        answer.turn.text = answer::check(schema, &answer.turn.text)?;
-    }
-    Ok(())
 }
 
 impl Model {
-    /// Sends a request, and repeats it after errors that may pass.
+    /// Asks for an answer, and once more if it is empty or does not match its schema.
+    async fn reply(
+        &self,
+        request: &Request,
+        schema: Option<&Json>,
+        share: &Share,
+        call: &mut ModelCall<'_>,
+    ) -> Result<Reply, NoReply> {
+        let mut current = request.clone();
+        let mut usage = Usage::default();
+        let (mut is_second, mut is_correction) = (false, false);
+        loop {
+            let answer = self.answer(&current, is_correction, share, call).await;
+            let (mut answer, limit) = answer.map_err(NoReply::Failed)?;
+            if answer.usage.input == 0 {
+                answer.usage.input = current.bytes() / TOKEN_BYTES;
+            }
+            call.cost = sum(call.cost, self.cost(&answer.usage));
+            usage.add(&answer.usage);
+            usage.cost = self.cost(&usage).money;
+            let stop = match &answer.ending {
+                Ending::Complete => answer::check_turn(request, schema, &mut answer),
+                _ => {
+                    let takes_part = call.takes_parts && schema.is_none();
+                    let stop = self.incomplete(request, &answer, limit, takes_part);
+                    // The model had not finished its plan, and a call may lack a part of its arguments.
+                    answer.turn.calls.clear();
+                    Ok(stop.map_err(NoReply::Unusable)?)
+                }
+            };
+            let why = match stop {
+                Ok(stop) => {
+                    let (turn, model) = (answer.turn, self.label.clone());
+                    return Ok(Reply {
+                        turn,
+                        stop,
+                        model,
+                        usage,
+                    });
+                }
+                Err(why) if is_second => {
+                    return Err(NoReply::Unusable(ChatError::Malformed(format!(
+                        "{}: {why}",
+                        self.label
+                    ))));
+                }
+                Err(why) => why,
+            };
+            is_second = true;
+            is_correction = answer.turn.calls.is_empty() && !answer.turn.is_empty();
+            let advice = match schema.filter(|_| answer.turn.calls.is_empty()) {
+                Some(schema) => schema::instruction(&schema::with_object_root(schema)),
+                None => String::new(),
+            };
+            let advice = format!("{why}. Answer again, and follow the schema exactly. {advice}");
+            if !answer.turn.is_empty() {
+                let turn = Message::Assistant(answer.turn.without_calls());
+                current
+                    .messages
+                    .extend([turn, Message::User(advice.trim_end().to_owned())]);
+            }
+        }
+    }
+
+    /// The reason in the reply to an agent that takes a part of an answer. Other agents get an error.
+    fn incomplete(
+        &self,
+        request: &Request,
+        answer: &EndpointAnswer,
+        limit: TokenLimit,
+        takes_part: bool,
+    ) -> Result<Stop, ChatError> {
+        let Self { label, name, .. } = self;
+        let tokens = answer.usage.output;
+        let why = match &answer.ending {
+            Ending::Length if limit.tokens < self.limit(request).tokens && !takes_part => {
+                return Err(ChatError::Budget(format!(
+                    "{label}: the answer was cut off, because a budget left room for only max_tokens = {}; raise the budget",
+                    limit.tokens
+                )));
+            }
+            Ending::Length if takes_part => return Ok(Stop::Length),
+            Ending::Filtered if takes_part => return Ok(Stop::Filtered),
+            Ending::Length => format!(
+                "the answer was cut off after {tokens} tokens; raise `max_tokens` in [model.{name}], unless a budget or \
+                 the context of the model is the limit"
+            ),
+            Ending::Filtered => {
+                let words: String = answer.turn.text.chars().take(200).collect();
+                format!(
+                    "the model refused to answer, or its provider filtered the answer: {words:?}"
+                )
+            }
+            Ending::Other(reason) if !reason.is_empty() => {
+                format!("the answer may be incomplete, because it ended with the reason {reason:?}")
+            }
+            Ending::Other(_) | Ending::Complete => {
+                "the answer may be incomplete, because the server ended it without a reason"
+                    .to_owned()
+            }
+        };
+        Err(ChatError::Malformed(format!("{label}: {why}")))
+    }
+
+    /// Sends a request, and repeats it after errors that may pass. Returns the answer and its limit.
     async fn answer(
         &self,
         request: &Request,
-        deadline: Instant,
-        on_text: &(dyn Fn(&str) + Sync),
-        jitter: f64,
-        tries: &mut Tries,
-    ) -> Result<EndpointAnswer, EndpointError> {
-        let mut number = 0;
+        is_correction: bool,
+        share: &Share,
+        call: &mut ModelCall<'_>,
+    ) -> Result<(EndpointAnswer, TokenLimit), EndpointError> {
+        let (mut number, mut broken) = (0, 0);
         loop {
             number += 1;
-            tries.check()?;
+            let settings = RequestSettings {
+                limit: self.next_limit(request, share, call)?,
+                temperature: request.temperature.or(self.section.temperature),
+                effort: self.section.reasoning_effort.clone(),
+                is_correction,
+            };
             if let Err(last) = self.breaker.check() {
                 let reason = format!("{last} (it gets no requests for 30 seconds)");
-                return Err(EndpointError::paused(reason));
+                return Err(EndpointError::unavailable(reason));
             }
-            let error = match timeout_at(deadline, self.send(request, on_text)).await {
+            let since = Instant::now();
+            let sending = self.send(request, &settings, call.on_text);
+            let error = match timeout_at(share.deadline, sending).await {
                 Ok(Ok(answer)) => {
                     self.breaker.succeeded();
-                    return Ok(answer);
+                    return Ok((answer, settings.limit));
                 }
                 Ok(Err(error)) => error,
-                Err(_) => {
-                    let seconds = self.section.timeout_s;
-                    let reason = format!("no answer within {seconds} seconds");
-                    EndpointError::from_status(TIMEOUT, None, &reason)
-                }
+                Err(_) => EndpointError::interrupted(format!(
+                    "no answer within {} seconds; if the model needs longer, raise `timeout_s` in [model.{}]",
+                    self.section.timeout_s(),
+                    self.name
+                )),
             };
-            if error.after == AfterError::Retry {
+            if error.may_pass {
                 self.breaker.failed(&error.reason);
             }
-            if error.may_have_cost() {
-                tries.add(self.most(request));
+            if error.may_have_cost {
+                broken += 1;
+                call.cost = sum(
+                    call.cost,
+                    self.most_after(request, settings.limit, since.elapsed()),
+                );
             }
             let wait = error.retry_after.unwrap_or_else(|| {
-                (FIRST_WAIT * 2_u32.pow(number - 1)).mul_f64(1.0 + jitter.clamp(0.0, 1.0) / 2.0)
+                (FIRST_WAIT * 2_u32.pow(number - 1))
+                    .mul_f64(1.0 + call.jitter.clamp(0.0, 1.0) / 2.0)
             });
-            let repeats = error.after == AfterError::Retry
+            let prefers_fallback =
+                share.kept.is_some() && (broken > 0 || wait > WAIT_WITH_FALLBACK_MAX);
+            let repeats = error.may_pass
+                && !prefers_fallback
                 && number < TRIES_MAX
-                && wait < deadline.saturating_duration_since(Instant::now());
+                && broken < BROKEN_MAX
+                && wait < share.deadline.saturating_duration_since(Instant::now());
             let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-            tries.failed.push(FailedTry {
+            call.failed.push(FailedTry {
                 model: self.label.clone(),
                 reason: error.reason.clone(),
                 wait_ms: if repeats { wait_ms } else { 0 },
             });
+            tracing::warn!(model = self.name, "{}", error.with_advice().escape_debug());
             if !repeats {
                 return Err(error);
             }
@@ -282,117 +330,46 @@ impl Model {
         }
     }
 
+    /// The limit of the next answer. Fails if the requests so far have used more than the call may cost, so a call
+    /// exceeds its reservation by one request at most.
+    fn next_limit(
+        &self,
+        request: &Request,
+        share: &Share,
+        call: &ModelCall<'_>,
+    ) -> Result<TokenLimit, EndpointError> {
+        let mut allowance = call.allowance;
+        if self.most(request, u32::MAX).money == Some(0) {
+            allowance.money = None;
+        }
+        if !is_within(call.cost, allowance) {
+            let last = call
+                .failed
+                .last()
+                .map(|failed| format!("{}; ", failed.reason));
+            let last = last.unwrap_or_default();
+            return Err(EndpointError::unavailable(format!(
+                "{last}earlier requests have used up what the budget grants to this call"
+            )));
+        }
+        let kept = share.kept.unwrap_or(CallCost::NOTHING);
+        Ok(self.limit_within(request, left(allowance, sum(call.cost, kept))))
+    }
+
     async fn send(
         &self,
         request: &Request,
+        settings: &RequestSettings,
         on_text: &(dyn Fn(&str) + Sync),
     ) -> Result<EndpointAnswer, EndpointError> {
-        let settings = RequestSettings {
-            max_tokens: self.max_tokens(request),
-            temperature: request.temperature.or(self.section.temperature),
-            stall: Duration::from_secs(self.section.stall_s),
-        };
-        match &self.source {
-            ModelSource::Endpoint(endpoint) => endpoint.complete(request, settings, on_text).await,
-            ModelSource::Script(script) => {
-                let answer = script.complete(request).await?;
-                on_text(&answer.turn.text);
-                Ok(answer)
+        let answer = match &self.source {
+            ModelSource::Endpoint(endpoint) => {
+                return endpoint.complete(request, settings, on_text).await;
             }
-            ModelSource::BuiltInScript => {
-                let answer = script::built_in(request);
-                on_text(&answer.turn.text);
-                Ok(answer)
-            }
-        }
-    }
-
-    fn max_tokens(&self, request: &Request) -> u32 {
-        let limit = self.section.max_tokens;
-        request.max_tokens.map_or(limit, |tokens| tokens.min(limit))
-    }
-
-    /// The tokens of a request and its answer. Estimates them if the server does not report them.
-    fn usage(&self, request: &Request, answer: &EndpointAnswer) -> Usage {
-        let mut usage = answer.usage;
-        if usage.input == 0 {
-            usage.input = request.bytes() / TOKEN_BYTES;
-        }
-        if usage.output == 0 {
-            usage.output = (Message::Assistant(answer.turn.clone()).bytes() as u64) / TOKEN_BYTES;
-        }
-        usage
-    }
-
-    /// The price for a million tokens. Scripts and servers without a credential cost nothing.
-    fn price(&self) -> Option<ModelPrice> {
-        let is_free = match &self.source {
-            ModelSource::Endpoint(endpoint) => endpoint.is_free(),
-            ModelSource::Script(_) | ModelSource::BuiltInScript => true,
+            ModelSource::Script(script) => script.complete(request).await?,
+            ModelSource::BuiltInScript => script::built_in(request),
         };
-        let free = ModelPrice {
-            input: 0.0,
-            cached: None,
-            output: 0.0,
-        };
-        self.section.price.or_else(|| is_free.then_some(free))
+        on_text(&answer.turn.text);
+        Ok(answer)
     }
-
-    fn cost(&self, usage: &Usage) -> CallCost {
-        CallCost {
-            tokens: usage.input.saturating_add(usage.output),
-            money: self.price().map(|price| cost(&price, usage)),
-        }
-    }
-
-    /// The most that one request can cost.
-    fn most(&self, request: &Request) -> CallCost {
-        self.cost(&Usage {
-            input: request.bytes() / TOKEN_BYTES_MIN,
-            output: self.max_tokens(request).into(),
-            ..Usage::default()
-        })
-    }
-}
-
-impl EndpointAnswer {
-    /// The turn as text. A wrong call must not stay in a conversation without its result.
-    fn without_calls(self) -> crate::types::Turn {
-        let mut turn = self.turn;
-        for call in std::mem::take(&mut turn.calls) {
-            turn.text
-                .push_str(&format!("\n{} {}", call.name, call.arguments));
-        }
-        turn.state = String::new();
-        turn
-    }
-}
-
-impl Usage {
-    fn add(&mut self, other: &Self) {
-        self.input += other.input;
-        self.cached += other.cached;
-        self.output += other.output;
-    }
-}
-
-/// The price of a request in millionths of a US dollar. Prices are for a million tokens, so a token costs
-/// exactly its price in this unit.
-pub(crate) fn cost(price: &ModelPrice, usage: &Usage) -> u64 {
-    #[expect(
-        clippy::cast_precision_loss,
-        reason = "a request has fewer than 2⁵² tokens"
-    )]
-    let times = |tokens: u64, price: f64| tokens as f64 * price;
-    let cached = price.cached.unwrap_or(price.input);
-    let total = times(usage.input.saturating_sub(usage.cached), price.input)
-        + times(usage.cached, cached)
-        + times(usage.output, price.output);
-    #[expect(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        reason = "a negative price counts as none"
-    )]
-    let total = total.ceil().max(0.0) as u64;
-    total
 }

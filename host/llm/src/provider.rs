@@ -1,20 +1,21 @@
 //! Answers the calls of `manes:llm/chat`.
 
-use crate::model::{Completion, ModelSet};
-use crate::types::Request;
+use crate::model::{ModelCall, ModelSet};
+use crate::types::{Attachment, Message, Request};
 use manes_api::TextChunk;
 use manes_engine::interface::Interface;
+use manes_engine::pictures::Picture;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity,
 };
-use manes_engine::spending::CallCost;
+use manes_engine::spending::{CallCost, CostRange};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
-use serde_json::{Value as Json, json};
+use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
@@ -79,9 +80,9 @@ impl ProviderFactory for ModelCapability {
         true
     }
 
-    fn cost(&self, _function: &FunctionId, args: &[Value]) -> CallCost {
+    fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
         let request = request(args);
-        request.map_or(CallCost::NOTHING, |request| self.models.cost(&request))
+        request.map_or(CostRange::NOTHING, |request| self.models.cost(&request))
     }
 }
 
@@ -121,9 +122,16 @@ impl ModelInstance {
         let result = function.and_then(|function| function.signature.result.as_ref());
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
         let asks = call.function.name == "ask";
-        let request = request(&call.args).map_err(|why| trap(&why))?;
+        let mut request = request(&call.args).map_err(|why| trap(&why))?;
         let journal = &self.guest.journal;
         let subject = journal.subject();
+        for message in &mut request.messages {
+            if let Message::Tool(result) = message {
+                let pictures = subject.pictures.in_text(&result.text).into_iter();
+                let attachment = |Picture { media_type, data }| Attachment { media_type, data };
+                result.pictures = pictures.map(attachment).collect();
+            }
+        }
         let on_text = |text: &str| {
             // Without a listener, the text is shown only at the end.
             let _ = self.chunks.send(TextChunk {
@@ -134,21 +142,33 @@ impl ModelInstance {
             });
         };
         let [random, ..] = journal.system().salt();
-        let jitter = f64::from(random) / 255.0;
-        let Completion {
-            result: reply,
-            failed,
-            cost,
-        } = self.models.complete(&request, &on_text, jitter).await;
-        self.cost = Some(cost);
-        let mut notes = match &reply {
-            Ok(reply) => json!({ "model": reply.model, "usage": reply.usage }),
-            Err(_) => json!({}),
+        let mut tries = ModelCall {
+            on_text: &on_text,
+            jitter: f64::from(random) / 255.0,
+            allowance: call.allowance,
+            takes_parts: !asks,
+            failed: Vec::new(),
+            cost: CallCost::NOTHING,
         };
-        if let (Some(notes), false) = (notes.as_object_mut(), failed.is_empty()) {
-            notes.insert("failed".to_owned(), json!(failed));
+        let reply = self.models.complete(&request, &mut tries).await;
+        self.cost = Some(tries.cost);
+        let mut notes = Map::new();
+        let mut note = |name: &str, value: Json| notes.insert(name.to_owned(), value);
+        if let Some(model) = self.models.0.get(&request.model) {
+            note("asked", json!(model.label));
         }
-        self.notes = Some(notes);
+        if let Ok(reply) = &reply {
+            note("model", json!(reply.model));
+            note("usage", json!(reply.usage));
+            note("stop", json!(reply.stop));
+            if reply.usage.cache_write > 0 {
+                note("cache_write", json!(reply.usage.cache_write));
+            }
+        }
+        if !tries.failed.is_empty() {
+            note("failed", json!(tries.failed));
+        }
+        self.notes = Some(notes.into());
         let json = match reply {
             Ok(reply) if asks => json!({ "ok": reply.turn.text }),
             Ok(reply) => json!({ "ok": reply }),

@@ -19,8 +19,9 @@
 //! ```
 
 use crate::answer;
-use crate::endpoint::{EndpointAnswer, EndpointError};
-use crate::types::{Message, Request, Stop, ToolCall, Turn, Usage};
+use crate::error::EndpointError;
+use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
+use crate::types::{Message, Request, ToolCall, Turn, Usage};
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::path::Path;
@@ -28,8 +29,6 @@ use std::time::Duration;
 
 /// Number of characters of a prompt that the built-in script repeats.
 const REPEATED_CHARS: usize = 80;
-/// Bytes that count as one token.
-const TOKEN_BYTES: u64 = 4;
 
 /// The answers of a scripted model.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -86,13 +85,11 @@ impl Script {
         &self,
         request: &Request,
     ) -> Result<EndpointAnswer, EndpointError> {
-        let turns = request.messages.iter();
-        let turns = turns.filter(|message| matches!(message, Message::Assistant(_)));
         let unconditional = |reply: &&ScriptedReply| {
             let conditions = [&reply.after, &reply.when, &reply.instructions];
             conditions.into_iter().all(Option::is_none)
         };
-        let place = turns.count();
+        let place = request.turns().count();
         let reply = self
             .reply
             .iter()
@@ -184,11 +181,7 @@ fn answer(request: &Request, text: String, calls: Vec<ToolCall>) -> EndpointAnsw
     let input = request.messages.iter().map(Message::bytes).sum();
     let called: usize = calls.iter().map(|call| call.arguments.len()).sum();
     EndpointAnswer {
-        stop: if calls.is_empty() {
-            Stop::Done
-        } else {
-            Stop::Calls
-        },
+        ending: Ending::Complete,
         usage: Usage {
             input: tokens(input),
             output: tokens(text.len() + called),
@@ -209,19 +202,6 @@ impl Message {
             Self::Attachment(_) => "",
             Self::Assistant(turn) => &turn.text,
             Self::Tool(result) => &result.text,
-        }
-    }
-
-    /// Size of the content.
-    pub(crate) fn bytes(&self) -> usize {
-        match self {
-            Self::System(text) | Self::User(text) => text.len(),
-            Self::Attachment(attachment) => attachment.data.len(),
-            Self::Assistant(turn) => {
-                let calls = turn.calls.iter().map(|call| call.arguments.len());
-                turn.text.len() + calls.sum::<usize>()
-            }
-            Self::Tool(result) => result.text.len(),
         }
     }
 }

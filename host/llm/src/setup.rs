@@ -1,21 +1,23 @@
 //! Creates the models that a manifest defines.
 
 use crate::breaker::Breaker;
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Credentials, Endpoint};
 use crate::local::{self, LocalModel, LocalServers};
 use crate::model::{Model, ModelSet, ModelSource};
 use crate::provider::ModelCapability;
 use crate::script::Script;
+use crate::service::Service;
 use manes_api::TextChunk;
 use manes_engine::interface::parse_wit;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_format::ids::{Digest, hash};
+use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
 use manes_policy::function::unversioned;
 use manes_policy::grants::EffectClaims;
-use manes_runtime::manifest::{Manifest, ModelSection, SecretValue};
+use manes_runtime::manifest::{Manifest, ModelPrice, ModelSection, SecretValue, VariableValue};
 use manes_runtime::native::NativeCapabilities;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::broadcast;
@@ -41,7 +43,7 @@ pub struct ModelFactory {
 
 #[derive(Debug)]
 struct CreatedModels {
-    credentials: Vec<Option<SecretValue>>,
+    settings: Vec<(ModelSection, Credentials)>,
     capability: Arc<ModelCapability>,
 }
 
@@ -73,10 +75,14 @@ impl ModelFactory {
         }
         let mut models = BTreeMap::new();
         let mut identity = Vec::new();
-        let mut credentials = Vec::new();
+        let mut settings = Vec::new();
         for (name, section) in sections {
-            let credential = credential(manifest, &section).map_err(|why| at(&name, &why))?;
-            credentials.push(credential.clone());
+            let credential = credentials(manifest, &section).map_err(|why| at(&name, &why))?;
+            settings.push((section.clone(), credential.clone()));
+            // Scripts and servers without a credential cost nothing.
+            let is_free =
+                credential.key.is_none() && !section.headers.values().any(VariableValue::is_secret);
+            let price = section.price.or(is_free.then(ModelPrice::default));
             let (source, label, content) = source(manifest, &section, credential)
                 .await
                 .map_err(|why| at(&name, &why))?;
@@ -85,6 +91,8 @@ impl ModelFactory {
             identity.push(format!("{name}\n{section_json}\n{content}"));
             let breaker = Breaker::default();
             let model = Model {
+                name: name.clone(),
+                price,
                 label,
                 section,
                 source,
@@ -92,10 +100,15 @@ impl ModelFactory {
             };
             models.insert(name, model);
         }
+        let models = ModelSet(models);
+        for warning in missing_prices(manifest, &models) {
+            // Also commands that show no other warning of their host show this one.
+            tracing::warn!(target: "manes::manifest", "{warning}");
+        }
         let version = Digest(hash("models", &[identity.join("\n").as_bytes()]));
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let is_same = |known: &&CreatedModels| {
-            known.capability.version == version && known.credentials == credentials
+            known.capability.version == version && known.settings == settings
         };
         if let Some(known) = last.as_ref().filter(is_same) {
             return Ok(known.capability.clone());
@@ -105,12 +118,12 @@ impl ModelFactory {
         let capability = Arc::new(ModelCapability {
             interfaces,
             effects: EffectClaims::default(),
-            models: Arc::new(ModelSet(models)),
+            models: Arc::new(models),
             version,
             chunks: self.chunks.clone(),
         });
         *last = Some(CreatedModels {
-            credentials,
+            settings,
             capability: capability.clone(),
         });
         Ok(capability)
@@ -181,19 +194,69 @@ fn at(name: &str, why: &str) -> String {
     format!("[model.{name}]: {why}")
 }
 
+/// Warns of each model on a server whose calls a budget in dollars cannot count.
+fn missing_prices(manifest: &Manifest, models: &ModelSet) -> BTreeSet<String> {
+    let mut warnings = BTreeSet::new();
+    for agent in manifest.agent.values() {
+        let budgets = Budgets {
+            own: agent.budget.clone(),
+            shared: manifest.budget.clone(),
+        };
+        let is_limited = |name: &&String| {
+            budgets.need_price(name) && agent.models.iter().any(|rule| rule.matches(name))
+        };
+        let asked = models.0.keys().filter(is_limited);
+        for model in asked.flat_map(|name| models.chain(name)) {
+            if model.section.price.is_none() && matches!(model.source, ModelSource::Endpoint(_)) {
+                let result = match model.price {
+                    Some(_) => "does not limit its calls",
+                    None => "refuses its calls",
+                };
+                warnings.insert(format!(
+                    "[model.{}] has no `price`, so the budget in dollars {result}; add its dollars for a million tokens, \
+                     as in price = {{ input = 3, output = 15 }}, or zeros if it is free",
+                    model.name
+                ));
+            }
+        }
+    }
+    warnings
+}
+
+/// Reads the values of a section that may come from secrets.
+fn credentials(manifest: &Manifest, section: &ModelSection) -> Result<Credentials, String> {
+    let key = key(manifest, section)?;
+    let mut secrets: Vec<SecretValue> = key.iter().cloned().collect();
+    let mut read = |value: &VariableValue| manifest.variable(value, &mut secrets);
+    let headers = section.headers.iter();
+    let headers = headers.map(|(name, value)| Ok((name.clone(), read(value)?)));
+    Ok(Credentials {
+        key,
+        headers: headers.collect::<Result<_, String>>()?,
+        proxy: section.proxy.as_ref().map(read).transpose()?,
+        secrets,
+    })
+}
+
 /// The credential of a model, if it needs one.
-fn credential(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue>, String> {
+fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue>, String> {
     if let Some(key) = &section.key {
         return manifest.secret(key).map(Some);
     }
     // A server at another address does not get the usual credential.
-    let variable = Endpoint::usual_variable(&section.uses).filter(|_| section.url.is_none());
-    let Some(variable) = variable else {
+    let service = Service::parse(&section.uses)
+        .ok()
+        .filter(|_| section.url.is_none());
+    let variables = service
+        .map(|service| service.variables())
+        .unwrap_or_default();
+    let Some(variable) = variables.first() else {
         return Ok(None);
     };
-    match std::env::var(variable) {
-        Ok(value) if !value.is_empty() => Ok(Some(SecretValue::new(value))),
-        _ => Err(format!(
+    let mut values = variables.iter().filter_map(|name| std::env::var(name).ok());
+    match values.find(|value| !value.trim().is_empty()) {
+        Some(value) => Ok(Some(SecretValue::new(value.trim().to_owned()))),
+        None => Err(format!(
             "{} needs a credential; set the variable {variable}, or write key = \"secret:NAME\" and add \
              [secret.NAME]",
             section.uses
@@ -205,7 +268,7 @@ fn credential(manifest: &Manifest, section: &ModelSection) -> Result<Option<Secr
 async fn source(
     manifest: &Manifest,
     section: &ModelSection,
-    credential: Option<SecretValue>,
+    credentials: Credentials,
 ) -> Result<(ModelSource, String, String), String> {
     if section.uses == BUILT_IN {
         let label = "script/built-in".to_owned();
@@ -220,7 +283,7 @@ async fn source(
             content,
         ));
     }
-    let endpoint = Endpoint::new(&section.uses, section.url.as_deref(), credential).await?;
+    let endpoint = Endpoint::new(section, credentials).await?;
     let source = ModelSource::Endpoint(Box::new(endpoint));
     Ok((source, section.uses.clone(), String::new()))
 }

@@ -1,6 +1,10 @@
 //! The types of `wit/llm/llm.wit`.
 
+use manes_engine::pictures;
 use serde::{Deserialize, Serialize};
+
+/// The size of a text that has as many tokens as a large picture. Providers scale pictures down.
+const PICTURE_BYTES: usize = 6_400;
 
 /// A message of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -38,6 +42,9 @@ pub(crate) struct ToolCall {
 pub(crate) struct ToolResult {
     pub(crate) id: String,
     pub(crate) text: String,
+    /// The pictures to which the text refers. The host adds them.
+    #[serde(skip)]
+    pub(crate) pictures: Vec<Attachment>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -77,18 +84,54 @@ impl Request {
         messages.chain(tools).sum::<usize>() as u64
     }
 
+    /// The earlier answers of the model.
+    pub(crate) fn turns(&self) -> impl DoubleEndedIterator<Item = &Turn> {
+        self.messages.iter().filter_map(|message| match message {
+            Message::Assistant(turn) => Some(turn),
+            _ => None,
+        })
+    }
+
     /// Name of the tool whose call has this id.
     pub(crate) fn called_tool(&self, id: &str) -> Option<&str> {
-        let calls = self
-            .messages
-            .iter()
-            .rev()
-            .flat_map(|message| match message {
-                Message::Assistant(turn) => turn.calls.as_slice(),
-                _ => &[],
-            });
-        let mut calls = calls.filter(|call| call.id == id);
-        calls.next().map(|call| call.name.as_str())
+        let mut calls = self.turns().rev().flat_map(|turn| &turn.calls);
+        calls
+            .find(|call| call.id == id)
+            .map(|call| call.name.as_str())
+    }
+}
+
+impl Message {
+    /// Size of the content.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::System(text) | Self::User(text) => text.len(),
+            Self::Attachment(file) if file.is_picture() => file.data.len().min(PICTURE_BYTES),
+            Self::Attachment(file) => file.data.len(),
+            Self::Assistant(turn) => {
+                let calls = turn.calls.iter().map(|call| call.arguments.len());
+                turn.text.len() + calls.sum::<usize>()
+            }
+            Self::Tool(result) => {
+                result.text.len() + pictures::references(&result.text).len() * PICTURE_BYTES
+            }
+        }
+    }
+}
+
+impl Turn {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.calls.is_empty() && self.text.trim().is_empty()
+    }
+
+    /// The turn as text. A wrong call must not stay in a conversation without its result.
+    pub(crate) fn without_calls(self) -> Self {
+        let calls = self.calls.iter();
+        let calls = calls.map(|call| format!("\n{} {}", call.name, call.arguments));
+        Self {
+            text: self.text + &calls.collect::<String>(),
+            ..Self::default()
+        }
     }
 }
 
@@ -105,9 +148,21 @@ pub(crate) enum Stop {
 pub(crate) struct Usage {
     pub(crate) input: u64,
     pub(crate) cached: u64,
+    /// Tokens of the request that the provider has written into its cache. Only the notes of a call have them.
+    #[serde(skip)]
+    pub(crate) cache_write: u64,
     pub(crate) output: u64,
     /// In millionths of a US dollar.
     pub(crate) cost: Option<u64>,
+}
+
+impl Usage {
+    pub(crate) const fn add(&mut self, other: &Self) {
+        self.input = self.input.saturating_add(other.input);
+        self.cached = self.cached.saturating_add(other.cached);
+        self.cache_write = self.cache_write.saturating_add(other.cache_write);
+        self.output = self.output.saturating_add(other.output);
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -122,6 +177,7 @@ pub(crate) struct Reply {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ChatError {
+    Budget(String),
     Invalid(String),
     Malformed(String),
     Unavailable(String),

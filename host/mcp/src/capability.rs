@@ -2,7 +2,9 @@
 
 use crate::accepted::ServerTools;
 use crate::connection::{CallError, Connector};
+use crate::result::ToolResult;
 use manes_engine::interface::Interface;
+use manes_engine::pictures::PICTURES;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity,
@@ -11,7 +13,7 @@ use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::grants::EffectClaims;
 use manes_policy::wildcard::matches_text;
-use rmcp::model::{CallToolResult, ContentBlock};
+use rmcp::model::CallToolResult;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -56,6 +58,7 @@ impl ProviderFactory for McpCapability {
             connector: self.connector.clone(),
             interfaces: self.interfaces.clone(),
             accepted: self.accepted.clone(),
+            notes: None,
         });
         Box::pin(ready(Ok(instance)))
     }
@@ -70,16 +73,17 @@ struct McpInstance {
     connector: Arc<Connector>,
     interfaces: BTreeMap<String, Interface>,
     accepted: Arc<ServerTools>,
+    notes: Option<Json>,
 }
 
 impl McpInstance {
-    async fn answer(&self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+    async fn answer(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let function = self
             .interfaces
             .get(&call.function.interface)
             .and_then(|interface| interface.functions.get(&call.function.name));
-        let result = function.and_then(|function| function.signature.result.as_ref());
+        let result = function.and_then(|function| function.signature.result.clone());
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
         let json = match call.args.as_slice() {
             [] => self.list(),
@@ -90,7 +94,7 @@ impl McpInstance {
             ] => self.call_tool(tool, arguments, key).await?,
             _ => return Err(trap("the arguments have other types")),
         };
-        let value = Value::from_json(result, &json);
+        let value = Value::from_json(&result, &json);
         value.map(Some).map_err(|error| trap(&error.to_string()))
     }
 
@@ -106,7 +110,7 @@ impl McpInstance {
     }
 
     async fn call_tool(
-        &self,
+        &mut self,
         tool: &str,
         arguments: &str,
         key: &str,
@@ -125,7 +129,7 @@ impl McpInstance {
             ));
         }
         match self.connector.call(tool, arguments, key).await {
-            Ok(result) => Ok(self.output(&result)),
+            Ok(result) => Ok(self.output(result)),
             Err(CallError::Unanswered(why))
                 if !section.reads.iter().any(|read| matches_text(read, tool)) =>
             {
@@ -136,21 +140,19 @@ impl McpInstance {
     }
 
     /// The result of a tool as `result<output, error>`, without the credentials of the server.
-    fn output(&self, result: &CallToolResult) -> Json {
-        let text = |block: &ContentBlock| match block {
-            ContentBlock::Text(text) => text.text.clone(),
-            ContentBlock::Image(_) => "(a picture)".to_owned(),
-            ContentBlock::Audio(_) => "(a sound)".to_owned(),
-            other => serde_json::to_string(other).unwrap_or_default(),
-        };
-        let text: Vec<String> = result.content.iter().map(text).collect();
-        let text = self.connector.address.cleaned(&text.join("\n"));
-        if result.is_error == Some(true) {
-            return json!({ "err": { "failed": text } });
+    fn output(&mut self, result: CallToolResult) -> Json {
+        let is_error = result.is_error == Some(true);
+        let ToolResult {
+            text,
+            data,
+            pictures,
+        } = ToolResult::new(result);
+        self.notes = (!pictures.is_empty()).then(|| json!({ PICTURES: pictures }));
+        let cleaned = |text: String| self.connector.address.cleaned(&text);
+        match is_error {
+            true => json!({ "err": { "failed": cleaned(text) } }),
+            false => json!({ "ok": { "text": cleaned(text), "data": data.map(cleaned) } }),
         }
-        let data = result.structured_content.as_ref().map(Json::to_string);
-        let data = data.map(|data| self.connector.address.cleaned(&data));
-        json!({ "ok": { "text": text, "data": data } })
     }
 }
 
@@ -160,5 +162,9 @@ impl Provider for McpInstance {
         call: ProviderCall<'a>,
     ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
         Box::pin(self.answer(call))
+    }
+
+    fn notes(&mut self) -> Option<Json> {
+        self.notes.take()
     }
 }

@@ -1,34 +1,30 @@
 //! A connection to one MCP server.
 
 use crate::accepted::{AcceptedTool, ServerTools};
-use manes_runtime::manifest::{Manifest, McpSection, SecretValue, VariableValue};
+use crate::http::{HttpClient, HttpError};
+use crate::lines::lines;
+use crate::program::{CLOSE_TIMEOUT, Program};
+use manes_runtime::manifest::{Manifest, McpSection, SecretValue};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,
     Implementation, MetaObject, ProtocolVersion, RequestMetaObject,
 };
 use rmcp::service::{ClientInitializeError, RoleClient, RunningService, ServiceError};
 use rmcp::transport::streamable_http_client::{
-    StreamableHttpClientTransport, StreamableHttpClientTransportConfig, StreamableHttpError,
+    StreamableHttpClientTransport, StreamableHttpClientTransportConfig,
 };
 use rmcp::{ClientLifecycleMode, ClientServiceExt as _};
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value as Json;
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::process::{Child, Command};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
-
-type HttpError = StreamableHttpError<reqwest::Error>;
+use tokio_util::io::StreamReader;
 
 /// Time for a server to start and to list its tools. Some servers first install themselves.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// Time for a server to end after its input was closed, and after SIGTERM.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-const TERMINATE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which a server lists its tools again.
 const TOOLS_AGE_MAX: Duration = Duration::from_secs(60);
 /// The key of a call in its metadata. It is the same if the host repeats the call.
@@ -41,6 +37,7 @@ fn this_client() -> ClientConfig {
         .with_protocol_version(ProtocolVersion::LATEST_WITH_INITIALIZE)
 }
 
+const NOT_RUNNING: &str = "it does not answer; is it running?";
 const WRONG_CREDENTIAL: &str =
     "it does not accept the credential; `key` in its section names a [secret.NAME]";
 
@@ -54,9 +51,7 @@ fn refusal(error: ClientInitializeError) -> String {
         return format!("it does not speak the protocol: {error}");
     };
     match error.error.downcast_ref() {
-        Some(HttpError::Client(error)) if error.is_connect() => {
-            "it does not answer; is it running?".to_owned()
-        }
+        Some(HttpError::Client(error)) if error.is_connect() => NOT_RUNNING.to_owned(),
         Some(HttpError::AuthRequired(_) | HttpError::InsufficientScope(_)) => {
             WRONG_CREDENTIAL.to_owned()
         }
@@ -80,9 +75,9 @@ fn refusal(error: ClientInitializeError) -> String {
 pub(crate) struct ServerAddress {
     pub(crate) name: String,
     pub(crate) section: McpSection,
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
     /// The variables of the program with their values.
-    variables: Vec<(String, SecretValue)>,
+    pub(crate) variables: Vec<(String, SecretValue)>,
     /// All credentials, to remove them from messages.
     secrets: Vec<SecretValue>,
     key: Option<SecretValue>,
@@ -95,18 +90,10 @@ impl ServerAddress {
         name: &str,
         section: &McpSection,
     ) -> Result<Self, String> {
-        let mut variables = Vec::new();
         let mut secrets = Vec::new();
-        for (variable, value) in &section.env {
-            let value = match value {
-                VariableValue::Text(text) => SecretValue::new(text.clone()),
-                VariableValue::Secret(reference) => {
-                    let secret = manifest.secret(reference)?;
-                    secrets.push(secret.clone());
-                    secret
-                }
-            };
-            variables.push((variable.clone(), value));
+        let mut variables = Vec::new();
+        for (name, value) in &section.env {
+            variables.push((name.clone(), manifest.variable(value, &mut secrets)?));
         }
         let key = section
             .key
@@ -140,7 +127,9 @@ impl ServerAddress {
         };
         match self.connect_with(newest).await {
             // Some older servers answer unknown requests with an empty result instead of an error.
-            Err(_) => self.connect_with(ClientLifecycleMode::Initialize).await,
+            Err(why) if !why.starts_with(&late()) => {
+                self.connect_with(ClientLifecycleMode::Initialize).await
+            }
             connected => connected,
         }
     }
@@ -157,60 +146,46 @@ impl ServerAddress {
                 Some(key) => config.auth_header(key.reveal()),
                 None => config,
             };
-            let transport = StreamableHttpClientTransport::with_client(http, config);
-            let service = this_client().serve_with_lifecycle(transport, mode).await;
+            let transport = StreamableHttpClientTransport::with_client(HttpClient(http), config);
+            let service = timeout(
+                START_TIMEOUT,
+                this_client().serve_with_lifecycle(transport, mode),
+            )
+            .await;
             return Ok(Connection {
-                service: service.map_err(refusal)?,
+                service: service.map_err(|_| late())?.map_err(refusal)?,
                 program: None,
+                is_broken: AtomicBool::default(),
                 tools: Mutex::default(),
             });
         }
-        let mut program = self.start()?;
-        let pipes = program.0.stdout.take().zip(program.0.stdin.take());
-        let pipes = pipes.ok_or("the program has no standard streams")?;
-        let service = this_client().serve_with_lifecycle(pipes, mode).await;
-        Ok(Connection {
-            service: service.map_err(refusal)?,
-            program: Some(program),
-            tools: Mutex::default(),
-        })
-    }
-
-    /// Starts the program of the server, in a process group of its own.
-    fn start(&self) -> Result<Program, String> {
-        let (program, arguments) = self.section.command.split_first().ok_or("no command")?;
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut child = Command::new(program)
-            .args(arguments)
-            .current_dir(&self.folder)
-            .env_clear()
-            .env("PATH", path)
-            .envs(
-                self.variables
-                    .iter()
-                    .map(|(name, value)| (name, value.reveal())),
-            )
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(|error| format!("failed to start {program}: {error}"))?;
-        if let Some(stderr) = child.stderr.take() {
-            let address = self.clone();
-            tokio::spawn(async move {
-                let mut stderr = BufReader::new(stderr);
-                let mut line = Vec::new();
-                while matches!(stderr.read_until(b'\n', &mut line).await, Ok(1..)) {
-                    let text = address.cleaned(&String::from_utf8_lossy(&line));
-                    tracing::debug!(server = address.name, "{}", text.trim_end());
-                    line.clear();
-                }
-            });
+        let (program, output, input) = Program::start(self)?;
+        let pipes = (StreamReader::new(lines(output)), input);
+        let started = timeout(
+            START_TIMEOUT,
+            this_client().serve_with_lifecycle(pipes, mode),
+        )
+        .await;
+        match started
+            .map_err(|_| late())
+            .and_then(|service| service.map_err(refusal))
+        {
+            Ok(service) => Ok(Connection {
+                service,
+                program: Some(program),
+                is_broken: AtomicBool::default(),
+                tools: Mutex::default(),
+            }),
+            Err(why) => Err(program.explain(why).await),
         }
-        Ok(Program(child))
     }
+}
+
+fn late() -> String {
+    format!(
+        "it did not start within {} seconds",
+        START_TIMEOUT.as_secs()
+    )
 }
 
 /// An open connection.
@@ -218,41 +193,50 @@ impl ServerAddress {
 struct Connection {
     service: RunningService<RoleClient, ClientConfig>,
     program: Option<Program>,
+    /// True after a request has failed on its way.
+    is_broken: AtomicBool,
     /// The tools of the server, and the time at which it listed them.
     tools: Mutex<Option<(Instant, Arc<ServerTools>)>>,
 }
 
-/// The program of a server, with all processes that it has started.
-#[derive(Debug)]
-struct Program(Child);
-
-impl Program {
-    fn signal(&self, signal: Signal) {
-        let group = self.0.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-        if let Some(group) = group {
-            // The group may have ended already.
-            let _ = kill_process_group(group, signal);
-        }
-    }
-}
-
-impl Drop for Program {
-    fn drop(&mut self) {
-        self.signal(Signal::KILL);
-    }
-}
-
 impl Connection {
-    /// Ends the server: closes its input, then sends SIGTERM, then SIGKILL.
+    /// Ends the server.
     async fn close(mut self) {
         let _ended = self.service.close_with_timeout(CLOSE_TIMEOUT).await;
-        let Some(mut program) = self.program.take() else {
-            return;
+        if let Some(program) = self.program.take() {
+            program.end().await;
+        }
+    }
+
+    /// Describes a failed request in plain words, and tells whether it can have reached the tool.
+    async fn failure(&self, error: ServiceError) -> CallError {
+        let error = match error {
+            ServiceError::McpError(error) => return CallError::Refused(error.message.into_owned()),
+            ServiceError::TransportSend(error) => error.error,
+            ServiceError::TransportClosed => "the connection was closed".into(),
+            error => return CallError::Unanswered(error.to_string()),
         };
-        if timeout(CLOSE_TIMEOUT, program.0.wait()).await.is_err() {
-            program.signal(Signal::TERM);
-            // Afterwards, the program is killed when it is dropped.
-            let _ = timeout(TERMINATE_TIMEOUT, program.0.wait()).await;
+        // The next request connects again.
+        self.is_broken.store(true, Ordering::Relaxed);
+        if let Some(program) = &self.program {
+            let why = program.explain("the server has ended".to_owned()).await;
+            // A program that has closed its input has not read the request.
+            return match error.is::<std::io::Error>() {
+                true => CallError::Refused(why),
+                false => CallError::Unanswered(why),
+            };
+        }
+        match error.downcast_ref() {
+            Some(HttpError::Client(error)) if error.is_connect() => {
+                CallError::Refused(NOT_RUNNING.to_owned())
+            }
+            Some(HttpError::SessionExpired) => {
+                CallError::Refused("it has ended the session".to_owned())
+            }
+            Some(HttpError::Client(_) | HttpError::Io(_)) => {
+                CallError::Unanswered("the connection was lost".to_owned())
+            }
+            _ => CallError::Unanswered(error.to_string()),
         }
     }
 }
@@ -283,20 +267,12 @@ impl Connector {
 
     async fn connection(&self) -> Result<Arc<Connection>, String> {
         let mut open = self.open.lock().await;
-        if let Some(connection) = open
-            .as_ref()
-            .filter(|open| !open.service.is_transport_closed())
-        {
+        if let Some(connection) = open.as_ref().filter(|open| {
+            !open.service.is_transport_closed() && !open.is_broken.load(Ordering::Relaxed)
+        }) {
             return Ok(connection.clone());
         }
-        let late = |_| {
-            format!(
-                "it did not start within {} seconds",
-                START_TIMEOUT.as_secs()
-            )
-        };
-        let connected = timeout(START_TIMEOUT, self.address.connect()).await;
-        let connected = connected.map_err(late).and_then(|connected| connected);
+        let connected = self.address.connect().await;
         let connection = connected.map_err(|why| {
             let name = &self.address.name;
             format!(
@@ -320,7 +296,14 @@ impl Connector {
         let name = &self.address.name;
         let failed = |why: String| format!("cannot list the tools of the MCP server {name}: {why}");
         let tools = tools.map_err(|_| failed("it does not answer".to_owned()))?;
-        let tools = tools.map_err(|error| failed(self.address.cleaned(&error.to_string())))?;
+        let tools = match tools {
+            Ok(tools) => tools,
+            Err(error) => {
+                let (CallError::Refused(why) | CallError::Unanswered(why)) =
+                    connection.failure(error).await;
+                return Err(failed(self.address.cleaned(&why)));
+            }
+        };
         let tool = |tool: rmcp::model::Tool| {
             let described = AcceptedTool {
                 description: tool.description.unwrap_or_default().into_owned(),
@@ -350,18 +333,24 @@ impl Connector {
         // If the time is over, the dropped request is cancelled.
         let answer = timeout(patience, connection.service.call_tool_once(params)).await;
         let seconds = self.address.section.timeout_s;
-        let late = |_| CallError::Unanswered(format!("no answer within {seconds} seconds"));
-        let refused = |why: &str| CallError::Refused(self.address.cleaned(why));
-        match answer.map_err(late)? {
-            Ok(CallToolResponse::Complete(result)) => Ok(result),
-            Ok(_) => Err(refused(
-                "the server asks for further input, which is not supported",
-            )),
-            Err(ServiceError::McpError(error)) => Err(refused(&error.message)),
-            Err(error) => Err(CallError::Unanswered(
-                self.address.cleaned(&error.to_string()),
-            )),
-        }
+        let name = &self.address.name;
+        let late = |_| {
+            CallError::Unanswered(format!(
+                "no answer within {seconds} seconds; if the tool needs longer, raise `timeout_s` in [mcp.{name}]"
+            ))
+        };
+        let failure = match answer.map_err(late)? {
+            Ok(CallToolResponse::Complete(result)) => return Ok(result),
+            Ok(_) => CallError::Refused(
+                "the server asks for further input, which is not supported".to_owned(),
+            ),
+            Err(error) => connection.failure(error).await,
+        };
+        let cleaned = |why: &str| format!("the MCP server {name}: {}", self.address.cleaned(why));
+        Err(match failure {
+            CallError::Refused(why) => CallError::Refused(cleaned(&why)),
+            CallError::Unanswered(why) => CallError::Unanswered(cleaned(&why)),
+        })
     }
 
     /// Ends the server.

@@ -15,6 +15,10 @@ mod accepted;
 mod capability;
 mod connection;
 mod factory;
+mod http;
+mod lines;
+mod program;
+mod result;
 mod server;
 
 pub use accepted::{AcceptedTool, AcceptedTools, ToolChange};

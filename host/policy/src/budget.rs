@@ -33,11 +33,16 @@ pub struct Budget {
 
 /// The quantity that a budget limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Unit {
+pub enum Unit {
+    /// Millionths of a US dollar.
     Money,
+    /// Tokens of models.
     Tokens,
+    /// Calls of tools and models.
     Calls,
+    /// Emitted events.
     Events,
+    /// The time of calls.
     Minutes,
 }
 
@@ -460,6 +465,22 @@ impl Spending {
         }
         self.replace(charge, Amounts::default(), amounts);
         Ok(())
+    }
+
+    /// The amount in `unit` that the tightest budget has left for `charge`. `None` if no budget limits it.
+    #[must_use]
+    pub fn left(&self, budgets: &Budgets, charge: &Charge, unit: Unit) -> Option<u64> {
+        let own = budgets.own.iter();
+        let own = own.map(|budget| (budget, Some(charge.agent.as_str())));
+        let shared = budgets.shared.iter().map(|budget| (budget, None));
+        own.chain(shared)
+            .filter(|(budget, _)| budget.unit == unit && budget.covers(&charge.target))
+            .map(|(budget, agent)| {
+                budget
+                    .amount
+                    .saturating_sub(self.used(budget, charge, agent))
+            })
+            .min()
     }
 
     /// The amounts that count now for the budgets per hour, day and month of an agent.

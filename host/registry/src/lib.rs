@@ -5,6 +5,8 @@
 //! manifest's section, with the grants that the author suggests, is an annotation. It is JSON in one line, because some
 //! registries refuse line breaks.
 
+mod token;
+
 use docker_credential::{CredentialRetrievalError, DockerCredential};
 use futures_util::StreamExt as _;
 use manes_format::ids::Digest;
@@ -204,7 +206,7 @@ pub async fn push(
     let annotations = BTreeMap::from([(SECTION.to_owned(), section.to_owned())]);
     let mut manifest = OciImageManifest::build(&layers, &config, Some(annotations));
     manifest.media_type = Some(MANIFEST_TYPE.to_owned());
-    let (client, auth) = connect(address)?;
+    let (client, auth) = connect(address, "pull,push").await?;
     let pushed = client
         .push(&address.0, &layers, config, &auth, Some(manifest))
         .await;
@@ -221,7 +223,7 @@ pub async fn pull(
     address: &PackageAddress,
     expected: Option<Digest>,
 ) -> Result<Package, RegistryError> {
-    let (client, auth) = connect(address)?;
+    let (client, auth) = connect(address, "pull").await?;
     let pulled = client.pull_image_manifest(&address.0, &auth).await;
     let (mut manifest, digest) = pulled.map_err(|error| failed(address, error))?;
     let layer = manifest
@@ -274,8 +276,11 @@ fn failed(
     }
 }
 
-/// A client for the registry, and the credentials that `docker login` stored for it.
-fn connect(address: &PackageAddress) -> Result<(Client, RegistryAuth), RegistryError> {
+/// A client for the registry, and the credentials that `docker login` stored for it. They are valid for `actions`.
+async fn connect(
+    address: &PackageAddress,
+    actions: &str,
+) -> Result<(Client, RegistryAuth), RegistryError> {
     let registry = address.0.resolve_registry();
     let protocol = if is_on_this_machine(registry) {
         ClientProtocol::Http
@@ -300,7 +305,11 @@ fn connect(address: &PackageAddress) -> Result<(Client, RegistryAuth), RegistryE
         Ok(DockerCredential::UsernamePassword(user, password)) => {
             RegistryAuth::Basic(user, password)
         }
-        Ok(DockerCredential::IdentityToken(token)) => RegistryAuth::Bearer(token),
+        Ok(DockerCredential::IdentityToken(identity)) => {
+            // Some registries take the stored token itself.
+            let exchanged = token::exchange(&address.0, &identity, actions).await;
+            RegistryAuth::Bearer(exchanged.unwrap_or(identity))
+        }
         Err(
             CredentialRetrievalError::ConfigNotFound
             | CredentialRetrievalError::ConfigReadError

@@ -3,14 +3,16 @@
 use crate::attempt_record::{AttemptRecord, root_event};
 use crate::forked::ForkRecords;
 use crate::open_activations::OpenActivation;
+use crate::prior_attempts::{self, UncountedAttempts};
 use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::deploy::Deployment;
 use manes_engine::event::Event;
 use manes_engine::journal::{
-    AttemptContext, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
+    AttemptContext, EffectCounter, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
 };
+use manes_engine::pictures::Pictures;
 use manes_engine::prior_writes::PriorWrites;
 use manes_engine::provider::{Capabilities, HostProviders};
 use manes_engine::threads::AgentThreads;
@@ -54,7 +56,7 @@ pub struct AttemptTask {
     pub attempt: u64,
     /// Number of times that the event was requeued for this agent.
     pub generation: u64,
-    /// The writes that were made for this event before, and the answers of operators about them.
+    /// The calls of the earlier attempts that have written something, and the answers of operators about them.
     pub earlier: Vec<Entry>,
     /// The records of a host that began this attempt and then stopped.
     pub begun: Option<BegunAttempt>,
@@ -197,6 +199,12 @@ pub async fn execute(
     let body = entry.body.as_deref().ok_or_else(unreadable)?;
     let event = Event::from_record(&entry.envelope, body).ok_or_else(unreadable)?;
     let earlier = PriorWrites::of(&task.earlier);
+    let prior = prior_attempts::calls(&task.earlier, (&task.activation, task.attempt), deployment);
+    let prior = prior.map_err(ActivationError::Attempt)?;
+    let begun = task.begun.iter().flat_map(|begun| &begun.calls);
+    let copied = task.fork.iter().flat_map(|fork| &fork.attempt);
+    let pictures = Pictures::recorded(task.earlier.iter().chain(begun).chain(copied));
+    let uncounted = UncountedAttempts::of(&task.earlier, task.attempt);
     let root = deployment
         .need_evidence()
         .then(|| root_event(task.root.as_ref().unwrap_or(&entry)))
@@ -207,6 +215,7 @@ pub async fn execute(
     });
     let subject = AttemptContext {
         agent: deployment.name.clone(),
+        section: deployment.section(),
         flow: event.flow,
         event: event.key,
         hops: event.hops,
@@ -222,6 +231,8 @@ pub async fn execute(
         shared: task.shared,
         copied_before: fork_from.map_or(0, |fork| fork.before),
         memory: MemoryChanges::default(),
+        pictures,
+        effects: EffectCounter::default(),
     };
     let since = system.clock.monotonic_ns();
     let recorded_mib = deployment.limits.recorded_mib;
@@ -274,7 +285,7 @@ pub async fn execute(
             // Without all records, the attempt cannot be resumed. It must not run from the start
             // either, because that would repeat its calls.
             () = std::future::ready(()), if missing.is_some() => AttemptResult::interrupted(&missing.unwrap_or_default()),
-            run = attempt::run(deployment, &event, attempt, &journal) => run,
+            run = attempt::run(deployment, &event, attempt, &journal, prior) => run,
         }
     };
     let run = AssertUnwindSafe(running)
@@ -305,6 +316,7 @@ pub async fn execute(
         journal: &journal,
         event: &event,
         attempts: deployment.attempts,
+        uncounted,
         since,
         has_waited,
         fork_from,
@@ -369,11 +381,12 @@ async fn cancel(cancelled: oneshot::Receiver<()>) {
     }
 }
 
-/// The record of the write that the operator has to decide about, if the attempt ended with such a
+/// The record of the write or attempt that the operator has to decide about, if the attempt ended with such a
 /// question.
 const fn open_question(run: &AttemptResult) -> Option<Digest> {
     match &run.ended {
         Some(AbortReason::Unknown { asks, .. }) => *asks,
+        Some(AbortReason::Departed { attempt, .. }) => Some(*attempt),
         _ => None,
     }
 }
@@ -394,6 +407,7 @@ struct Commit<'a> {
     event: &'a Event,
     /// The maximum number of attempts for one event.
     attempts: u64,
+    uncounted: UncountedAttempts,
     /// The start of the attempt on the monotonic clock.
     since: u64,
     /// True if the attempt continues after an answer of people, or after tasks.
@@ -502,7 +516,10 @@ impl Commit<'_> {
             None if self.fork_from.is_some() && run.status == EndStatus::Interrupted => {
                 NextStep::DeadLetter
             }
-            None => next_step(run.status, subject.attempt, self.attempts),
+            None => {
+                let counted = self.uncounted.counted(subject.attempt, run.status);
+                next_step(run.status, counted, self.attempts)
+            }
         };
         let wait_ns = match run.after_ms {
             Some(ms) => ms * 1_000_000,

@@ -100,6 +100,7 @@ impl LedgerBuilder {
             hosts: None,
             repeats: Vec::new(),
             results: patterns(results),
+            cloudevents: Vec::new(),
             providers: BTreeMap::new(),
             provider_components: BTreeMap::new(),
             engine: Digest([0; 32]),

@@ -19,6 +19,7 @@ mod ledger_builder;
 pub mod manifest;
 pub mod native;
 pub mod open_activations;
+mod prior_attempts;
 pub mod proof;
 pub mod proving;
 pub mod query;

@@ -5,6 +5,7 @@
 
 mod component;
 mod lock;
+mod model;
 mod place;
 mod recorded;
 mod role;
@@ -15,14 +16,16 @@ mod workflow;
 pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
 pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use services::{
-    ExposeSection, McpSection, ModelPrice, ModelSection, ScheduleSection, SecretReference,
-    SecretSection, SecretValue, VariableValue,
+    ExposeSection, McpSection, ScheduleSection, SecretReference, SecretSection, SecretValue,
+    VariableValue,
 };
 
+pub use model::{ModelPrice, ModelSection};
 pub use role::{RoleExample, RoleSection};
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection};
 
 use manes_engine::deploy::AgentHosts;
+use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
 use manes_engine::provider::{ComponentConfig, SendableSecret};
 use manes_format::next_step::ATTEMPTS_RETRY;
@@ -88,6 +91,8 @@ pub struct Manifest {
     pub ledger: Option<PathBuf>,
     /// Topics whose events are results. They need no subscribers.
     pub results: Vec<Pattern>,
+    /// Topics on which CloudEvents from NATS lose their envelope, so that agents get only the data.
+    pub cloudevents: Vec<Pattern>,
     /// The most that all agents together may use.
     pub budget: Vec<Budget>,
     /// Rules for flows, by the topic of the event that starts them.
@@ -254,12 +259,14 @@ pub struct CapabilitySection {
 impl AgentSection {
     /// An agent whose component is a part of the program. It answers events on the topic `name` on `name.done`.
     fn of_program(
-        name: &str,
+        (kind, name): (&str, &str),
         component: &str,
         config: Vec<(&str, String)>,
     ) -> Result<Self, String> {
         let invalid = |error: &dyn std::fmt::Display| error.to_string();
-        let config = config.into_iter();
+        let config = config
+            .into_iter()
+            .chain([(SECTION_SETTING, kind.to_owned())]);
         let config = config.map(|(key, value)| (key.to_owned(), value));
         Ok(Self {
             component: PathBuf::from(component),
@@ -403,7 +410,9 @@ impl Manifest {
         let mut manifest: Self = toml::from_str(text).map_err(|error| place::parsed(&error))?;
         folder.clone_into(&mut manifest.folder);
         text.clone_into(&mut manifest.text);
-        let added = manifest.add_roles().and_then(|()| manifest.add_workflows());
+        let added = manifest
+            .add_roles(text)
+            .and_then(|()| manifest.add_workflows());
         added.map_err(|(path, message)| {
             place::at(text, &path.each_ref().map(String::as_str), &message)
         })?;
@@ -552,8 +561,12 @@ impl Manifest {
         for (name, model) in &self.model {
             check_name(name).map_err(|message| (["model", name, "uses"], message))?;
             for (key, seconds) in [("timeout_s", model.timeout_s), ("stall_s", model.stall_s)] {
-                check_seconds(seconds).map_err(|message| (["model", name, key], message))?;
+                let checked = seconds.map_or(Ok(()), check_seconds);
+                checked.map_err(|message| (["model", name, key], message))?;
             }
+            model
+                .check()
+                .map_err(|(key, message)| (["model", name, key], message))?;
             let is_missing = |other: &&String| !self.model.contains_key(*other);
             if let Some(other) = model.fallback.iter().find(is_missing) {
                 let message = format!("the model {other} has no section [model.{other}]; add it");

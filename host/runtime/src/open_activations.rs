@@ -1,6 +1,11 @@
 //! An open activation: running, waiting, or about to be retried.
 
+use manes_engine::prior_calls::starts_tasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
+use manes_format::record::CallStatus;
+use manes_ledger::Entry;
+use manes_policy::classifier::Effect;
+use manes_policy::function::FunctionId;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
@@ -83,15 +88,15 @@ pub struct OpenActivation {
     pub start: Option<u64>,
     /// Leaf hash of the deployment under which the open attempt started.
     pub deployment: Digest,
-    /// Number of times that the open attempt was resumed or begun again, because its host had stopped.
+    /// Number of times that the open attempt was resumed or begun again since it last made progress, because its host
+    /// had stopped.
     pub resumed: u64,
     /// Positions of the intents and outcomes of the open attempt.
     pub calls: Vec<u64>,
-    /// The positions in `calls` that belong to writes. A later attempt reads them, so that it
-    /// repeats no write.
+    /// The positions in `calls` that belong to writes or start tasks.
     pub writes: Vec<u64>,
-    /// Positions of the intents and outcomes of writes in earlier attempts, of the ends of these
-    /// attempts, and of questions, answers and waits.
+    /// Positions of the calls and ends of the earlier attempts that have written something, and of questions, answers
+    /// and waits. A later attempt reads them, so that it repeats no write and no decision that led to one.
     pub earlier: Vec<u64>,
 }
 
@@ -133,8 +138,30 @@ impl OpenActivation {
         self.attempt += 1;
         self.start = None;
         self.resumed = 0;
-        self.calls = Vec::new();
-        self.earlier.append(&mut self.writes);
+        let calls = std::mem::take(&mut self.calls);
+        if !std::mem::take(&mut self.writes).is_empty() {
+            self.earlier.extend(calls);
+        }
+    }
+
+    /// Adds an intent or an outcome of the open attempt.
+    pub(super) fn add_call(&mut self, entry: &Entry) {
+        let envelope = &entry.envelope;
+        let effect = envelope.effect.and_then(Effect::from_u64);
+        let effect = effect.unwrap_or(Effect::Write);
+        self.calls.push(entry.index);
+        if effect == Effect::Local {
+            return;
+        }
+        let function = || envelope.function.as_deref().and_then(FunctionId::parse);
+        if effect == Effect::Write || function().is_some_and(|function| starts_tasks(&function)) {
+            self.writes.push(entry.index);
+        }
+        let has_returned = envelope.status == Some(CallStatus::Returned.number());
+        if has_returned && envelope.parent.is_none() {
+            // The attempt has made progress since its host stopped.
+            self.resumed = 0;
+        }
     }
 }
 

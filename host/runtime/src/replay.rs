@@ -20,17 +20,15 @@ use manes_engine::deploy::{self, Deployment, DeploymentBody};
 use manes_engine::engine::LoadError;
 use manes_engine::engine::WasmEngine;
 use manes_engine::event::Event;
-use manes_engine::journal::{
-    AttemptContext, CallObserver, Journal, MemoryChanges, ObservedCall, SharedState,
-};
+use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall};
 use manes_engine::limits::FUEL_AFTER_END;
+use manes_engine::prior_calls::PriorCalls;
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
 use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
-use manes_policy::budget::Budgets;
 use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
 use manes_system::System;
 use std::collections::HashMap;
@@ -198,12 +196,8 @@ impl Replayer {
             deployment: deployment.leaf,
             generation: envelope.generation.unwrap_or_default(),
             root: recorded.root.as_ref().and_then(root_event),
-            budgets: Budgets::default(),
-            flow_events_max: 0,
-            call_kib: 0,
-            shared: SharedState::default(),
-            copied_before: 0,
-            memory: MemoryChanges::default(),
+            section: deployment.section(),
+            ..AttemptContext::default()
         };
         emitted_kept(recorded)?;
         let recorded_calls = ReplayCursor::new(recorded.stored_calls()?, strictness);
@@ -216,7 +210,14 @@ impl Replayer {
             .with_observer(observer.clone())
             .until(self.until);
         let attempt = u32::try_from(subject.attempt).unwrap_or(u32::MAX);
-        let run = attempt::run(&deployment, &event, attempt, &journal).await;
+        let run = attempt::run(
+            &deployment,
+            &event,
+            attempt,
+            &journal,
+            PriorCalls::default(),
+        )
+        .await;
         let is_stopped = matches!(run.ended, Some(AbortReason::Stopped));
         let asked = observer.take();
         // The depth at which the stack overflows differs by a frame from run to run.

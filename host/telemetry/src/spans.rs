@@ -14,7 +14,7 @@ use manes_runtime::attempt_record::AttemptRecord;
 use opentelemetry::trace::{
     SpanContext, SpanId, SpanKind, Status, TraceFlags, TraceId, TraceState,
 };
-use opentelemetry::{InstrumentationScope, KeyValue, Value};
+use opentelemetry::{InstrumentationScope, KeyValue, StringValue, Value};
 use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -232,22 +232,32 @@ fn call_span(
         number("manes.call", envelope.call.unwrap_or_default()),
         number("manes.record", call.index),
     ];
-    let failure = body.denied.or(body.ended);
+    let id = FunctionId::parse(&function);
+    let interface = id.as_ref().map(FunctionId::unversioned);
+    let stopped = body.denied.or(body.ended);
+    let stopped = stopped.map(|why| (status.map_or("", CallStatus::name).to_owned(), why));
+    let outcome = body
+        .outcome
+        .filter(|_| matches!(interface, Some(MODELS | TOOLS)));
+    let failure = stopped.or_else(|| returned_error(&outcome?));
     attributes.extend(
         failure
             .as_ref()
-            .map(|_| text("error.type", status.map_or("", CallStatus::name))),
+            .map(|(kind, _)| text("error.type", kind.clone())),
     );
-    let id = FunctionId::parse(&function);
-    let (kind, name) = match id.as_ref().map(FunctionId::unversioned) {
+    let (kind, name) = match interface {
+        // A result that comes from the record of an earlier attempt was no request.
+        _ if status == Some(CallStatus::Reused) => (SpanKind::Internal, function),
         Some(MODELS) => {
             let notes = body.notes.unwrap_or(Item::Null);
             let (model, more) = model(envelope, &notes);
             attributes.extend(more);
             (SpanKind::Client, format!("chat {model}"))
         }
-        Some(TOOLS) => {
-            let tool = args.and_then(|args| first_text(&args)).unwrap_or_default();
+        // The list of tools has no arguments, and is no call of a tool.
+        Some(TOOLS) if id.as_ref().is_some_and(|id| id.name == "call") => {
+            let tool = args.and_then(|args| first_text(&args));
+            let tool = tool.or_else(|| envelope.target.clone()).unwrap_or_default();
             attributes.push(text("gen_ai.operation.name", "execute_tool"));
             attributes.push(text("gen_ai.tool.name", tool.clone()));
             (SpanKind::Internal, format!("execute_tool {tool}"))
@@ -263,33 +273,73 @@ fn call_span(
         end_ns: envelope.time_ns,
         attributes,
         status: match failure {
-            Some(reason) => Status::error(reason),
+            Some((_, reason)) => Status::error(reason),
             None => Status::Unset,
         },
     })
 }
 
-/// The name of the model, and the attributes of the call for it.
+/// The case and the text of the error that a model or tool has returned.
+fn returned_error(outcome: &[u8]) -> Option<(String, String)> {
+    let outcome = Item::decode(outcome).ok()?.to_json();
+    let (case, reason) = outcome.get("err")?.as_object()?.iter().next()?;
+    Some((case.clone(), reason.as_str()?.to_owned()))
+}
+
+/// The name of the model at its provider, and the attributes of the call for it.
 fn model(envelope: &Envelope, notes: &Item) -> (String, Vec<KeyValue>) {
-    let answered = notes.get("model").and_then(Item::as_text);
-    let asked = envelope.target.clone();
-    let name = asked
-        .or_else(|| answered.map(str::to_owned))
-        .unwrap_or_default();
+    let label = |note| notes.get(note).and_then(Item::as_text)?.split_once('/');
+    let section = envelope.target.as_deref().unwrap_or_default();
+    // A call that was refused, or recorded by an older version, has no note about the model that was asked.
+    let asked = label("asked").or_else(|| label("model"));
+    let (provider, name) = asked.unwrap_or(("manes", section));
+    let provider = label("model").map_or(provider, |(answering, _)| answering);
     let mut attributes = vec![
         text("gen_ai.operation.name", "chat"),
-        text("gen_ai.request.model", name.clone()),
+        text("gen_ai.provider.name", provider_name(provider).to_owned()),
+        text("gen_ai.request.model", name.to_owned()),
+        text("manes.model", section.to_owned()),
     ];
-    attributes.extend(answered.map(|model| text("gen_ai.response.model", model.to_owned())));
-    for (key, part) in [
-        ("gen_ai.usage.input_tokens", "input"),
-        ("gen_ai.usage.output_tokens", "output"),
+    attributes
+        .extend(label("model").map(|(_, model)| text("gen_ai.response.model", model.to_owned())));
+    if let Some(stop) = notes.get("stop").and_then(Item::as_text) {
+        let reason = match stop {
+            "done" => "stop",
+            "calls" => "tool_calls",
+            "filtered" => "content_filter",
+            other => other,
+        };
+        let reasons = Value::Array(vec![StringValue::from(reason.to_owned())].into());
+        attributes.push(KeyValue::new("gen_ai.response.finish_reasons", reasons));
+    }
+    let usage = |part| notes.get("usage")?.get(part);
+    for (key, tokens) in [
+        ("gen_ai.usage.input_tokens", usage("input")),
+        ("gen_ai.usage.output_tokens", usage("output")),
+        ("gen_ai.usage.cache_read.input_tokens", usage("cached")),
+        (
+            "gen_ai.usage.cache_creation.input_tokens",
+            notes.get("cache_write"),
+        ),
     ] {
-        if let Some(Item::Uint(tokens)) = notes.get("usage").and_then(|usage| usage.get(part)) {
+        if let Some(Item::Uint(tokens)) = tokens {
             attributes.push(number(key, *tokens));
         }
     }
-    (name, attributes)
+    (name.to_owned(), attributes)
+}
+
+/// The name that OpenTelemetry's conventions have for a provider.
+fn provider_name(provider: &str) -> &str {
+    match provider {
+        "openai_resp" => "openai",
+        "gemini" | "gemini_ix" => "gcp.gemini",
+        "vertex" => "gcp.vertex_ai",
+        "bedrock_api" => "aws.bedrock",
+        "mistral" => "mistral_ai",
+        "xai" => "x_ai",
+        other => other,
+    }
 }
 
 /// The first argument of a call, if it is text.
@@ -298,4 +348,19 @@ fn first_text(args: &[u8]) -> Option<String> {
         return None;
     };
     args.first()?.as_text().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use manes_format::value::Value;
+
+    #[test]
+    fn an_error_that_a_model_returns_has_a_type() {
+        let text = || Some(Box::new(Value::String("status 400".to_owned())));
+        let error = Value::err(Some(Value::Variant("invalid".to_owned(), text())));
+        let found = returned_error(&error.to_bytes());
+        assert_eq!(found, Some(("invalid".to_owned(), "status 400".to_owned())));
+        assert_eq!(returned_error(&Value::Result(Ok(text())).to_bytes()), None);
+    }
 }

@@ -1,8 +1,8 @@
 //! The form of an answer, as the manifest has it: `{ ok = "bool", objections = ["text"] }`.
 
+use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
-use std::collections::BTreeMap;
 
 /// The form of a value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,8 +12,8 @@ pub enum AnswerShape {
     Simple(SimpleShape),
     /// A list of values with the same form.
     List([Box<Self>; 1]),
-    /// An object with these fields.
-    Object(BTreeMap<String, Self>),
+    /// An object with these fields. A model writes them in this order, so a reason can come before its verdict.
+    Object(IndexMap<String, Self>),
 }
 
 /// The form of a simple value.

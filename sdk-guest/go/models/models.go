@@ -90,6 +90,9 @@ func (c *Conversation) Answer(text string) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		if err := incomplete(reply); err != nil {
+			return "", err
+		}
 		turn := reply.Turn
 		c.Messages = append(c.Messages, Message{Assistant: &turn})
 		if len(turn.Calls) == 0 {
@@ -100,6 +103,19 @@ func (c *Conversation) Answer(text string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("the model still calls tools after %d answers", maxTurns)
+}
+
+// incomplete returns an error if a part of the answer is missing.
+func incomplete(reply Reply) error {
+	switch reply.Stop {
+	case StopLength:
+		return fmt.Errorf("%w: the answer of %s was cut off after %d tokens; raise `max_tokens` of the model, "+
+			"unless a budget or its context is the limit", failure.Malformed, reply.Model, reply.Usage.Output)
+	case StopFiltered:
+		return fmt.Errorf("%w: %s refused to answer, or its provider filtered the answer: %.200s",
+			failure.Malformed, reply.Model, reply.Turn.Text)
+	}
+	return nil
 }
 
 func (c *Conversation) request() Request {

@@ -145,11 +145,12 @@ class Conversation:
         """Adds a text, and returns the answer of the model.
 
         The tools that the model wants to call are called before. If a tool fails or is denied, the
-        model gets the reason and can continue. Raises the same exceptions as ``ask``.
+        model gets the reason and can continue. Raises the same exceptions as ``ask``. An answer that
+        was cut off or filtered raises Malformed.
         """
         self.messages += [User(text), *attachments]
         for _ in range(TURNS_MAX):
-            turn = complete(self).turn
+            turn = _whole(complete(self))
             self.messages.append(turn)
             if not turn.calls:
                 return turn.text
@@ -208,6 +209,21 @@ _PROBLEMS: dict[type[Exception], str] = {
     _failure.OverBudget: "refused",
     _failure.Unavailable: "unavailable",
 }
+
+
+def _whole(reply: Reply) -> Turn:
+    """Returns the turn, unless a part of it is missing."""
+    if reply.stop == "length":
+        raise _failure.Malformed(
+            f"the answer of {reply.model} was cut off after {reply.usage.output} tokens; raise "
+            "`max_tokens` of the model, unless a budget or its context is the limit"
+        )
+    if reply.stop == "filtered":
+        raise _failure.Malformed(
+            f"{reply.model} refused to answer, or its provider filtered the answer: "
+            f"{reply.turn.text[:200]}"
+        )
+    return reply.turn
 
 
 def _result(tool_call: ToolCall) -> str:

@@ -61,6 +61,22 @@ impl From<Error> for Failure {
 }
 
 impl Reply {
+    /// The turn, unless a part of it is missing.
+    fn whole(self) -> Result<Turn, Error> {
+        let (model, tokens) = (self.model, self.usage.output);
+        match self.stop {
+            Stop::Done | Stop::Calls => Ok(self.turn),
+            Stop::Length => Err(Error::Malformed(format!(
+                "the answer of {model} was cut off after {tokens} tokens; raise `max_tokens` of the model, unless a \
+                 budget or its context is the limit"
+            ))),
+            Stop::Filtered => Err(Error::Malformed(format!(
+                "{model} refused to answer, or its provider filtered the answer: {:.200}",
+                self.turn.text
+            ))),
+        }
+    }
+
     /// A final answer with this text, for a mock of [`chat::complete`].
     #[must_use]
     pub fn from_text(text: &str) -> Self {
@@ -177,11 +193,11 @@ impl Conversation {
     /// fails or is denied, the model gets the reason and can continue.
     ///
     /// # Errors
-    /// The model did not answer, or it called tools again and again.
+    /// The model did not answer, its answer is incomplete, or it called tools again and again.
     pub fn answer(&mut self, text: &str) -> Result<String, Failure> {
         self.request.messages.push(Message::User(text.to_owned()));
         for _ in 0..TURNS_MAX {
-            let turn = chat::complete(&self.request)?.turn;
+            let turn = chat::complete(&self.request)?.whole()?;
             self.request.messages.push(Message::Assistant(turn.clone()));
             if turn.calls.is_empty() {
                 return Ok(turn.text);

@@ -100,6 +100,7 @@ fn body(
         hosts: None,
         repeats: Vec::new(),
         results: Vec::new(),
+        cloudevents: Vec::new(),
         providers: BTreeMap::new(),
         provider_components: BTreeMap::new(),
         engine: Digest::default(),

@@ -5,6 +5,7 @@
 
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, component};
+use crate::models::mock::{Mock, Reply};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 
@@ -112,4 +113,33 @@ fn a_published_component_runs_elsewhere_and_a_moved_tag_changes_nothing() {
     assert_eq!(updated[0]["changed"], true);
     manes(&["pull", "greeter:1"]).refuses(2, &["the registry is missing"]);
     manes(&["pull", &format!("{}/ada/none:1", registry.address)]).exits(1);
+}
+
+#[test]
+fn an_identity_token_is_exchanged_before_it_is_used() {
+    let registry = Mock::new(|request| match request.headers.get("authorization") {
+        _ if request.line.starts_with("POST /token") => {
+            Reply::json(200, r#"{"access_token":"access"}"#)
+        }
+        Some(token) if token == "Bearer access" => Reply::json(
+            404,
+            r#"{"errors":[{"code":"MANIFEST_UNKNOWN","message":"no such tag"}]}"#,
+        ),
+        _ => Reply {
+            headers: format!(
+                "www-authenticate: Bearer realm=\"http://{}/token\",service=\"shop\"\r\n",
+                request.headers["host"]
+            ),
+            ..Reply::json(401, "{}")
+        },
+    });
+    let desk = Desk::new("");
+    let login =
+        serde_json::json!({ "auths": { &registry.address: { "identitytoken": "refresh" } } });
+    std::fs::write(desk.folder().join("config.json"), login.to_string()).expect("written");
+    let pull = Cmd::bare(&desk).env("DOCKER_CONFIG", desk.folder());
+    pull.args(["pull", &format!("{}/ada/greeter:1", registry.address)])
+        .refuses(1, &["no such tag"]);
+    let form = "grant_type=refresh_token&refresh_token=refresh&client_id=manes&service=shop&scope=repository%3Aada%2Fgreeter%3Apull";
+    assert_eq!(registry.requests()[1].text, form);
 }

@@ -163,8 +163,17 @@ fn calls_of_models_and_tools_follow_the_conventions_for_generative_ai() {
     });
     let model = found
         .iter()
-        .find(|span| span.name == "chat default")
+        .find(|span| span.name == "chat model.toml")
         .expect("a model");
+    for (name, value) in [
+        ("gen_ai.provider.name", "script"),
+        ("gen_ai.request.model", "model.toml"),
+        ("manes.model", "default"),
+    ] {
+        assert_eq!(attribute(model, name).as_deref(), Some(value));
+    }
+    assert!(attribute(model, "gen_ai.usage.cache_read.input_tokens").is_some());
+    assert!(found.iter().all(|span| span.name != "execute_tool "));
     assert_eq!(
         attribute(model, "gen_ai.operation.name").as_deref(),
         Some("chat")

@@ -1,9 +1,10 @@
 //! The memory of a role: its last questions and answers, and a summary of the older ones.
+//!
+//! Each text that a model gets from here has a limit in bytes, so the memory never outgrows the context of the model.
 
 use manes_sdk::memory;
 use manes_sdk::models::Conversation;
 use manes_sdk::prelude::*;
-use std::fmt::Write as _;
 
 /// Keys of the questions and answers.
 const EPISODES: &str = "agent/episodes/";
@@ -13,8 +14,14 @@ const SUMMARY: &str = "agent/summary";
 const EPISODES_MAX: usize = 50;
 /// Number of episodes that stay.
 const KEPT: usize = 20;
+/// Number of episodes that stay if no summary can be written.
+const KEPT_WITHOUT_SUMMARY: usize = 200;
 /// Number of episodes that the model sees.
 const SHOWN: usize = 10;
+/// Size of one question, one answer or the summary.
+const TEXT_BYTES_MAX: usize = 3_000;
+/// Size of the episodes in one request.
+const EPISODES_BYTES_MAX: usize = 12_000;
 
 /// A question and its answer.
 #[derive(Serialize, Deserialize)]
@@ -23,28 +30,55 @@ struct Episode {
     answer: String,
 }
 
-fn text(episodes: &[memory::Entry]) -> Result<String, memory::Error> {
-    let mut text = String::new();
-    for entry in episodes {
-        let Episode { question, answer } = entry.json()?;
-        let _ = write!(text, "Question: {question}\nAnswer: {answer}\n\n");
+/// The beginning and the end of a long text.
+fn shortened(text: &str) -> String {
+    if text.len() <= TEXT_BYTES_MAX {
+        return text.to_owned();
     }
-    Ok(text)
+    let half = TEXT_BYTES_MAX / 2 - 4;
+    let begin = text.get(..text.floor_char_boundary(half));
+    let end = text.get(text.ceil_char_boundary(text.len() - half)..);
+    format!(
+        "{} … {}",
+        begin.unwrap_or_default(),
+        end.unwrap_or_default()
+    )
+}
+
+/// The texts of the first entries that fit into one request.
+fn texts<'a>(entries: impl Iterator<Item = &'a memory::Entry>) -> Vec<String> {
+    let text = |entry: &memory::Entry| match entry.json() {
+        Ok(Episode { question, answer }) => {
+            let (question, answer) = (shortened(&question), shortened(&answer));
+            format!("Question: {question}\nAnswer: {answer}\n\n")
+        }
+        // An operator has written the entry.
+        Err(_) => format!("{}\n\n", shortened(&entry.value)),
+    };
+    let mut bytes = 0;
+    let fits = |text: &String| {
+        bytes += text.len();
+        bytes <= EPISODES_BYTES_MAX
+    };
+    entries.map(text).take_while(fits).collect()
 }
 
 fn summary() -> Result<(String, u64), memory::Error> {
     let Some(entry) = memory::get(SUMMARY)? else {
         return Ok((String::new(), 0));
     };
-    Ok((entry.json()?, entry.version))
+    let text: String = entry.json().unwrap_or_else(|_| entry.value.clone());
+    Ok((shortened(&text), entry.version))
 }
 
 /// The part of the instructions with the memory.
 pub(crate) fn remembered() -> Result<String, Failure> {
     let episodes = memory::scan(EPISODES)?;
-    let last = episodes.get(episodes.len().saturating_sub(SHOWN)..);
     let (summary, _) = summary()?;
-    let text = text(last.unwrap_or_default())?;
+    let text: String = texts(episodes.iter().rev().take(SHOWN))
+        .into_iter()
+        .rev()
+        .collect();
     Ok(match summary.is_empty() && text.is_empty() {
         true => String::new(),
         false => format!("\n\n# You remember\n\n{summary}\n\n{text}"),
@@ -54,26 +88,52 @@ pub(crate) fn remembered() -> Result<String, Failure> {
 /// Adds a question with its answer. If there are many, the model writes a summary of the older ones.
 pub(crate) fn remember(model: &str, question: &str, answer: &str) -> Result<(), Failure> {
     let episode = Episode {
-        question: question.to_owned(),
-        answer: answer.to_owned(),
+        question: shortened(question),
+        answer: shortened(answer),
     };
     memory::append(EPISODES, &episode)?;
     let episodes = memory::scan(EPISODES)?;
     if episodes.len() < EPISODES_MAX {
         return Ok(());
     }
-    let old = episodes.get(..episodes.len().saturating_sub(KEPT));
-    let old = old.unwrap_or_default();
     let (before, version) = summary()?;
-    let instructions = "Write a summary of these conversations for your own memory. Keep facts about people, decisions and \
-                        mistakes. Use at most 20 sentences.";
-    let text = format!("{before}\n\n{}", text(old)?);
-    let summary = Conversation::new(instructions)
-        .with_model(model)
-        .answer(&text)?;
-    memory::put(SUMMARY, &summary, Some(version))?;
-    for entry in old {
+    let old = episodes.get(..episodes.len() - KEPT).unwrap_or_default();
+    let (text, covered) = summarise(model, before, old);
+    // Another attempt may have been faster. The change itself expects no version, because a conflict would repeat an
+    // attempt that has already answered.
+    if summary()?.1 != version {
+        return Ok(());
+    }
+    if covered > 0 {
+        memory::put(SUMMARY, &text, None)?;
+    }
+    let surplus = episodes.len().saturating_sub(KEPT_WITHOUT_SUMMARY);
+    for entry in episodes.iter().take(covered.max(surplus)) {
         memory::remove(&entry.key, None)?;
     }
     Ok(())
+}
+
+/// Adds episodes to a summary, as many at a time as fit. Returns the summary, and the number of episodes in it.
+fn summarise(model: &str, mut summary: String, episodes: &[memory::Entry]) -> (String, usize) {
+    let instructions = "Write a summary of these conversations for your own memory. Keep facts about people, decisions and \
+                        mistakes. Use at most 20 sentences.";
+    let mut covered = 0;
+    while covered < episodes.len() {
+        let texts = texts(episodes.iter().skip(covered));
+        let mut conversation = Conversation::new(instructions).with_model(model);
+        match conversation.answer(&format!("{summary}\n\n{}", texts.concat())) {
+            Ok(text) => summary = shortened(&text),
+            Err(failure) => {
+                let why = match failure {
+                    Failure::Reject(why) => why,
+                    Failure::Retry(retry) => retry.reason,
+                };
+                log::warn!("the summary of the memory is left to a later event: {why}");
+                break;
+            }
+        }
+        covered += texts.len();
+    }
+    (summary, covered)
 }

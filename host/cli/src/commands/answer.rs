@@ -122,7 +122,7 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
     let Some(question) = &letter.question else {
         dead::show(letter);
         print_line!(
-            "answers     repeat: repeat the write · give-up: the event becomes a dead letter"
+            "answers     repeat: go on, even if a write then happens twice · give-up: the event becomes a dead letter"
         );
         return Ok(CommandExit::Done);
     };

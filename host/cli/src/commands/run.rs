@@ -8,11 +8,12 @@ use crate::paths;
 use crate::progress::Progress;
 use crate::render;
 use anyhow::Context as _;
-use manes_api::{ActivationView, EventView, FlowOutcome, SubmitReply, SubmitRequest};
+use manes_api::{ActivationView, EventView, FlowOutcome, RecordsQuery, SubmitReply, SubmitRequest};
 use manes_engine::bodies::REFUSED;
 use manes_format::ids::FlowId;
 use manes_policy::toml::quoted;
 use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::convert::Infallible;
 use std::io::{IsTerminal as _, Read as _};
 use std::path::Path;
@@ -23,6 +24,8 @@ const ANSWER_DELAY_MAX: Duration = Duration::from_secs(2);
 
 /// Number of characters of a model's answer that are shown while it arrives.
 const TEXT_CHARS_MAX: usize = 60;
+/// Time after which `manes run` begins to report attempts that are retried.
+const RETRIES_DELAY: Duration = Duration::from_millis(500);
 
 /// Submits an event, waits for the end of its flow, and prints the results.
 pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<CommandExit> {
@@ -86,11 +89,52 @@ async fn submit(
     let ended = tokio::select! {
         ended = host.submit(event) => ended?,
         never = show_text(host, first.flow, waiting) => match never {},
+        never = show_retries(host, &first, waiting) => match never {},
     };
     Ok(SubmitReply {
         new: first.new,
         ..ended
     })
+}
+
+/// Says why an attempt has failed as soon as it has, because the next one may be minutes away.
+async fn show_retries(
+    host: &HostClient,
+    submitted: &SubmitReply,
+    waiting: &Progress,
+) -> Infallible {
+    let query = RecordsQuery {
+        from: Some(submitted.record),
+        flow: Some(submitted.flow.to_string()),
+        kind: Some("end".to_owned()),
+        bodies: Some(true),
+        ..RecordsQuery::default()
+    };
+    // Most flows have ended by now, and the stream begins with the earlier records.
+    tokio::time::sleep(RETRIES_DELAY).await;
+    if let Ok(mut stream) = host.records(&query).await {
+        let mut shown = HashSet::new();
+        while let Some(ends) = stream.next().await {
+            for end in ends
+                .iter()
+                .filter(|end| end.next_step.as_deref() == Some("retry"))
+            {
+                let message = end
+                    .body
+                    .as_ref()
+                    .and_then(|body| body.get("message")?.as_str());
+                let agent = end.agent.as_deref().unwrap_or_default();
+                let line = format!(
+                    "{agent} will try again: {}",
+                    render::plain(message.unwrap_or_default())
+                );
+                if shown.insert(line.clone()) {
+                    waiting.note(&line);
+                }
+            }
+        }
+    }
+    std::future::pending().await
 }
 
 /// Shows the end of a model's answer while it arrives.

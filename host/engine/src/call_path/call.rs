@@ -7,6 +7,7 @@ use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord, Journal, JournalAnswer, RootEvent};
 use crate::limits::{LimitKey, Limits};
+use crate::prior_calls::PriorCalls;
 use crate::provider::{BASE, ProviderCall, ProviderFailure, ProviderSet, WASI, is_capability};
 use crate::quota::QuotaShare;
 use crate::scope::CallScope;
@@ -58,6 +59,8 @@ pub struct CallPath {
     local: u64,
     /// The equal calls of tools and models.
     pub(super) equal_calls: EqualCalls,
+    /// The calls that led to the effects of an earlier attempt.
+    pub(super) prior: PriorCalls,
 }
 
 impl CallPath {
@@ -66,7 +69,7 @@ impl CallPath {
     pub fn new(scope: CallScope, providers: ProviderSet, limits: Limits) -> Self {
         let journal = providers.guest().journal.clone();
         let grants = providers.guest().grants.clone();
-        let handles = HandleTable::new(limits.handles_max, scope.section(&journal.subject().agent));
+        let handles = HandleTable::new(limits.handles_max, scope.section(journal.subject()));
         let path = Self {
             handles,
             scope,
@@ -82,6 +85,7 @@ impl CallPath {
             outward: 0,
             local: 0,
             equal_calls: EqualCalls::default(),
+            prior: PriorCalls::default(),
         };
         path.with_active_grants(None)
     }
@@ -116,7 +120,7 @@ impl CallPath {
     /// The section of the manifest that has the grants and limits of this guest.
     #[must_use]
     pub fn section(&self) -> String {
-        self.scope.section(&self.journal.subject().agent)
+        self.scope.section(self.journal.subject())
     }
 
     /// The end of the guest's standard error.
@@ -166,6 +170,11 @@ impl CallPath {
         if !self.journal.is_replaying() {
             self.count(classification.effect)?;
         }
+        // Taken even if the attempt's own records answer, so that a resumed attempt is at the same place.
+        let before = self
+            .prior
+            .take(self.number, &function.id, &classification, &encoded);
+        let decided = (&classification, &decision);
         // Steps 5 to 7: a replay takes the outcome from the record. A live call is performed
         // between its intent and its outcome.
         let answer = match self.journal.recorded(&call, &function.signature, &args) {
@@ -200,7 +209,7 @@ impl CallPath {
                 outcome
             }
             JournalAnswer::Make => {
-                self.perform(function, call, &classification, &decision, args.clone())
+                self.perform(function, call, decided, before, args.clone())
                     .await?
             }
             JournalAnswer::MakeAfterRecovery
@@ -211,7 +220,7 @@ impl CallPath {
             }
             JournalAnswer::MakeAfterRecovery => {
                 self.check_survived(&args)?;
-                self.perform(function, call, &classification, &decision, args.clone())
+                self.perform(function, call, decided, before, args.clone())
                     .await?
             }
             JournalAnswer::Unknown { intent } => {
@@ -220,7 +229,7 @@ impl CallPath {
                 self.journal.record_unknown_outcome(intent, why).await?;
                 call.earlier = Some(intent);
                 self.may_repeat(&function.id, &call, &classification, UNKNOWN)?;
-                self.perform(function, call, &classification, &decision, args.clone())
+                self.perform(function, call, decided, before, args.clone())
                     .await?
             }
         };
@@ -457,12 +466,13 @@ impl CallPath {
         Ok(())
     }
 
+    /// Makes a call, unless it is denied or an earlier attempt has a result for it, such as `before`.
     async fn perform(
         &mut self,
         function: &InterfaceFunction,
         mut call: CallRecord<'_>,
-        classification: &Classification,
-        decision: &Decision,
+        (classification, decision): (&Classification, &Decision),
+        before: Option<Vec<u8>>,
         mut args: Vec<Value>,
     ) -> Result<Option<Value>, AbortReason> {
         if let Decision::Deny { .. } = decision {
@@ -473,6 +483,10 @@ impl CallPath {
             return Err(ended);
         }
         let key = self.is_keyed(&call).then(|| self.key(&call, &args));
+        if let Some(result) = before {
+            return self.answer_as_before(function, call, &result);
+        }
+        self.check_follows(&call, classification, key, &args)?;
         if needs_intent(classification) {
             call.key = key;
             // If `call.earlier` is set, the decision to repeat the call was already made.
@@ -496,11 +510,10 @@ impl CallPath {
                 Err(refusal) => return self.refuse(function, call, refusal),
             }
         }
-        if !self.journal.is_replaying()
-            && let Err(refusal) = self.check_budgets(&mut call, classification, &args)
-        {
-            return self.refuse(function, call, refusal);
-        }
+        let extra = match self.check_budgets(&mut call, classification, &args).await {
+            Ok(extra) => extra,
+            Err(refusal) => return self.refuse(function, call, refusal),
+        };
         if needs_intent(classification) && !self.journal.is_replaying() {
             let checked = self.providers.check().await;
             checked.map_err(|failure| blame(failure, &call.provider))?;
@@ -526,6 +539,7 @@ impl CallPath {
             agent_call: call.parent.unwrap_or(self.number),
             key,
             effect: classification.effect,
+            allowance: extra.allowance,
             args,
         };
         let since = self.journal.system().clock.monotonic_ns();
@@ -540,10 +554,14 @@ impl CallPath {
             return Err(AbortReason::Parked);
         }
         call.notes = self.providers.notes(&call.provider);
+        if let Some(notes) = &call.notes {
+            self.journal.subject().pictures.add(notes);
+        }
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));
         }
         self.settle(&mut call, since);
+        drop(extra);
         if let (Some(intent), Err(ProviderFailure::Unknown(why))) = (intent, &result) {
             let why = format!("{}: {why}", classification.facts);
             self.journal.record_unknown_outcome(intent, &why).await?;
@@ -574,13 +592,15 @@ impl CallPath {
             CallScope::Agent => String::new(),
             CallScope::Capability { name, served, .. } => format!("capability/{name}/{served}"),
         };
-        self.occurrences.key(
+        let key = self.occurrences.key(
             &activation,
             &principal,
             call.function,
             args,
             &self.classifier,
-        )
+        );
+        self.prior.reach(&key);
+        key
     }
 
     /// True if the call gets an idempotency key. Writes have keys. Calls of a capability have keys

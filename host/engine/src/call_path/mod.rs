@@ -7,6 +7,7 @@
 
 mod approval;
 mod call;
+mod follow;
 mod handles;
 mod meter;
 mod refuse;

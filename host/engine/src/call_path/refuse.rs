@@ -6,6 +6,7 @@ use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
+use crate::spending::ExtraReservation;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::Classification;
@@ -45,15 +46,27 @@ fn call_digest(classification: &Classification, args: &[u8]) -> Option<Digest> {
 }
 
 impl CallPath {
-    /// Checks whether the budgets of the agent allow the call. Reserves the most that the call can use.
-    pub(super) fn check_budgets(
+    /// Checks whether the budgets of the agent allow the call. Reserves what the call needs, and as much of what it can
+    /// use beyond that as the budgets have left.
+    pub(super) async fn check_budgets(
         &mut self,
         call: &mut CallRecord<'_>,
         classification: &Classification,
         args: &[Value],
-    ) -> Result<(), Refusal> {
-        self.reserve(call, classification, args)
-            .map_err(Refusal::Answer)
+    ) -> Result<ExtraReservation, Refusal> {
+        let target = classification.facts.target();
+        let Some(target) = target.filter(|_| !self.journal().is_replaying()) else {
+            return Ok(ExtraReservation::default());
+        };
+        let cost = self.providers().cost(&call.provider, call.function, args);
+        let journal = self.journal().clone();
+        let attempt = journal.subject();
+        let now = journal.system().clock.now_ns();
+        let reserving = attempt.reserve_call(target, cost, call.earlier.is_some(), now);
+        let reserved = journal.without_deadline(Box::pin(reserving)).await;
+        let (charge, extra) = reserved.map_err(|why| Refusal::Answer(AbortReason::Budget(why)))?;
+        call.charge = Some(charge);
+        Ok(extra)
     }
 
     /// Checks whether the agent is in a loop.
@@ -93,25 +106,6 @@ impl CallPath {
             let max = self.limits().repeats_max;
             self.equal_calls.count(call, Digest::of(&outcome), max);
         }
-    }
-
-    fn reserve(
-        &mut self,
-        call: &mut CallRecord<'_>,
-        classification: &Classification,
-        args: &[Value],
-    ) -> Result<(), AbortReason> {
-        let Some(target) = classification.facts.target() else {
-            return Ok(());
-        };
-        let cost = self.providers().cost(&call.provider, call.function, args);
-        let journal = self.journal();
-        let now = journal.system().clock.now_ns();
-        let charge = journal
-            .subject()
-            .reserve_call(target, cost, call.earlier.is_some(), now);
-        call.charge = Some(charge.map_err(AbortReason::Budget)?);
-        Ok(())
     }
 
     /// Replaces the reserved amounts by the real ones. The call began at `since` on the monotonic clock.

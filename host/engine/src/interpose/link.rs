@@ -121,7 +121,7 @@ pub fn link(
 }
 
 /// The function that is recorded when the guest drops a resource.
-fn drop_function(resource: &str) -> InterfaceFunction {
+pub(crate) fn drop_function(resource: &str) -> InterfaceFunction {
     let (interface, name) = resource.rsplit_once('/').unwrap_or(("", resource));
     InterfaceFunction {
         id: FunctionId {

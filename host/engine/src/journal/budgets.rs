@@ -3,23 +3,22 @@
 use super::AttemptContext;
 use crate::abort::AbortReason;
 use crate::limits::LimitKey;
-use crate::scope::CallScope;
-use crate::spending::{CallCharge, CallCost};
+use crate::spending::{CallCharge, CallCost, CostRange, ExtraReservation};
 use manes_policy::budget::{Amounts, Charge};
 
 impl AttemptContext {
-    /// Reserves the most that a call of `target` can use. A repeated call counts once, and can cost money again.
+    /// Reserves the cost of a call of `target`. A repeated call counts once, and can cost money again.
     ///
     /// # Errors
     /// Returns the reason if a budget does not allow the call.
-    pub fn reserve_call(
+    pub async fn reserve_call(
         &self,
         target: &str,
-        cost: CallCost,
+        cost: CostRange,
         is_repeated: bool,
         now_ns: u64,
-    ) -> Result<CallCharge, String> {
-        if cost.money.is_none() && self.budgets.need_price(target) {
+    ) -> Result<(CallCharge, ExtraReservation), String> {
+        if cost.needed.money.is_none() && self.budgets.need_price(target) {
             return Err(format!(
                 "a budget limits the money for {target}, but its price is not known; add `price` to the section \
                  of the model"
@@ -29,11 +28,12 @@ impl AttemptContext {
             charge: self.charge(target, now_ns),
             amounts: Amounts {
                 calls: (!is_repeated).into(),
-                ..cost.into()
+                ..cost.needed.into()
             },
         };
-        self.reserve(&call)?;
-        Ok(call)
+        let spending = &self.shared.spending;
+        let extra = spending.reserve(&self.budgets, &call, cost.most).await?;
+        Ok((call, extra))
     }
 
     /// Replaces the reserved amounts of a call by the real ones. Without `cost`, the reservation stays.
@@ -58,10 +58,9 @@ impl AttemptContext {
         if bytes as u64 <= max << 10 {
             return Ok(());
         }
-        let section = CallScope::Agent.section(&self.agent);
         Err(AbortReason::Limit {
             what: format!("the outcome of one call ({max} KiB)"),
-            advice: LimitKey::CallKib.advice(&section, max, (bytes as u64).div_ceil(1024)),
+            advice: LimitKey::CallKib.advice(&self.section, max, (bytes as u64).div_ceil(1024)),
         })
     }
 
@@ -72,12 +71,9 @@ impl AttemptContext {
     pub fn reserve_events(&self, events: u64, now_ns: u64) -> Result<(), AbortReason> {
         let max = self.flow_events_max;
         let reserved = self.shared.flow_events.reserve(events, max);
-        reserved.map_err(|total| {
-            let section = CallScope::Agent.section(&self.agent);
-            AbortReason::Limit {
-                what: format!("the number of events in one flow ({max})"),
-                advice: LimitKey::FlowEventsMax.advice(&section, max, total),
-            }
+        reserved.map_err(|total| AbortReason::Limit {
+            what: format!("the number of events in one flow ({max})"),
+            advice: LimitKey::FlowEventsMax.advice(&self.section, max, total),
         })?;
         let charge = CallCharge {
             charge: self.charge("", now_ns),
@@ -86,16 +82,13 @@ impl AttemptContext {
                 ..Amounts::default()
             },
         };
-        self.reserve(&charge).map_err(|why| {
+        let spending = &self.shared.spending;
+        let reserved =
+            spending.with(|all| all.reserve(&self.budgets, &charge.charge, charge.amounts));
+        reserved.map_err(|why| {
             self.shared.flow_events.release(events);
             AbortReason::Budget(why)
         })
-    }
-
-    fn reserve(&self, call: &CallCharge) -> Result<(), String> {
-        self.shared
-            .spending
-            .with(|spending| spending.reserve(&self.budgets, &call.charge, call.amounts))
     }
 
     fn charge(&self, target: &str, time_ns: u64) -> Charge {

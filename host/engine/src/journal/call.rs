@@ -3,6 +3,8 @@
 use super::memory::MemoryChanges;
 use crate::abort::AbortReason;
 use crate::flow_events::FlowEvents;
+use crate::pictures::Pictures;
+use crate::scope::CallScope;
 use crate::spending::{CallCharge, SharedSpending};
 use crate::tasks::SharedTasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
@@ -15,6 +17,7 @@ use manes_policy::function::FunctionId;
 use manes_policy::grants::Evidence;
 use serde_json::Value as Json;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The event that started a flow.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,9 +47,11 @@ pub struct SharedState {
 }
 
 /// Identifies an attempt.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct AttemptContext {
     pub agent: String,
+    /// The section of the manifest that defines the agent, for advice.
+    pub section: String,
     /// The event's flow.
     pub flow: FlowId,
     pub event: EventKey,
@@ -75,6 +80,35 @@ pub struct AttemptContext {
     pub copied_before: u64,
     /// The changes of this attempt in the memory.
     pub memory: MemoryChanges,
+    /// The pictures that tools have returned.
+    pub pictures: Pictures,
+    /// The calls with an effect that the agent and its capabilities have begun.
+    pub effects: EffectCounter,
+}
+
+impl CallScope {
+    /// The section of the manifest that has the grants and limits for these calls, in `attempt`.
+    #[must_use]
+    pub fn section(&self, attempt: &AttemptContext) -> String {
+        match self {
+            Self::Agent => attempt.section.clone(),
+            Self::Capability { name, .. } => format!("[capability.{name}]"),
+        }
+    }
+}
+
+/// Counts calls with an effect.
+#[derive(Debug, Clone, Default)]
+pub struct EffectCounter(Arc<AtomicU64>);
+
+impl EffectCounter {
+    pub(crate) fn count(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 /// The data about a call that its records need.

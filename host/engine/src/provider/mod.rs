@@ -21,7 +21,7 @@ pub use set::{HostProviders, ProviderSet};
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::interface::Interface;
-use crate::spending::CallCost;
+use crate::spending::{Allowance, CallCost, CostRange};
 pub use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
@@ -73,9 +73,9 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         false
     }
 
-    /// The most that a call can cost. The host asks for it before it makes the call.
-    fn cost(&self, _function: &FunctionId, _args: &[Value]) -> CallCost {
-        CallCost::NOTHING
+    /// What a call can cost. The host asks for it before it makes the call.
+    fn cost(&self, _function: &FunctionId, _args: &[Value]) -> CostRange {
+        CostRange::NOTHING
     }
 
     /// True if only the host that leads a shared ledger has this capability, for example because it uses the memory.
@@ -129,6 +129,8 @@ pub struct ProviderCall<'a> {
     pub key: Option<Digest>,
     /// The effect of the call.
     pub effect: Effect,
+    /// What the budgets grant to the call.
+    pub allowance: Allowance,
     /// The arguments.
     pub args: Vec<Value>,
 }

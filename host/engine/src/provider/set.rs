@@ -9,7 +9,7 @@ use super::{
 };
 use crate::abort::AbortReason;
 use crate::quota::Quotas;
-use crate::spending::CallCost;
+use crate::spending::{CallCost, CostRange};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::MEMORY;
@@ -87,11 +87,11 @@ impl ProviderSet {
             .is_some_and(|capability| capability.has_own_deadline(args))
     }
 
-    /// The most that a call can cost.
+    /// What a call can cost.
     #[must_use]
-    pub fn cost(&self, provider: &str, function: &FunctionId, args: &[Value]) -> CallCost {
+    pub fn cost(&self, provider: &str, function: &FunctionId, args: &[Value]) -> CostRange {
         let capability = self.capability(provider);
-        capability.map_or(CallCost::NOTHING, |capability| {
+        capability.map_or(CostRange::NOTHING, |capability| {
             capability.cost(function, args)
         })
     }

@@ -7,7 +7,7 @@ use crate::provider::{
     ProviderFailure, ProviderIdentity,
 };
 use crate::script::StubScript;
-use crate::spending::CallCost;
+use crate::spending::{CallCost, CostRange};
 use futures_util::future::BoxFuture;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
@@ -81,9 +81,9 @@ impl ProviderFactory for StubbedProvider {
             .map_or(&self.effects, |real| real.effects())
     }
 
-    fn cost(&self, function: &FunctionId, args: &[Value]) -> CallCost {
+    fn cost(&self, function: &FunctionId, args: &[Value]) -> CostRange {
         let real = self.real.as_ref();
-        real.map_or(CallCost::NOTHING, |real| real.cost(function, args))
+        real.map_or(CostRange::NOTHING, |real| real.cost(function, args))
     }
 
     fn has_own_deadline(&self, args: &[Value]) -> bool {

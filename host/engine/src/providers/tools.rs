@@ -3,17 +3,21 @@
 //! A server is a capability that exports `manes:tools/toolbox`: a component, or native code such as a client of
 //! an MCP server. The tool `pay` of the server `bank` is `bank/pay` for agents.
 
+use crate::abort::AbortReason;
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
+use crate::json_text::inexact_number;
 use crate::provider::{
     GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity,
 };
+use crate::tool_schema;
 use futures_util::future::BoxFuture;
 use manes_format::ids::{Digest, hash};
+use manes_format::record::EndStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::{FunctionId, unversioned};
 use manes_policy::grants::{EffectClaims, Rule};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
@@ -140,6 +144,19 @@ fn error(case: &str, message: String) -> Value {
     Value::err(Some(Value::Variant(case.to_owned(), message)))
 }
 
+/// The reason of a failure, if it lies in the code of a tool: a trap, an exit, or a limit that it has reached.
+fn defect(failure: &ProviderFailure) -> Option<&str> {
+    match failure {
+        ProviderFailure::Trap(why) => Some(why),
+        ProviderFailure::Ended(AbortReason::Provider { message, .. }) => {
+            let status = AbortReason::from_text(message).status();
+            let is_of_host = matches!(status, EndStatus::Fault | EndStatus::Interrupted);
+            (!is_of_host).then_some(message)
+        }
+        ProviderFailure::Ended(_) | ProviderFailure::Unknown(_) => None,
+    }
+}
+
 impl ToolInstance {
     async fn answer(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
         match call.args.as_slice() {
@@ -229,7 +246,22 @@ impl ToolInstance {
         };
         let key = call.key.unwrap_or_default().to_string();
         let args = [tool.to_owned(), arguments, key].map(Value::String);
-        let outcome = self.serve(server, &call, "call-tool", args.into()).await?;
+        let effects = self.guest.journal.subject().effects.get();
+        let outcome = match self.serve(server, &call, "call-tool", args.into()).await {
+            // After an effect, an error would be wrong: the model might call the tool again.
+            Err(ref failure)
+                if self.guest.journal.subject().effects.get() == effects
+                    && let Some(why) = defect(&failure) =>
+            {
+                // An instance cannot be entered after a trap.
+                self.instances.remove(server);
+                return Ok(error(
+                    "failed",
+                    format!("the tool {name} has crashed: {why}"),
+                ));
+            }
+            outcome => outcome?,
+        };
         self.notes = self
             .instances
             .get_mut(server)
@@ -260,6 +292,7 @@ impl ToolInstance {
             agent_call: call.agent_call,
             key: call.key,
             effect: call.effect,
+            allowance: call.allowance,
             args,
         };
         instance.call(served).await
@@ -282,18 +315,14 @@ impl Provider for ToolInstance {
 /// Checks arguments against the schema of a tool. Returns them as the host writes them, so that the tool reads
 /// exactly what the policy has read.
 fn checked(schema: &str, arguments: &str) -> Result<String, String> {
-    let arguments: Json = serde_json::from_str(arguments)
+    let value: Json = serde_json::from_str(arguments)
         .map_err(|error| format!("the arguments are not JSON: {error}"))?;
-    if !arguments.is_object() {
-        return Err("the arguments are not a JSON object".to_owned());
+    if let Some(number) = inexact_number(arguments) {
+        return Err(format!(
+            "the number {number} would lose digits on its way to the tool; pass it as a text"
+        ));
     }
-    let schema: Json = serde_json::from_str(schema).unwrap_or_else(|_| json!({}));
-    let validator = jsonschema::validator_for(&schema)
-        .map_err(|error| format!("the schema of the tool is invalid: {error}"))?;
-    match validator.validate(&arguments) {
-        Ok(()) => Ok(arguments.to_string()),
-        Err(error) => Err(format!("{}: {error}", error.instance_path())),
-    }
+    tool_schema::check(schema, &value).map(|()| value.to_string())
 }
 
 /// The functions of `manes:tools/toolbox`, for servers in native code.

@@ -380,7 +380,7 @@ impl Host {
         plan.claims.insert(loaded.digest, claims.clone());
         let claims = claims.with_idempotent(section.repeats.clone());
         let capabilities = Self::providers(plan, name);
-        let settings = DeploymentSettings::of_capability(section, &manifest.results);
+        let settings = DeploymentSettings::of_capability(section, &manifest);
         let body = body(
             "capability",
             name,
@@ -428,7 +428,7 @@ impl Host {
             return;
         };
         let capabilities = Self::providers(plan, name);
-        let settings = DeploymentSettings::of_agent(section, &manifest.results);
+        let settings = DeploymentSettings::of_agent(section, &manifest);
         let body = body(
             AGENT,
             name,

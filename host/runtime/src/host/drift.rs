@@ -126,6 +126,7 @@ fn compare(
     let now = names(&theirs);
     let settings = [
         ("results", ours.results != theirs.results),
+        ("cloudevents", ours.cloudevents != theirs.cloudevents),
         ("budget", ours.budget != theirs.budget),
         ("flow", ours.flow != theirs.flow),
         ("model", ours.model != theirs.model),

@@ -2,7 +2,7 @@
 
 use super::HostError;
 use super::deploying::LoadedComponents;
-use crate::manifest::{AgentSection, CapabilitySection};
+use crate::manifest::{AgentSection, CapabilitySection, Manifest};
 use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::{self, ACTIVE, AGENT, AgentHosts, DeploymentBody};
 use manes_engine::engine::WasmEngine;
@@ -111,10 +111,11 @@ pub(super) struct DeploymentSettings {
     hosts: Option<AgentHosts>,
     repeats: Vec<String>,
     results: Vec<Pattern>,
+    cloudevents: Vec<Pattern>,
 }
 
 impl DeploymentSettings {
-    pub(super) fn of_agent(section: &AgentSection, results: &[Pattern]) -> Self {
+    pub(super) fn of_agent(section: &AgentSection, manifest: &Manifest) -> Self {
         Self {
             subscribe: section.subscribe.clone(),
             limits: section.limits.clone(),
@@ -123,11 +124,12 @@ impl DeploymentSettings {
             attempts: section.attempts,
             hosts: section.hosts,
             repeats: Vec::new(),
-            results: results.to_vec(),
+            results: manifest.results.clone(),
+            cloudevents: manifest.cloudevents.clone(),
         }
     }
 
-    pub(super) fn of_capability(section: &CapabilitySection, results: &[Pattern]) -> Self {
+    pub(super) fn of_capability(section: &CapabilitySection, manifest: &Manifest) -> Self {
         Self {
             subscribe: Vec::new(),
             limits: section.limits.clone(),
@@ -136,7 +138,8 @@ impl DeploymentSettings {
             attempts: 1,
             hosts: None,
             repeats: section.repeats.clone(),
-            results: results.to_vec(),
+            results: manifest.results.clone(),
+            cloudevents: manifest.cloudevents.clone(),
         }
     }
 }
@@ -166,6 +169,7 @@ pub(super) fn body(
         hosts: section.hosts,
         repeats: section.repeats,
         results: section.results,
+        cloudevents: section.cloudevents,
         providers: contracts.providers,
         provider_components: contracts.provider_components,
         engine: wasm.fingerprint(),

@@ -21,7 +21,6 @@ use manes_engine::event::{Event, EventContent};
 use manes_engine::interface::WitError;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
 use manes_engine::providers::host_providers;
-use manes_engine::scope::CallScope;
 use manes_engine::script::StubScript;
 use manes_engine::threads::{AgentThreads, use_agent_priority};
 use manes_format::ids::{ActivationId, EventKey, FlowId};
@@ -517,14 +516,11 @@ impl Host {
             None => Ok(()),
             Some(FullQueue {
                 agent,
+                section,
                 waiting,
                 queue_max,
             }) => {
-                let advice = LimitKey::QueueMax.advice(
-                    &CallScope::Agent.section(&agent),
-                    queue_max,
-                    waiting + 1,
-                );
+                let advice = LimitKey::QueueMax.advice(&section, queue_max, waiting + 1);
                 Err(HostError::Busy {
                     agent,
                     waiting,

@@ -41,6 +41,7 @@ impl Manifest {
         let last = deployed.values().max_by_key(|record| record.index);
         if let Some(last) = last.and_then(DeploymentBody::of) {
             manifest.results = last.results;
+            manifest.cloudevents = last.cloudevents;
         }
         let in_force = deployed
             .values()

@@ -11,7 +11,7 @@ use manes_policy::topic::Pattern;
 use manes_workflow::AnswerShape;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use std::sync::Arc;
+use toml::de::{DeTable, DeValue};
 
 /// `[role.NAME]`.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -64,7 +64,6 @@ fn default_model() -> String {
 
 impl RoleSection {
     fn agent(&self, name: &str) -> Result<AgentSection, String> {
-        let owned = |(key, value): (&str, String)| (key.to_owned(), value);
         let mut config = vec![
             ("prompt", self.prompt.clone()),
             ("model", self.model.clone()),
@@ -78,21 +77,23 @@ impl RoleSection {
             let examples = serde_json::to_string(&self.examples);
             config.push(("examples", examples.map_err(|error| error.to_string())?));
         }
-        let mut agent = AgentSection::of_program(name, ROLE_COMPONENT, Vec::new())?;
         if !self.subscribe.is_empty() {
             // The model has to know which topic it answers.
             config.push(("topics", "true".to_owned()));
+        }
+        let mut memory = Vec::new();
+        if self.memory {
+            config.push(("memory", "true".to_owned()));
+            memory.push("agent/*".parse().map_err(|error| format!("{error}"))?);
+        }
+        let mut agent = AgentSection::of_program(("role", name), ROLE_COMPONENT, config)?;
+        if !self.subscribe.is_empty() {
             let answer = |topic: &Pattern| format!("{topic}.done").parse();
             let answers = self.subscribe.iter().map(answer);
             agent.publish = answers
                 .collect::<Result<_, _>>()
                 .map_err(|error| format!("subscribe: {error}"))?;
             agent.subscribe.clone_from(&self.subscribe);
-        }
-        let mut memory = Vec::new();
-        if self.memory {
-            config.push(("memory", "true".to_owned()));
-            memory.push("agent/*".parse().map_err(|error| format!("{error}"))?);
         }
         Ok(AgentSection {
             models: vec![self.model.parse().map_err(|error| format!("{error}"))?],
@@ -101,19 +102,50 @@ impl RoleSection {
             budget: self.budget.clone(),
             limits: self.limits.clone(),
             concurrency: self.concurrency,
-            config: Arc::new(config.into_iter().map(owned).collect()),
             ..agent
         })
     }
 }
 
+/// Puts the fields of an answer into the order in which the manifest has them. Its parser sorts them by name.
+fn order_as_written(shape: &mut AnswerShape, written: &DeValue<'_>) {
+    match (shape, written) {
+        (AnswerShape::List([item]), DeValue::Array(items)) => {
+            items
+                .iter()
+                .for_each(|written| order_as_written(item, written.get_ref()));
+        }
+        (AnswerShape::Object(fields), DeValue::Table(table)) => {
+            let entry = |name: &str| table.iter().find(|(key, _)| key.get_ref() == name);
+            fields.sort_by_cached_key(|name, _| entry(name).map(|(key, _)| key.span().start));
+            for (name, field) in fields {
+                entry(name)
+                    .into_iter()
+                    .for_each(|(_, written)| order_as_written(field, written.get_ref()));
+            }
+        }
+        _ => {}
+    }
+}
+
 impl Manifest {
-    /// Adds the agents of the roles. Their answers are results, unless other agents subscribe to them.
+    /// Adds the agents of the roles. Their answers are results, unless other agents subscribe to them. `text` is the
+    /// manifest as it was written.
     ///
     /// # Errors
     /// The name of an invalid role, the key, and the reason.
-    pub(super) fn add_roles(&mut self) -> Result<(), ([String; 3], String)> {
-        for (name, section) in &self.role {
+    pub(super) fn add_roles(&mut self, text: &str) -> Result<(), ([String; 3], String)> {
+        let written = DeTable::parse(text).map(|table| DeValue::Table(table.into_inner()));
+        for (name, section) in &mut self.role {
+            let path = ["role", name, "answer"];
+            let written = written.as_ref().ok();
+            let written = written.and_then(|all| {
+                path.iter()
+                    .try_fold(all, |table, key| Some(table.get(*key)?.get_ref()))
+            });
+            if let (Some(shape), Some(written)) = (&mut section.answer, written) {
+                order_as_written(shape, written);
+            }
             let at = || ["role", name, "prompt"].map(str::to_owned);
             if self.agent.contains_key(name) {
                 let message =

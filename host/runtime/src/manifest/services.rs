@@ -1,4 +1,4 @@
-//! The sections of a manifest for services outside: `[model.NAME]`, `[mcp.NAME]`, `[expose.NAME]`,
+//! The sections of a manifest for services outside: `[mcp.NAME]`, `[expose.NAME]`,
 //! `[secret.NAME]` and `[schedule.NAME]`.
 
 use croner::Cron;
@@ -17,86 +17,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::str::FromStr;
 
-/// Default maximum number of tokens in an answer.
-const MAX_TOKENS_DEFAULT: u32 = 4096;
-/// Default time for an answer, with all retries, in seconds.
+/// Default time limit of a call, in seconds.
 const TIMEOUT_S_DEFAULT: u64 = 120;
-/// Default longest pause in a streamed answer, in seconds.
-const STALL_S_DEFAULT: u64 = 30;
-
-/// `[model.NAME]`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ModelSection {
-    /// The model as `PROVIDER/MODEL`, or `script:FILE` for answers from a file.
-    pub uses: String,
-    /// Address of the endpoint. Without it, the provider has a usual address.
-    #[serde(default)]
-    pub url: Option<String>,
-    /// The credential. Without it, the usual variable of the provider is read.
-    #[serde(default)]
-    pub key: Option<SecretReference>,
-    /// Price of the model.
-    #[serde(default)]
-    pub price: Option<ModelPrice>,
-    /// Maximum number of tokens in an answer.
-    #[serde(default = "max_tokens_default")]
-    pub max_tokens: u32,
-    /// Randomness of the answers.
-    #[serde(default)]
-    pub temperature: Option<f32>,
-    /// Models that answer if this one is not available, in this order.
-    #[serde(default)]
-    pub fallback: Vec<String>,
-    /// Time for an answer with all retries, in seconds.
-    #[serde(default = "timeout_s_default")]
-    pub timeout_s: u64,
-    /// Longest pause in a streamed answer, in seconds.
-    #[serde(default = "stall_s_default")]
-    pub stall_s: u64,
-}
-
-impl ModelSection {
-    /// A model with default settings.
-    #[must_use]
-    pub const fn new(uses: String) -> Self {
-        Self {
-            uses,
-            url: None,
-            key: None,
-            price: None,
-            max_tokens: MAX_TOKENS_DEFAULT,
-            temperature: None,
-            fallback: Vec::new(),
-            timeout_s: TIMEOUT_S_DEFAULT,
-            stall_s: STALL_S_DEFAULT,
-        }
-    }
-}
-
-/// Prices in US dollars for a million tokens.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ModelPrice {
-    /// Tokens of a request.
-    pub input: f64,
-    /// Tokens of a request that the provider had cached. Without it, they cost as much as others.
-    #[serde(default)]
-    pub cached: Option<f64>,
-    /// Tokens of an answer.
-    pub output: f64,
-}
-
-const fn max_tokens_default() -> u32 {
-    MAX_TOKENS_DEFAULT
-}
 
 const fn timeout_s_default() -> u64 {
     TIMEOUT_S_DEFAULT
-}
-
-const fn stall_s_default() -> u64 {
-    STALL_S_DEFAULT
 }
 
 /// `[mcp.NAME]`: a server of the Model Context Protocol.
@@ -182,6 +107,35 @@ pub enum VariableValue {
     Text(String),
     /// A secret.
     Secret(SecretReference),
+}
+
+impl VariableValue {
+    /// True if the value is a credential.
+    #[must_use]
+    pub const fn is_secret(&self) -> bool {
+        matches!(self, Self::Secret(_))
+    }
+}
+
+impl super::Manifest {
+    /// Reads a value. Adds it to `secrets` if it is a credential.
+    ///
+    /// # Errors
+    /// The secret cannot be read.
+    pub fn variable(
+        &self,
+        value: &VariableValue,
+        secrets: &mut Vec<SecretValue>,
+    ) -> Result<SecretValue, String> {
+        match value {
+            VariableValue::Text(text) => Ok(SecretValue::new(text.clone())),
+            VariableValue::Secret(reference) => {
+                let secret = self.secret(reference)?;
+                secrets.push(secret.clone());
+                Ok(secret)
+            }
+        }
+    }
 }
 
 impl<'de> Deserialize<'de> for VariableValue {

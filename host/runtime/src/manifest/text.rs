@@ -253,6 +253,7 @@ limits = { memory_mib = 256 }
             hosts: None,
             repeats: Vec::new(),
             results: Vec::new(),
+            cloudevents: Vec::new(),
             providers: BTreeMap::new(),
             provider_components: BTreeMap::new(),
             engine: Digest::of(b""),

@@ -68,7 +68,11 @@ impl WorkflowSection {
             budget: self.budget.clone(),
             limits: self.limits.clone(),
             concurrency: CONCURRENCY_MAX,
-            ..AgentSection::of_program(name, WORKFLOW_COMPONENT, vec![(WORKFLOW_SETTING, steps)])?
+            ..AgentSection::of_program(
+                ("workflow", name),
+                WORKFLOW_COMPONENT,
+                vec![(WORKFLOW_SETTING, steps)],
+            )?
         })
     }
 }

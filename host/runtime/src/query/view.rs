@@ -11,6 +11,7 @@ use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, Fork
 use manes_engine::bodies::{CallBody, EndBody};
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::event::{Event, EventData};
+use manes_engine::pictures::without_content;
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::NextStep;
@@ -421,7 +422,7 @@ fn call(entry: &Entry, body: CallBody, args: Option<Json>, begin: u64) -> CallVi
         args,
         outcome,
         ended: body.ended,
-        notes: body.notes.map(|notes| notes.to_json()),
+        notes: body.notes.map(|notes| without_content(notes.to_json())),
         at_ns: envelope.time_ns.saturating_sub(begin),
         record: entry.index,
         leaf: entry.leaf,

@@ -81,11 +81,13 @@ fn compare_memory(recorded: &AttemptRecord, journal: &Journal) -> Option<Diverge
 
 /// True if the host ended the attempt, so that the end is an input of the replay. If a provider
 /// fails during a call, the fault is the outcome of that call and the replay repeats it. Any other
-/// fault comes from the host itself, for example because it had no room for the instance.
+/// fault comes from the host itself, for example because it had no room for the instance. The same holds for
+/// a question to the operator.
 pub(super) fn is_imposed(recorded: &AttemptRecord, status: EndStatus) -> bool {
     let answered = |entry: &Entry| entry.envelope.status == Some(CallStatus::Ended.number());
     status.is_imposed_by_host()
-        || (status == EndStatus::Fault && !recorded.calls.iter().any(answered))
+        || (matches!(status, EndStatus::Fault | EndStatus::Unknown)
+            && !recorded.calls.iter().any(answered))
 }
 
 /// True if the guest wrote the message of this end. The engine writes the messages of traps and

@@ -4,6 +4,7 @@
 use super::task::RESUMES_MAX;
 use crate::activation::{HostContext, next_step};
 use crate::open_activations::OpenActivation;
+use crate::prior_attempts::UncountedAttempts;
 use manes_engine::attempt::cancelled;
 use manes_engine::bodies::EndBody;
 use manes_engine::journal::unknown;
@@ -37,7 +38,15 @@ pub(super) fn close(
     };
     let mut open = HashMap::<Digest, Entry>::new();
     let mut calls = 0;
-    for call in context.ledger.read_each(&work.calls)? {
+    let own = context.ledger.read_each(&work.calls)?;
+    let earlier = context.ledger.read_each(&work.earlier)?;
+    let uncounted = UncountedAttempts::of(earlier.iter().chain(&own), work.attempt);
+    // An attempt that has stopped its host again and again without progress counts.
+    let counted = match work.resumed < RESUMES_MAX {
+        true => uncounted.counted(work.attempt, status),
+        false => work.attempt,
+    };
+    for call in own {
         match call.envelope.kind() {
             RecordKind::Intent => drop(open.insert(call.leaf, call)),
             _ => {
@@ -64,7 +73,7 @@ pub(super) fn close(
         EndStatus::Interrupted if work.has_waited() && work.resumed < RESUMES_MAX => {
             NextStep::Retry
         }
-        _ => next_step(status, work.attempt, attempts),
+        _ => next_step(status, counted, attempts),
     };
     let now = context.system.clock.now_ns();
     let end = Envelope {

@@ -16,7 +16,6 @@ use manes_format::next_step::NextStep;
 use manes_format::record::{AnswerStatus, CallStatus, EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::budget::{Amounts, Charge};
-use manes_policy::classifier::Effect;
 use manes_policy::topic::{Pattern, Topic};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -83,6 +82,8 @@ pub struct OpenEvents {
 pub struct FullQueue {
     /// Name of the agent.
     pub agent: String,
+    /// The section of the manifest that defines the agent.
+    pub section: String,
     /// Number of events that wait for the agent: queued, delayed, to be retried, or waiting for an
     /// answer.
     pub waiting: u64,
@@ -761,14 +762,7 @@ impl RouterState {
             .activation
             .and_then(|id| self.works.get_mut(&id));
         if let Some(work) = work {
-            work.calls.push(entry.index);
-            if entry
-                .envelope
-                .effect
-                .is_none_or(|effect| effect == Effect::Write.as_u64())
-            {
-                work.writes.push(entry.index);
-            }
+            work.add_call(entry);
         }
     }
 
@@ -789,9 +783,8 @@ impl RouterState {
             .unwrap_or(NextStep::Finished);
         match (work, next_step) {
             (Some(mut work), NextStep::Retry) => {
-                if !work.writes.is_empty() {
-                    work.writes.push(entry.index);
-                }
+                // Later attempts read the end together with the calls.
+                work.calls.push(entry.index);
                 work.next_attempt();
                 self.sweep |= self.is_cancelled(&work.flow, work.task);
                 self.wait_until(work, envelope.not_before_ns.unwrap_or_default());
@@ -1062,15 +1055,21 @@ impl RouterState {
         self.flows.events(flow)
     }
 
-    /// Returns an agent with a full queue if the queues of all subscribers of this topic are full.
+    /// Returns an agent with a full queue if the queues of all subscribers of this topic are full. `section` finds the
+    /// section of a deployment.
     #[must_use]
-    pub fn full_queue(&self, topic: &Topic) -> Option<FullQueue> {
+    pub fn full_queue(
+        &self,
+        topic: &Topic,
+        section: impl Fn(&Digest) -> Option<String>,
+    ) -> Option<FullQueue> {
         let takers = self.routes.subscribers(topic);
         let full_queue = |name: &String| {
             let agent = self.agents.get(name)?;
             let waiting = self.waiting(name, agent);
             let full = FullQueue {
                 agent: name.clone(),
+                section: section(&agent.deployment).unwrap_or_else(|| format!("[agent.{name}]")),
                 waiting,
                 queue_max: agent.queue_max,
             };

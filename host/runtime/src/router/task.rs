@@ -860,7 +860,12 @@ impl Router {
             }
             RouterCommand::FullQueue { topic, reply } => {
                 self.state.check_queues();
-                drop(reply.send(self.state.full_queue(&topic)));
+                let section = |leaf: &_| {
+                    self.prepared
+                        .get(leaf)
+                        .map(|deployment| deployment.section())
+                };
+                drop(reply.send(self.state.full_queue(&topic, section)));
             }
             RouterCommand::OpenDeployments(reply) => {
                 let open = self.state.works.iter().filter(|work| work.start.is_some());

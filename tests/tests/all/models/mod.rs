@@ -4,12 +4,18 @@
 //! request names. Method: the agent of `examples/desk` runs in real processes, against a model server that
 //! fails on purpose, an MCP server, and the scripted model of the example.
 
+mod answers;
 mod approvals;
 mod budgets;
 mod desk;
+mod failures;
 mod forks;
 mod mcp;
 mod mcp_server;
+pub(crate) mod mock;
+mod requests;
+mod results;
+pub(crate) mod retries;
 mod secrets;
 mod server;
 

@@ -154,6 +154,47 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
 }
 
 #[test]
+fn a_cloud_event_counts_once_and_loses_its_envelope_only_if_the_manifest_says_so() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let first = Desk::new(&format!("cloudevents = [\"shop.>\"]\n{}", manifest("")));
+    let _up = Up::ready(manes(&first, &ledger).arg("up"));
+    // A message is lost if the first host has not created its stream yet.
+    until("the stream for messages", || {
+        let info = server
+            .client()
+            .request("$JS.API.STREAM.INFO.MANES_orders_in", &json!({}));
+        info.get("config").map(drop)
+    });
+    let (mut reader, mut writer) = (server.client(), server.client());
+    reader.subscribe("manes.orders.out.>");
+    let event = |id: &str, n: u8| json!({ "specversion": "1.0", "id": id, "source": "/shop", "type": "order", "data": { "n": n } });
+    for (topic, id, n) in [
+        ("shop.order", "a", 1),
+        ("shop.order", "a", 1),
+        ("shop.order", "a", 2),
+        ("other", "b", 3),
+    ] {
+        writer.publish(
+            &format!("manes.orders.in.{topic}"),
+            &event(id, n).to_string(),
+        );
+    }
+    let mut next = || reader.next().1;
+    let unpacked = next();
+    assert_eq!(
+        (&unpacked["data"], &unpacked["cetype"]),
+        (&json!({ "n": 1 }), &json!("order"))
+    );
+    assert_eq!(
+        next()["data"],
+        json!({ "n": 2 }),
+        "another event with a used id is not lost"
+    );
+    assert_eq!(next()["data"], event("b", 3));
+}
+
+#[test]
 fn other_programs_exchange_events_with_agents() {
     let server = NatsServer::start("");
     let ledger = server.ledger("", "orders");

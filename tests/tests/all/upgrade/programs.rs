@@ -4,6 +4,7 @@ use super::golden;
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, Up, copy};
 use crate::languages::tools;
+use crate::models::retries::no_language_decides_again;
 use serde_json::Value;
 
 const AGENTS: [&str; 8] = [
@@ -42,4 +43,6 @@ fn a_program_for_each_sdk_of_0_2_builds_and_runs() {
         manes(&["replay", ran["flow"].as_str().expect("a flow")]).ok();
     }
     up.terminate();
+    // Building the programs takes long, so this check shares them.
+    no_language_decides_again(&desk, &project, &AGENTS);
 }

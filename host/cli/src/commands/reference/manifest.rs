@@ -32,7 +32,8 @@ pub(super) fn page() -> anyhow::Result<String> {
         keys(
             &schema,
             &serde_json::json!({
-                "ledger": top["ledger"], "results": top["results"], "budget": top["budget"]
+                "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
+                "budget": top["budget"]
             }),
             &[]
         )

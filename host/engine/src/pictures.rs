@@ -1,0 +1,99 @@
+//! Pictures that tools have returned, on their way to a model.
+//!
+//! The result of a tool is a text, and has only a reference in the place of a picture. The picture itself is in the
+//! notes of the call. If the agent passes the text to a model, the host adds the picture. So agents need no code for
+//! pictures, and their memory and their limits do not have to hold them.
+
+use crate::bodies::CallBody;
+use manes_format::ids::Digest;
+use manes_ledger::Entry;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The note of a call that lists its pictures.
+pub const PICTURES: &str = "pictures";
+/// The beginning of a reference.
+const REFERENCE: &str = "(a picture, #";
+
+/// A picture.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Picture {
+    pub media_type: String,
+    /// The content in Base64.
+    pub data: String,
+}
+
+impl Picture {
+    fn id(&self) -> String {
+        let mut id = Digest::of(self.data.as_bytes()).to_string();
+        id.truncate(16);
+        id
+    }
+
+    /// The text that stands for the picture.
+    #[must_use]
+    pub fn reference(&self) -> String {
+        format!("{REFERENCE}{})", self.id())
+    }
+}
+
+/// The pictures of one attempt.
+#[derive(Debug, Clone, Default)]
+pub struct Pictures(Arc<Mutex<HashMap<String, Picture>>>);
+
+impl Pictures {
+    /// The pictures in recorded calls, for an attempt that gets the results of these calls from the record.
+    pub fn recorded<'a>(records: impl IntoIterator<Item = &'a Entry>) -> Self {
+        let pictures = Self::default();
+        let of_tools = |entry: &&Entry| entry.envelope.target.is_some();
+        for entry in records.into_iter().filter(of_tools) {
+            let body = entry.body.as_deref().map(CallBody::decode);
+            if let Some(notes) = body.and_then(|body| body.ok()?.notes) {
+                pictures.add(&notes.to_json());
+            }
+        }
+        pictures
+    }
+
+    /// Adds the pictures in the notes of a call.
+    pub(crate) fn add(&self, notes: &Json) {
+        let listed = notes.get(PICTURES).map(Vec::<Picture>::deserialize);
+        for picture in listed.and_then(Result::ok).unwrap_or_default() {
+            let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            known.insert(picture.id(), picture);
+        }
+    }
+
+    /// The pictures to which a text refers.
+    #[must_use]
+    pub fn in_text(&self, text: &str) -> Vec<Picture> {
+        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let ids = references(text).into_iter();
+        ids.filter_map(|id| known.get(id).cloned()).collect()
+    }
+}
+
+/// The ids of the pictures to which a text refers, each of them once.
+#[must_use]
+pub fn references(text: &str) -> Vec<&str> {
+    let mut seen = HashSet::new();
+    let ids = text.split(REFERENCE).skip(1);
+    let ids = ids.filter_map(|rest| Some(rest.split_once(')')?.0));
+    ids.filter(|id| seen.insert(*id)).collect()
+}
+
+/// Replaces the content of the pictures in notes by its size, for people.
+#[must_use]
+pub fn without_content(mut notes: Json) -> Json {
+    let pictures = notes.get_mut(PICTURES).and_then(Json::as_array_mut);
+    for picture in pictures.into_iter().flatten() {
+        if let Some(picture) = picture.as_object_mut()
+            && let Some(Json::String(data)) = picture.remove("data")
+        {
+            picture.insert("bytes".to_owned(), (data.len() / 4 * 3).into());
+        }
+    }
+    notes
+}

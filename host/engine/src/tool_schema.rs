@@ -1,0 +1,271 @@
+//! The schemas of tools. Servers write them by hand, for old drafts or with mistakes, and their tools work anyway.
+
+use serde_json::{Map, Value as Json, json};
+
+/// Keywords whose value is a schema.
+const ONE: [&str; 9] = [
+    "items",
+    "additionalProperties",
+    "not",
+    "if",
+    "then",
+    "else",
+    "contains",
+    "propertyNames",
+    "unevaluatedProperties",
+];
+/// Keywords whose value has several schemas, in a list or by name.
+const SEVERAL: [&str; 8] = [
+    "properties",
+    "patternProperties",
+    "$defs",
+    "definitions",
+    "anyOf",
+    "oneOf",
+    "allOf",
+    "prefixItems",
+];
+
+/// The schemas directly inside a schema.
+pub fn inner_schemas(schema: &mut Map<String, Json>) -> Vec<&mut Json> {
+    let mut found = Vec::new();
+    for (keyword, value) in schema {
+        let is_list = SEVERAL.contains(&keyword.as_str());
+        match value {
+            Json::Object(_) if ONE.contains(&keyword.as_str()) => found.push(value),
+            Json::Object(named) if is_list => found.extend(named.values_mut()),
+            Json::Array(listed) if is_list => found.extend(listed),
+            _ => {}
+        }
+    }
+    found
+}
+
+/// Checks arguments against the schema of a tool. A part of the schema that makes no sense checks nothing.
+///
+/// # Errors
+/// The first difference.
+pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
+    if !arguments.is_object() {
+        return Err("the arguments are not a JSON object".to_owned());
+    }
+    let written = serde_json::from_str(schema).unwrap_or_default();
+    let validator = jsonschema::validator_for(&written)
+        .or_else(|_| jsonschema::validator_for(&tidied(written)));
+    let checked = validator.map_or(Ok(()), |validator| validator.validate(arguments));
+    checked.map_err(|error| format!("{}: {error}", error.instance_path()))
+}
+
+/// The schema in a form that providers of models accept: an object with `properties`, in the current draft.
+#[must_use]
+pub fn for_models(schema: &str) -> Json {
+    let mut schema = tidied(serde_json::from_str(schema).unwrap_or_default());
+    let whole = schema.clone();
+    let resolved = |part: Json| {
+        let path = part.get("$ref").and_then(Json::as_str);
+        let target = path.and_then(|path| whole.pointer(path.strip_prefix('#')?));
+        target.cloned().unwrap_or(part)
+    };
+    let Some(root) = schema.as_object_mut() else {
+        return json!({ "type": "object", "properties": {} });
+    };
+    // Alternatives are refused at the root. The model gets all of their fields, and `check` enforces the rest.
+    let mut parts: Vec<(Json, bool)> = Vec::new();
+    if let Some(path) = root.shift_remove("$ref") {
+        parts.push((json!({ "$ref": path }), true));
+    }
+    for keyword in ["allOf", "anyOf", "oneOf"] {
+        if let Some(Json::Array(listed)) = root.shift_remove(keyword) {
+            parts.extend(listed.into_iter().map(|part| (part, keyword == "allOf")));
+        }
+    }
+    root.retain(|keyword, _| !["not", "enum", "const"].contains(&keyword.as_str()));
+    root.insert("type".to_owned(), json!("object"));
+    root.entry("properties").or_insert_with(|| json!({}));
+    for (part, is_demanded) in parts {
+        let part = resolved(part);
+        let fields = part.get("properties").and_then(Json::as_object);
+        if let Some(Json::Object(all)) = root.get_mut("properties") {
+            for (name, field) in fields.into_iter().flatten() {
+                let known = all.entry(name).or_insert_with(|| field.clone());
+                if known != field {
+                    *known = json!({ "anyOf": [known, field] });
+                }
+            }
+        }
+        if let Some(Json::Array(names)) = part.get("required").filter(|_| is_demanded) {
+            require(root, names.iter().cloned());
+        }
+    }
+    schema
+}
+
+fn tidied(mut schema: Json) -> Json {
+    let whole = schema.clone();
+    tidy(&mut schema, &whole);
+    schema
+}
+
+fn tidy(schema: &mut Json, whole: &Json) {
+    if let Json::String(name) = schema {
+        *schema = json!({ "type": name });
+    }
+    let Json::Object(keywords) = schema else {
+        if *schema != Json::Bool(false) {
+            *schema = json!({});
+        }
+        return;
+    };
+    upgrade(keywords);
+    keywords.retain(|keyword, value| match keyword.as_str() {
+        "$schema" | "$id" | "id" => false,
+        "$ref" => {
+            let path = value.as_str().and_then(|path| path.strip_prefix('#'));
+            path.is_some_and(|path| whole.pointer(path).is_some())
+        }
+        "anyOf" | "oneOf" | "allOf" | "prefixItems" | "enum" => {
+            value.as_array().is_some_and(|listed| !listed.is_empty())
+        }
+        name if SEVERAL.contains(&name) => value.is_object(),
+        name if ONE.contains(&name) => value.is_object() || value.is_boolean(),
+        "pattern" => jsonschema::validator_for(&json!({ "pattern": value })).is_ok(),
+        _ => jsonschema::draft202012::meta::is_valid(&json!({ keyword: value })),
+    });
+    let is_array = match keywords.get("type") {
+        Some(Json::Array(names)) => names.contains(&json!("array")),
+        name => name == Some(&json!("array")),
+    };
+    if is_array {
+        keywords.entry("items").or_insert_with(|| json!({}));
+    }
+    for inner in inner_schemas(keywords) {
+        tidy(inner, whole);
+    }
+}
+
+/// Rewrites the keywords of old drafts, and the names that programming languages have for types.
+fn upgrade(keywords: &mut Map<String, Json>) {
+    match keywords.get_mut("type") {
+        Some(Json::Array(names)) => names.iter_mut().for_each(rename_type),
+        Some(name) => rename_type(name),
+        None => {}
+    }
+    for (exclusive, bound) in [
+        ("exclusiveMinimum", "minimum"),
+        ("exclusiveMaximum", "maximum"),
+    ] {
+        if keywords.get(exclusive) == Some(&Json::Bool(true))
+            && let Some(bound) = keywords.shift_remove(bound)
+        {
+            keywords.insert(exclusive.to_owned(), bound);
+        }
+    }
+    if let Some(items @ Json::String(_)) = keywords.get_mut("items") {
+        *items = json!({ "type": items });
+    }
+    if keywords.get("items").is_some_and(Json::is_array) {
+        let first = keywords.shift_remove("items").unwrap_or_default();
+        keywords.insert("prefixItems".to_owned(), first);
+        if let Some(rest) = keywords.shift_remove("additionalItems") {
+            keywords.insert("items".to_owned(), rest);
+        }
+    }
+    let fields = keywords.get("properties").and_then(Json::as_object);
+    let marked = fields.into_iter().flatten();
+    let marked = marked.filter(|(_, field)| field.get("required") == Some(&Json::Bool(true)));
+    let marked: Vec<Json> = marked.map(|(name, _)| json!(name)).collect();
+    require(keywords, marked);
+}
+
+/// Adds names to `required`, and leaves each name in it once.
+fn require(keywords: &mut Map<String, Json>, more: impl IntoIterator<Item = Json>) {
+    let listed = keywords.get("required").and_then(Json::as_array).cloned();
+    let mut names = Vec::new();
+    for name in listed.into_iter().flatten().chain(more) {
+        if name.is_string() && !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    if !names.is_empty() {
+        keywords.insert("required".to_owned(), names.into());
+    }
+}
+
+fn rename_type(name: &mut Json) {
+    let Json::String(name) = name else { return };
+    name.make_ascii_lowercase();
+    let known = match name.as_str() {
+        "str" | "text" => "string",
+        "int" | "long" => "integer",
+        "float" | "double" => "number",
+        "bool" => "boolean",
+        "list" => "array",
+        "dict" | "map" => "object",
+        _ => return,
+    };
+    known.clone_into(name);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sloppy_schema_checks_what_it_can() {
+        let schema = json!({
+            "$schema": "http://json-schema.org/draft-03/schema#",
+            "properties": {
+                "id": { "type": "INT", "required": true, "minimum": 0, "exclusiveMinimum": true },
+                "name": { "type": "str", "pattern": "(?P<", "description": null },
+                "tags": { "type": "array" },
+                "pair": { "type": "array", "items": [{ "type": "string" }] },
+                "other": { "type": "any", "$ref": "https://example.com/other.json" },
+                "short": "bool",
+            },
+        });
+        let schema = schema.to_string();
+        let fits = json!({ "id": 1, "name": "a", "pair": ["a", 1], "other": 1, "short": true });
+        assert_eq!(check(&schema, &fits), Ok(()));
+        for wrong in [
+            json!({}),
+            json!({ "id": 0 }),
+            json!({ "id": 1, "name": 2 }),
+            json!([]),
+        ] {
+            assert!(check(&schema, &wrong).is_err(), "{wrong}");
+        }
+        let sent = for_models(&schema);
+        assert!(jsonschema::draft202012::meta::is_valid(&sent), "{sent}");
+        assert_eq!(sent["properties"]["tags"]["items"], json!({}));
+        assert_eq!(
+            (&sent["type"], &sent["required"]),
+            (&json!("object"), &json!(["id"]))
+        );
+    }
+
+    #[test]
+    fn each_root_becomes_an_object_with_properties() {
+        for empty in [
+            "",
+            "null",
+            "{}",
+            "true",
+            r#"{"type":"object","properties":null}"#,
+        ] {
+            let expected = json!({ "type": "object", "properties": {} });
+            assert_eq!(for_models(empty), expected, "{empty}");
+            assert_eq!(check(empty, &json!({ "a": 1 })), Ok(()));
+        }
+        let either = json!({
+            "$defs": { "a": { "properties": { "kind": { "const": "a" } }, "required": ["kind"] } },
+            "anyOf": [{ "$ref": "#/$defs/a" }, { "properties": { "kind": { "const": "b" } } }],
+        });
+        let sent = for_models(&either.to_string());
+        let kinds = json!({ "anyOf": [{ "const": "a" }, { "const": "b" }] });
+        assert_eq!(
+            (&sent["properties"]["kind"], sent.get("anyOf")),
+            (&kinds, None)
+        );
+        assert!(check(&either.to_string(), &json!({ "kind": "c" })).is_err());
+    }
+}

@@ -1,0 +1,231 @@
+//! Why a request has failed, and whether the same request may succeed later.
+
+use reqwest::header::HeaderMap;
+use serde_json::Value as Json;
+use std::error::Error;
+use std::time::Duration;
+
+/// Why an endpoint did not answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct EndpointError {
+    pub(crate) status: Option<u16>,
+    pub(crate) reason: String,
+    /// True if the same request may succeed later.
+    pub(crate) may_pass: bool,
+    /// The time for which the server wants no requests.
+    pub(crate) retry_after: Option<Duration>,
+    /// True if the server may have written a part of an answer, which then costs money.
+    pub(crate) may_have_cost: bool,
+}
+
+impl EndpointError {
+    /// An answer that has broken off.
+    pub(crate) fn interrupted(reason: impl Into<String>) -> Self {
+        Self {
+            may_have_cost: true,
+            ..Self::unavailable(reason)
+        }
+    }
+
+    /// A request that the server has not received, and may receive later.
+    pub(crate) fn unavailable(reason: impl Into<String>) -> Self {
+        Self {
+            may_pass: true,
+            ..Self::refused(reason)
+        }
+    }
+
+    /// An error that each later request would have too.
+    pub(crate) fn refused(reason: impl Into<String>) -> Self {
+        Self {
+            status: None,
+            reason: reason.into(),
+            may_pass: false,
+            retry_after: None,
+            may_have_cost: false,
+        }
+    }
+
+    /// A pause that is longer than `stall_s`.
+    pub(crate) fn silent(pause: Duration) -> Self {
+        Self::interrupted(format!(
+            "the server sent nothing for {} seconds; if the model needs longer to think, raise `stall_s` in its section",
+            pause.as_secs()
+        ))
+    }
+
+    /// The meaning of an HTTP status.
+    pub(crate) fn from_status(status: u16, retry_after: Option<Duration>, message: &str) -> Self {
+        Self {
+            status: Some(status),
+            may_pass: matches!(status, 408 | 409 | 425 | 429 | 500..),
+            retry_after,
+            // A gateway has stopped waiting for the model.
+            may_have_cost: status == 504,
+            ..Self::refused(format!("status {status}: {message}"))
+        }
+    }
+
+    /// A response with another status than 200.
+    pub(crate) fn from_response(status: u16, headers: &HeaderMap, body: &str) -> Self {
+        let body: Json = serde_json::from_str(body).unwrap_or_default();
+        let body = body.get(0).unwrap_or(&body);
+        let mut error = Self::from_body(status, body);
+        error.retry_after = retry_after(headers).or(error.retry_after);
+        match header(headers, "x-should-retry") {
+            Some("true") => error.may_pass = true,
+            Some("false") => error.may_pass = false,
+            _ => {}
+        }
+        error
+    }
+
+    /// An error that arrives in the stream, after status 200. Its type stands for the status.
+    pub(crate) fn from_event(event: &Json) -> Self {
+        let error = event.get("error").unwrap_or(event);
+        let number = error.get("code").and_then(Json::as_u64);
+        let number = number.and_then(|code| u16::try_from(code).ok());
+        let named = kinds(event).find_map(|kind| match kind {
+            "overloaded_error" => Some(529),
+            "rate_limit_error" | "rate_limit_exceeded" | "insufficient_quota" => Some(429),
+            "authentication_error" | "invalid_api_key" => Some(401),
+            "billing_error" => Some(402),
+            "permission_error" => Some(403),
+            "not_found_error" | "model_not_found" => Some(404),
+            "invalid_request_error" | "invalid_prompt" | "context_length_exceeded" => Some(400),
+            _ => None,
+        });
+        let status = number.filter(|code| (400..600).contains(code)).or(named);
+        Self::from_body(status.unwrap_or(500), event)
+    }
+
+    fn from_body(status: u16, body: &Json) -> Self {
+        // Only the message is repeated, because the rest of a body can contain the request.
+        let paths = ["/error/message", "/message", "/error", "/detail"];
+        let message = paths.iter().find_map(|path| body.pointer(path)?.as_str());
+        let details = body.pointer("/error/details").and_then(Json::as_array);
+        let delay = details.into_iter().flatten().find_map(|detail| {
+            seconds(detail.get("retryDelay")?.as_str()?.strip_suffix('s')?, 1.0)
+        });
+        let mut error = Self::from_status(status, delay, message.unwrap_or_default());
+        let is_unpaid = |kind: &str| {
+            kind.starts_with("billing") || kind == "insufficient_quota" || kind.contains("balance")
+        };
+        if kinds(body).any(is_unpaid) {
+            error.may_pass = false;
+        }
+        error
+    }
+
+    /// A request that has failed below HTTP. `address` has no credentials.
+    pub(crate) fn from_transport(error: &reqwest::Error, address: &str) -> Self {
+        if !error.is_connect() {
+            return Self::interrupted("the connection was lost");
+        }
+        let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+        let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+        let is_wrong = ["not known", "No address", "certificate"];
+        match is_wrong.iter().any(|words| cause.contains(words)) {
+            true => Self::refused(format!("cannot connect to {address}: {cause}; check `url`")),
+            false => Self::unavailable(format!(
+                "cannot connect to {address}; is the server running? ({cause})"
+            )),
+        }
+    }
+
+    /// The reason, with the setting that an operator has to check.
+    pub(crate) fn with_advice(&self) -> String {
+        let advice = match self.status {
+            _ if self.may_pass => return self.reason.clone(),
+            Some(401 | 403) => "the credential of the model",
+            Some(402 | 429) => "the account at the provider",
+            Some(300..=399 | 404 | 405) => "`uses` and `url` in the section of the model",
+            _ => return self.reason.clone(),
+        };
+        format!(
+            "{}; check {advice}",
+            self.reason.trim_end_matches(['.', ':', ' '])
+        )
+    }
+}
+
+/// The names that a body has for its error.
+fn kinds(body: &Json) -> impl Iterator<Item = &str> {
+    let paths = ["/error/code", "/error/type", "/code"];
+    paths
+        .into_iter()
+        .filter_map(|path| body.pointer(path)?.as_str())
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+fn seconds(number: &str, unit: f64) -> Option<Duration> {
+    Duration::try_from_secs_f64(number.trim().parse::<f64>().ok()? * unit).ok()
+}
+
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    let number = |name, unit| seconds(header(headers, name)?, unit);
+    let time = |name| httpdate::parse_http_date(header(headers, name)?).ok();
+    number("retry-after-ms", 0.001)
+        .or_else(|| number("retry-after", 1.0))
+        // The clock of the server may differ from ours.
+        .or_else(|| time("retry-after")?.duration_since(time("date")?).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn response(status: u16, headers: &[(&'static str, &str)], body: &Json) -> EndpointError {
+        let headers = headers.iter();
+        let headers = headers.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
+        EndpointError::from_response(status, &headers.collect(), &body.to_string())
+    }
+
+    #[test]
+    fn each_form_of_a_wait_is_read() {
+        let wait = |headers, body| {
+            response(429, headers, &body)
+                .retry_after
+                .map(|wait| wait.as_millis())
+        };
+        assert_eq!(
+            wait(
+                &[("retry-after-ms", "3000"), ("retry-after", "9")],
+                json!({})
+            ),
+            Some(3000)
+        );
+        assert_eq!(wait(&[("retry-after", "1.5")], json!({})), Some(1500));
+        let dates = [
+            ("retry-after", "Sat, 26 Dec 2026 10:00:07 GMT"),
+            ("date", "Sat, 26 Dec 2026 10:00:00 GMT"),
+        ];
+        assert_eq!(wait(&dates, json!({})), Some(7000));
+        let gemini = json!([{ "error": { "details": [{}, { "retryDelay": "20s" }] } }]);
+        assert_eq!(wait(&[], gemini), Some(20_000));
+        assert_eq!(wait(&[("retry-after", "-1")], json!({})), None);
+    }
+
+    #[test]
+    fn errors_that_stay_are_told_from_errors_that_pass() {
+        let unpaid = json!({ "error": { "message": "no money", "code": "insufficient_quota" } });
+        assert_eq!(
+            response(429, &[], &unpaid).with_advice(),
+            "status 429: no money; check the account at the provider"
+        );
+        assert!(
+            response(429, &[], &json!({})).may_pass && !response(401, &[], &json!({})).may_pass
+        );
+        assert!(!response(500, &[("x-should-retry", "false")], &json!({})).may_pass);
+        let event = |kind| EndpointError::from_event(&json!({ "error": { "type": kind } }));
+        assert!(event("overloaded_error").may_pass && !event("invalid_request_error").may_pass);
+        assert_eq!(
+            response(502, &[], &json!("<html>secret</html>")).reason,
+            "status 502: "
+        );
+    }
+}

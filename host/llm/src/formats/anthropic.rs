@@ -1,0 +1,206 @@
+//! Anthropic's Messages API.
+
+use super::{WireRequest, append, count, present, text};
+use crate::calls::CallPiece;
+use crate::error::EndpointError;
+use crate::prompt::{Entry, Part, Prompt, SentResult, SentTurn, StatePart};
+use crate::received::Received;
+use crate::types::{Attachment, Usage};
+use serde_json::{Value as Json, json};
+use std::collections::{HashMap, HashSet};
+
+pub(super) fn request(prompt: &Prompt) -> WireRequest {
+    let mut ids = CallIds::default();
+    let mut messages: Vec<(&str, Vec<Json>)> = Vec::new();
+    for entry in &prompt.entries {
+        messages.push(match entry {
+            Entry::System(_) => continue,
+            Entry::User(parts) => ("user", parts.iter().map(part).collect()),
+            Entry::Assistant(turn) => ("assistant", assistant(turn, &mut ids)),
+            Entry::Results(results) => (
+                "user",
+                results.iter().map(|each| result(each, &ids)).collect(),
+            ),
+        });
+    }
+    let mut system = prompt
+        .instructions()
+        .map(|text| json!({ "type": "text", "text": text }));
+    if prompt.dialect.takes_hints {
+        // Writing to the cache costs more, so the conversation is cached only if it is likely to go on.
+        let goes_on = !prompt.tools.is_empty() || messages.len() > 1;
+        let last = messages.last_mut().filter(|_| goes_on);
+        let last = last.and_then(|(_, blocks)| blocks.last_mut());
+        for block in system
+            .iter_mut()
+            .chain(last)
+            .filter_map(Json::as_object_mut)
+        {
+            block.insert("cache_control".to_owned(), json!({ "type": "ephemeral" }));
+        }
+    }
+    let messages = messages
+        .iter()
+        .map(|(role, blocks)| json!({ "role": role, "content": blocks }));
+    let tools = prompt.tools.iter().map(|tool| {
+        json!({ "name": tool.name, "description": tool.description, "input_schema": tool.parameters })
+    });
+    let (effort, thinking) = match prompt.effort.as_deref() {
+        Some("none") => (None, Some(json!({ "type": "disabled" }))),
+        Some("minimal") => (Some("low"), None),
+        effort => (effort, None),
+    };
+    let format = prompt
+        .schema
+        .as_ref()
+        .map(|schema| json!({ "type": "json_schema", "schema": schema }));
+    let output = present(json!({ "effort": effort, "format": format }));
+    let body = json!({
+        "model": prompt.model,
+        "system": system.map(|block| [block]),
+        "messages": messages.collect::<Json>(),
+        "tools": tools.collect::<Json>(),
+        "output_config": (output != json!({})).then_some(output),
+        "thinking": thinking,
+        "max_tokens": prompt.limit.tokens,
+        "temperature": prompt.temperature,
+        "stream": true,
+    });
+    let path = if prompt.dialect.lacks_version {
+        "v1/messages"
+    } else {
+        "messages"
+    };
+    WireRequest {
+        credential: ("x-api-key", ""),
+        header: Some(("anthropic-version", "2023-06-01")),
+        ..WireRequest::new(path, body, read)
+    }
+}
+
+/// Anthropic demands plain ids that are unique in the conversation. Turns of another model may have other ones.
+#[derive(Default)]
+struct CallIds {
+    taken: HashSet<String>,
+    latest: HashMap<String, String>,
+}
+
+impl CallIds {
+    fn add(&mut self, id: &str) -> String {
+        let mut plain = id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+        while plain.is_empty() || !self.taken.insert(plain.clone()) {
+            plain = format!("{plain}_{}", self.taken.len());
+        }
+        self.latest.insert(id.to_owned(), plain.clone());
+        plain
+    }
+}
+
+fn part(part: &Part) -> Json {
+    match part {
+        Part::Text(text) => json!({ "type": "text", "text": text }),
+        Part::File(attachment) => file(attachment),
+    }
+}
+
+fn file(file: &Attachment) -> Json {
+    let source = json!({ "type": "base64", "media_type": file.media_type, "data": file.data });
+    json!({ "type": if file.is_picture() { "image" } else { "document" }, "source": source })
+}
+
+fn assistant(turn: &SentTurn, ids: &mut CallIds) -> Vec<Json> {
+    // Records of version 0.2.0 have the reasoning and its signatures apart.
+    let signed = turn.state.reasoning().zip(turn.state.signatures());
+    let signed = signed.map(
+        |(text, signature)| json!({ "type": "thinking", "thinking": text, "signature": signature }),
+    );
+    let mut blocks: Vec<Json> = signed.collect();
+    blocks.extend(turn.state.blocks(&["thinking", "redacted_thinking"]));
+    if !turn.text.is_empty() {
+        blocks.push(json!({ "type": "text", "text": turn.text }));
+    }
+    blocks.extend(turn.calls.iter().map(|call| {
+        json!({ "type": "tool_use", "id": ids.add(&call.id), "name": call.name, "input": call.object() })
+    }));
+    blocks
+}
+
+fn result(result: &SentResult, ids: &CallIds) -> Json {
+    let content = match result.pictures.as_slice() {
+        [] => json!(result.text),
+        pictures => {
+            let text = json!({ "type": "text", "text": result.text });
+            std::iter::once(text)
+                .chain(pictures.iter().map(file))
+                .collect()
+        }
+    };
+    let id = ids.latest.get(&result.id).unwrap_or(&result.id);
+    json!({ "type": "tool_result", "tool_use_id": id, "content": content })
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "all readers have one type")]
+fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
+    let index = event.get("index").and_then(Json::as_i64);
+    match (
+        text(event, "/type"),
+        text(event, "/content_block/type"),
+        text(event, "/delta/type"),
+    ) {
+        ("message_start", ..) => read_usage(answer, event.pointer("/message/usage")),
+        ("message_delta", ..) => {
+            read_usage(answer, event.get("usage"));
+            answer.end(text(event, "/delta/stop_reason"));
+        }
+        ("message_stop", ..) => answer.is_over = true,
+        (_, "text", _) => answer.text += text(event, "/content_block/text"),
+        (_, "thinking" | "redacted_thinking", _) => {
+            answer
+                .state
+                .extend(event.get("content_block").cloned().map(StatePart::Other));
+        }
+        (_, "tool_use", _) => {
+            let piece = CallPiece {
+                index,
+                id: text(event, "/content_block/id"),
+                name: text(event, "/content_block/name"),
+                ..CallPiece::default()
+            };
+            let input = event.pointer("/content_block/input");
+            answer.add_call(piece, input.filter(|input| **input != json!({})));
+        }
+        (_, _, "text_delta") => answer.text += text(event, "/delta/text"),
+        (_, _, "input_json_delta") => answer.calls.add(CallPiece {
+            index,
+            arguments: text(event, "/delta/partial_json"),
+            ..CallPiece::default()
+        }),
+        (_, _, kind @ ("thinking_delta" | "signature_delta")) => {
+            let field = kind.trim_end_matches("_delta");
+            let more = text(event, &format!("/delta/{field}"));
+            answer.thought_bytes += more.len();
+            if let Some(StatePart::Other(block)) = answer.state.last_mut() {
+                append(block, field, more);
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// The numbers are sums so far, and an event may leave some of them out.
+fn read_usage(answer: &mut Received, usage: Option<&Json>) {
+    let (usage, known) = (usage.unwrap_or(&Json::Null), answer.usage);
+    let cached = count(usage, "/cache_read_input_tokens").max(known.cached);
+    let cache_write = count(usage, "/cache_creation_input_tokens").max(known.cache_write);
+    let input = count(usage, "/input_tokens")
+        .saturating_add(cached)
+        .saturating_add(cache_write);
+    answer.usage = Usage {
+        input: input.max(known.input),
+        cached,
+        cache_write,
+        output: count(usage, "/output_tokens").max(known.output),
+        cost: None,
+    };
+}

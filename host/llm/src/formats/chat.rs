@@ -1,0 +1,188 @@
+//! OpenAI's Chat Completions, with the additions of DeepSeek, OpenRouter and Google's compatible endpoint.
+
+use super::{WireRequest, append, count, list, present, text};
+use crate::calls::CallPiece;
+use crate::error::EndpointError;
+use crate::prompt::{Entry, OfferedTool, Part, Prompt, SentTurn, StatePart, pictures_of};
+use crate::received::{Ending, Received, arguments};
+use crate::schema::{FIELD, Strict};
+use crate::types::{ToolCall, Usage};
+use serde_json::{Value as Json, json};
+
+pub(super) fn request(prompt: &Prompt) -> WireRequest {
+    let mut messages = Vec::new();
+    for entry in &prompt.entries {
+        match entry {
+            Entry::System(text) => messages.push(json!({ "role": "system", "content": text })),
+            Entry::User(parts) => messages.push(user(parts)),
+            Entry::Assistant(turn) => messages.push(assistant(turn)),
+            Entry::Results(results) => {
+                messages.extend(results.iter().map(|result| {
+                    json!({ "role": "tool", "tool_call_id": result.id, "content": result.text })
+                }));
+                let pictures = pictures_of(results);
+                messages.extend((!pictures.is_empty()).then(|| user(&pictures)));
+            }
+        }
+    }
+    let limit = match prompt.dialect.counts_completion {
+        true => "max_completion_tokens",
+        false => "max_tokens",
+    };
+    let schema = prompt.schema.as_ref().map(answer_format);
+    let body = json!({
+        "model": prompt.model,
+        "messages": messages,
+        "tools": prompt.tools.iter().map(tool).collect::<Json>(),
+        "response_format": schema.map(|schema| json!({ "type": "json_schema", "json_schema": schema })),
+        limit: prompt.limit.tokens,
+        "temperature": prompt.temperature,
+        "reasoning_effort": prompt.effort,
+        "stream": true,
+        "stream_options": { "include_usage": true },
+    });
+    WireRequest::new("chat/completions", body, read)
+}
+
+/// The schema of an answer with its name. It is strict if it can be.
+pub(super) fn answer_format(schema: &Json) -> Json {
+    let strict = Strict::OpenAi.convert(schema);
+    json!({ "name": FIELD, "strict": strict.is_some(), "schema": strict.as_ref().unwrap_or(schema) })
+}
+
+pub(super) fn tool(tool: &OfferedTool) -> Json {
+    let function = json!({ "name": tool.name, "description": tool.description, "parameters": tool.parameters });
+    json!({ "type": "function", "function": function })
+}
+
+fn user(parts: &[Part]) -> Json {
+    let part = |part: &Part| match part {
+        Part::Text(text) => json!({ "type": "text", "text": text }),
+        Part::File(file) if file.is_picture() => {
+            json!({ "type": "image_url", "image_url": { "url": file.url() } })
+        }
+        Part::File(file) if file.media_type.starts_with("audio/") => {
+            let format = if file.media_type.contains("wav") {
+                "wav"
+            } else {
+                "mp3"
+            };
+            json!({ "type": "input_audio", "input_audio": { "data": file.data, "format": format } })
+        }
+        Part::File(file) if file.media_type.starts_with("video/") => {
+            json!({ "type": "video_url", "video_url": { "url": file.url() } })
+        }
+        Part::File(file) => {
+            json!({ "type": "file", "file": { "filename": file.name(), "file_data": file.url() } })
+        }
+    };
+    let content = match parts {
+        [Part::Text(text)] => json!(text),
+        parts => parts.iter().map(part).collect(),
+    };
+    json!({ "role": "user", "content": content })
+}
+
+fn assistant(turn: &SentTurn) -> Json {
+    let call = |call: &ToolCall| {
+        let signature = turn.state.signature_of(call);
+        present(json!({
+            "id": call.id,
+            "type": "function",
+            "function": { "name": call.name, "arguments": call.arguments },
+            "extra_content": signature.map(|text| json!({ "google": { "thought_signature": text } })),
+        }))
+    };
+    present(json!({
+        "role": "assistant",
+        "content": turn.text,
+        "tool_calls": turn.calls.iter().map(call).collect::<Json>(),
+        "reasoning_content": turn.state.reasoning().next(),
+        "reasoning_details": turn.state.blocks(&["reasoning."]).collect::<Json>(),
+    }))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "all readers have one type")]
+fn read(answer: &mut Received, chunk: &Json) -> Result<(), EndpointError> {
+    if let Some(usage) = chunk.get("usage") {
+        let cached = count(usage, "/prompt_tokens_details/cached_tokens");
+        let reasoning = count(usage, "/completion_tokens_details/reasoning_tokens");
+        let output = count(usage, "/completion_tokens");
+        let tokens = Usage {
+            input: count(usage, "/prompt_tokens"),
+            cached: cached.max(count(usage, "/prompt_cache_hit_tokens")),
+            cache_write: count(usage, "/prompt_tokens_details/cache_write_tokens"),
+            // The output usually includes the reasoning. It cannot if it is smaller.
+            output: if reasoning > output {
+                reasoning.saturating_add(output)
+            } else {
+                output
+            },
+            cost: None,
+        };
+        answer.count(tokens, count(usage, "/total_tokens"));
+    }
+    // Further choices are other answers to the same request.
+    let Some(choice) = list(chunk, "/choices")
+        .iter()
+        .find(|choice| count(choice, "/index") == 0)
+    else {
+        return Ok(());
+    };
+    match (choice.get("delta"), choice.get("message")) {
+        (Some(delta @ Json::Object(_)), _) => read_message(answer, delta, false),
+        // A server that cannot stream sends the whole message.
+        (_, Some(message)) if answer.bytes() == 0 => read_message(answer, message, true),
+        _ => {}
+    }
+    answer.end(text(choice, "/finish_reason"));
+    Ok(())
+}
+
+fn read_message(answer: &mut Received, message: &Json, is_whole: bool) {
+    answer.text += text(message, "/content");
+    for part in list(message, "/content") {
+        answer.text += text(part, "/text");
+    }
+    let refusal = text(message, "/refusal");
+    if !refusal.is_empty() {
+        answer.text += refusal;
+        answer.ending = Some(Ending::Filtered);
+    }
+    answer.reasoning += text(message, "/reasoning_content");
+    answer.thought_bytes += text(message, "/reasoning").len();
+    for detail in list(message, "/reasoning_details") {
+        add_detail(answer, detail);
+    }
+    for call in list(message, "/tool_calls") {
+        let index = call.get("index");
+        let piece = CallPiece {
+            index: index.and_then(|index| index.as_i64().or_else(|| index.as_str()?.parse().ok())),
+            id: text(call, "/id"),
+            name: text(call, "/function/name"),
+            arguments: &arguments(call.pointer("/function/arguments")),
+            signature: text(call, "/extra_content/google/thought_signature"),
+        };
+        match is_whole {
+            true => answer.calls.add_whole(piece),
+            false => answer.calls.add(piece),
+        }
+    }
+}
+
+/// OpenRouter streams the blocks of other providers' reasoning in pieces, and needs them back whole.
+fn add_detail(answer: &mut Received, detail: &Json) {
+    let same = |block: &Json, field| block.get(field) == detail.get(field);
+    match answer.state.last_mut() {
+        Some(StatePart::Other(block))
+            if same(block, "type") && same(block, "index") && detail.get("data").is_none() =>
+        {
+            for field in ["text", "summary", "signature"] {
+                if let Some(more) = detail.get(field).and_then(Json::as_str) {
+                    append(block, field, more);
+                }
+            }
+        }
+        _ => answer.state.push(StatePart::Other(detail.clone())),
+    }
+}

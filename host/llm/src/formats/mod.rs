@@ -1,0 +1,111 @@
+//! The wire formats of providers. Each module writes the requests of one format and reads its answers.
+//!
+//! Answers are read leniently, field by field, because many servers only resemble the provider whose format they use.
+//! `just check-providers` validates the requests against the types of the providers' own SDKs.
+
+mod anthropic;
+mod chat;
+mod gemini;
+mod ollama;
+pub(crate) mod other;
+mod responses;
+
+use crate::error::EndpointError;
+use crate::prompt::Prompt;
+use crate::received::Received;
+use serde_json::Value as Json;
+
+/// A format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    /// OpenAI's Chat Completions, which most servers speak.
+    Chat,
+    /// OpenAI's Responses API.
+    Responses,
+    Anthropic,
+    Gemini,
+    Ollama,
+    /// One of the formats that `genai` speaks for us.
+    Other,
+}
+
+/// A request in one format.
+#[derive(Debug)]
+pub(crate) struct WireRequest {
+    /// The part of the address after the base.
+    pub(crate) path: String,
+    pub(crate) query: Option<(&'static str, &'static str)>,
+    /// The header that has the credential, and the text before the credential.
+    pub(crate) credential: (&'static str, &'static str),
+    pub(crate) header: Option<(&'static str, &'static str)>,
+    pub(crate) body: Json,
+    pub(crate) read: Reader,
+}
+
+/// Adds one frame to an answer.
+pub(crate) type Reader = fn(&mut Received, &Json) -> Result<(), EndpointError>;
+
+impl WireRequest {
+    /// A request with a bearer token. Fields of `body` that are null or an empty list are left out.
+    fn new(path: impl Into<String>, body: Json, read: Reader) -> Self {
+        Self {
+            path: path.into(),
+            query: None,
+            credential: ("authorization", "Bearer "),
+            header: None,
+            body: present(body),
+            read,
+        }
+    }
+
+    /// Writes a request. `None` for [`Format::Other`].
+    pub(crate) fn of(prompt: &Prompt) -> Option<Self> {
+        Some(match prompt.dialect.format {
+            Format::Chat => chat::request(prompt),
+            Format::Responses => responses::request(prompt),
+            Format::Anthropic => anthropic::request(prompt),
+            Format::Gemini => gemini::request(prompt),
+            Format::Ollama => ollama::request(prompt),
+            Format::Other => return None,
+        })
+    }
+}
+
+/// An object without its fields that are null or an empty list.
+fn present(mut object: Json) -> Json {
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty));
+    }
+    object
+}
+
+/// The text at a JSON pointer. Empty if there is none.
+fn text<'a>(json: &'a Json, path: &str) -> &'a str {
+    json.pointer(path)
+        .and_then(Json::as_str)
+        .unwrap_or_default()
+}
+
+/// The count at a JSON pointer. Zero if there is none.
+fn count(json: &Json, path: &str) -> u64 {
+    json.pointer(path)
+        .and_then(Json::as_u64)
+        .unwrap_or_default()
+}
+
+/// The list at a JSON pointer. Empty if there is none.
+fn list<'a>(json: &'a Json, path: &str) -> &'a [Json] {
+    json.pointer(path)
+        .and_then(Json::as_array)
+        .map_or(&[], Vec::as_slice)
+}
+
+/// Appends a text to a field of a block.
+fn append(block: &mut Json, field: &str, more: &str) {
+    if let Some(fields) = block.as_object_mut() {
+        match fields.get_mut(field) {
+            Some(Json::String(text)) => text.push_str(more),
+            _ => drop(fields.insert(field.to_owned(), more.into())),
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! An answer while it arrives. Each format adds its frames to the same value.
+
+use crate::calls::{CallAssembly, CallPiece};
+use crate::error::EndpointError;
+use crate::prompt::{Entry, Prompt, StatePart, TurnState};
+use crate::types::{Turn, Usage};
+use manes_engine::json_text::restored;
+use serde_json::Value as Json;
+
+/// Bytes that count as one token, if a server does not report the number of tokens.
+pub(crate) const TOKEN_BYTES: u64 = 4;
+
+/// The reason why an answer has ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// The model has finished, with or without calls.
+    Complete,
+    /// The answer has reached its limit, or the end of the context.
+    Length,
+    /// The model has refused, or the provider has withheld something.
+    Filtered,
+    /// The provider has named another reason, or none.
+    Other(String),
+}
+
+impl Ending {
+    /// Reads a reason in the words of any provider.
+    pub(crate) fn named(reason: &str) -> Self {
+        match reason.to_ascii_lowercase().as_str() {
+            "stop" | "end_turn" | "stop_sequence" | "tool_calls" | "tool_call" | "tool_use"
+            | "function_call" | "eos" | "eos_token" | "end" | "complete" | "completed" => {
+                Self::Complete
+            }
+            "length"
+            | "max_tokens"
+            | "max_output_tokens"
+            | "model_length"
+            | "model_context_window_exceeded" => Self::Length,
+            "content_filter"
+            | "content_filtered"
+            | "refusal"
+            | "safety"
+            | "sensitive"
+            | "recitation"
+            | "blocklist"
+            | "prohibited_content"
+            | "spii"
+            | "guardrail_intervened" => Self::Filtered,
+            _ => Self::Other(reason.to_owned()),
+        }
+    }
+}
+
+/// An answer of a model.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct EndpointAnswer {
+    pub(crate) turn: Turn,
+    pub(crate) ending: Ending,
+    pub(crate) usage: Usage,
+}
+
+/// The parts of an answer so far.
+#[derive(Debug, Default)]
+pub(crate) struct Received {
+    pub(crate) text: String,
+    /// Reasoning that the server needs back as text.
+    pub(crate) reasoning: String,
+    /// The size of other reasoning.
+    pub(crate) thought_bytes: usize,
+    /// Reasoning in the provider's own form.
+    pub(crate) state: Vec<StatePart>,
+    pub(crate) calls: CallAssembly,
+    pub(crate) usage: Usage,
+    pub(crate) ending: Option<Ending>,
+    /// True if the server has said that nothing follows.
+    pub(crate) is_over: bool,
+}
+
+impl Received {
+    pub(crate) fn new(prompt: &Prompt) -> Self {
+        Self {
+            calls: CallAssembly::new(prompt.tools.iter().map(|tool| tool.name.clone())),
+            ..Self::default()
+        }
+    }
+
+    /// Notes a reason. Some gateways end each stream with "stop", also after another reason.
+    pub(crate) fn end(&mut self, reason: &str) {
+        if !reason.is_empty()
+            && self
+                .ending
+                .as_ref()
+                .is_none_or(|known| *known == Ending::Complete)
+        {
+            self.ending = Some(Ending::named(reason));
+        }
+    }
+
+    /// Adds a call that has arrived in one piece.
+    pub(crate) fn add_call(&mut self, piece: CallPiece<'_>, given: Option<&Json>) {
+        let arguments = &arguments(given);
+        self.calls.add_whole(CallPiece { arguments, ..piece });
+    }
+
+    /// Sets the numbers of tokens. Some providers count reasoning only in the total.
+    pub(crate) fn count(&mut self, usage: Usage, total: u64) {
+        let output = usage.output.max(total.saturating_sub(usage.input));
+        if usage.input > 0 || output > 0 {
+            self.usage = Usage { output, ..usage };
+        }
+    }
+
+    /// The size of everything that the model has written.
+    pub(crate) fn bytes(&self) -> usize {
+        self.text.len() + self.reasoning.len() + self.thought_bytes + self.calls.bytes()
+    }
+
+    /// The whole answer.
+    ///
+    /// # Errors
+    /// The stream has ended before the answer.
+    pub(crate) fn finish(mut self, prompt: &Prompt) -> Result<EndpointAnswer, EndpointError> {
+        let ending = match self.ending.take() {
+            Some(Ending::Other(reason))
+                if ["error", "insufficient_system_resource"].contains(&&*reason) =>
+            {
+                return Err(EndpointError::interrupted(format!(
+                    "the answer ended with {reason:?}"
+                )));
+            }
+            Some(ending) => ending,
+            None if !self.is_over => {
+                return Err(EndpointError::interrupted("the answer ended early"));
+            }
+            None if self.calls.are_complete() => Ending::Complete,
+            None => Ending::Other(String::new()),
+        };
+        if self.usage.output == 0 {
+            self.usage.output = self.bytes() as u64 / TOKEN_BYTES;
+        }
+        let mut state = TurnState {
+            parts: self.state,
+            model: Some(prompt.model.clone()),
+            ..TurnState::default()
+        };
+        // Servers need the reasoning only in conversations with tools.
+        if !self.reasoning.is_empty() && !prompt.tools.is_empty() {
+            state.parts.push(StatePart::Reasoning(self.reasoning));
+        }
+        let mut turn = Turn {
+            text: without_thoughts(&self.text).to_owned(),
+            ..Turn::default()
+        };
+        let turns = prompt
+            .entries
+            .iter()
+            .filter(|entry| matches!(entry, Entry::Assistant(_)));
+        for (mut call, signature) in self.calls.finish(turns.count() + 1) {
+            if !signature.is_empty() {
+                state.calls.insert(call.id.clone(), vec![signature]);
+            }
+            call.name = prompt.names.original(&call.name);
+            turn.calls.push(call);
+        }
+        if !state.parts.is_empty() || !state.calls.is_empty() {
+            turn.state = serde_json::to_string(&state).unwrap_or_default();
+        }
+        Ok(EndpointAnswer {
+            turn,
+            ending,
+            usage: self.usage,
+        })
+    }
+}
+
+/// The text of arguments that a frame has as a text or as an object.
+pub(crate) fn arguments(given: Option<&Json>) -> String {
+    match given {
+        None | Some(Json::Null) => String::new(),
+        Some(Json::String(text)) => text.clone(),
+        Some(object) => restored(&object.to_string()).into_owned(),
+    }
+}
+
+/// Some servers leave the reasoning of a model at the beginning of its text.
+fn without_thoughts(text: &str) -> &str {
+    let Some(thoughts) = text.trim_start().strip_prefix("<think>") else {
+        return text;
+    };
+    let after = thoughts.split_once("</think>");
+    after.map_or("", |(_, after)| after.trim_start())
+}

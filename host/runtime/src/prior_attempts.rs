@@ -1,0 +1,110 @@
+//! What a new attempt learns from the records of the earlier attempts of its activation.
+
+use crate::attempt_record::AttemptRecord;
+use manes_engine::deploy::Deployment;
+use manes_engine::prior_calls::{PriorAttempt, PriorCalls};
+use manes_format::history::CallHistory;
+use manes_format::ids::{ActivationId, Digest};
+use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
+use manes_ledger::Entry;
+use manes_policy::classifier::Effect;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// The most interrupted attempts that do not count, in case the agent itself is the reason why its hosts stop.
+const UNCOUNTED_MAX: usize = 50;
+
+/// The calls that attempt number `attempt` has to follow.
+///
+/// # Errors
+/// A record of an earlier attempt is unreadable, so its effects are not known.
+pub(crate) fn calls(
+    records: &[Entry],
+    (activation, attempt): (&ActivationId, u64),
+    deployment: &Deployment,
+) -> Result<PriorCalls, String> {
+    let mut by_attempt: BTreeMap<u64, Vec<Entry>> = BTreeMap::new();
+    let mut answered: HashSet<Digest> = HashSet::new();
+    for entry in records {
+        let envelope = &entry.envelope;
+        match (envelope.kind(), envelope.attempt) {
+            (RecordKind::Answer, _) => answered.extend(envelope.cause),
+            (RecordKind::Intent | RecordKind::Outcome, Some(number)) if number < attempt => {
+                by_attempt.entry(number).or_default().push(entry.clone());
+            }
+            _ => {}
+        }
+    }
+    let mut attempts = Vec::new();
+    for (number, calls) in by_attempt {
+        let Some(first) = calls.first().cloned() else {
+            continue;
+        };
+        // The cause of an attempt's first call is its start.
+        let start = first.envelope.cause.unwrap_or_default();
+        let record = AttemptRecord {
+            calls,
+            ..AttemptRecord::started(first)
+        };
+        let mut calls = record.stored_calls().map_err(|why| why.to_string())?;
+        let mut history = CallHistory::default();
+        for call in &mut calls {
+            // Without its arguments, the call differs from every other call.
+            let _is_readable = call.expand(&history);
+            call.add_to(&mut history);
+        }
+        attempts.push(PriorAttempt {
+            number,
+            start,
+            calls,
+            is_released: answered.contains(&start),
+        });
+    }
+    let imports = &deployment.component.imports;
+    let grants = &deployment.grants;
+    Ok(PriorCalls::new(attempts, activation, imports, grants))
+}
+
+/// True for the outcome of a write that no earlier attempt has made. Requests to models are writes too.
+fn is_progress(envelope: &Envelope) -> bool {
+    envelope.status == Some(CallStatus::Returned.number())
+        && envelope.kind() == RecordKind::Outcome
+        && envelope.effect == Some(Effect::Write.as_u64())
+        && envelope.parent.is_none()
+        && envelope.earlier.is_none()
+}
+
+/// The attempts that were interrupted after they had made progress. They do not count for `attempts`, so restarts of
+/// the host do not turn long work into a dead letter.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct UncountedAttempts {
+    earlier: u64,
+    /// True if the open attempt has made progress.
+    has_progress: bool,
+}
+
+impl UncountedAttempts {
+    /// Reads the writes and ends of an activation whose open attempt has the number `attempt`.
+    pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a Entry>, attempt: u64) -> Self {
+        let (mut with_progress, mut interrupted) = (BTreeSet::new(), BTreeSet::new());
+        for Entry { envelope, .. } in records {
+            if is_progress(envelope) {
+                with_progress.extend(envelope.attempt);
+            } else if envelope.kind() == RecordKind::End
+                && envelope.status == Some(EndStatus::Interrupted.number())
+            {
+                interrupted.extend(envelope.attempt);
+            }
+        }
+        let earlier = with_progress.intersection(&interrupted).count();
+        Self {
+            earlier: earlier.min(UNCOUNTED_MAX) as u64,
+            has_progress: with_progress.contains(&attempt) && earlier < UNCOUNTED_MAX,
+        }
+    }
+
+    /// The number of attempts that count, if attempt number `attempt` ends with `status`.
+    pub(crate) fn counted(self, attempt: u64, status: EndStatus) -> u64 {
+        let is_uncounted = self.has_progress && status == EndStatus::Interrupted;
+        attempt.saturating_sub(self.earlier + u64::from(is_uncounted))
+    }
+}
