@@ -108,6 +108,12 @@ agentdojo: build
     target/agentdojo/bin/pip install --quiet agentdojo==0.1.35
     target/agentdojo/bin/python tests/agentdojo/run.py
 
+# Validate the requests to models against the types of the Python SDKs of OpenAI, Anthropic, Google and Ollama.
+check-providers: dev
+    python3 -m venv target/providers
+    target/providers/bin/pip install --quiet --requirement tests/providers/requirements.txt
+    MANES_HOME="$PWD/target/languages" target/providers/bin/python tests/providers/check.py target/debug/manes
+
 # Run the official conformance suite for MCP. It needs Node.js 22 or later.
 mcp-conformance: build guests
     npm install --silent --no-save --prefix target/mcp-conformance @modelcontextprotocol/conformance@0.1.16

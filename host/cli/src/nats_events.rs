@@ -3,6 +3,7 @@
 use crate::cloud_events::{self, ForeignEvent};
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
 use manes_engine::event::{Event, EventContent, EventData};
+use manes_format::ids::{hash, hex};
 use manes_format::record::RecordKind;
 use manes_runtime::host::{Host, HostError, Submission};
 use serde_json::Value;
@@ -91,7 +92,10 @@ async fn submit(host: &Host, event: IncomingEvent) {
             };
             match submit(&foreign.id, content.clone()).await {
                 // The sender has used an id for two different events, and neither may be lost.
-                Err(HostError::Conflict { .. }) => submit(&event.id, content).await,
+                Err(HostError::Conflict { .. }) => {
+                    let parts = [foreign.id.as_bytes(), event.topic.as_bytes(), &event.data];
+                    submit(&hex(&hash("cloudevent", &parts)), content).await
+                }
                 submitted => submitted,
             }
         }

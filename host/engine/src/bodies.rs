@@ -76,8 +76,14 @@ impl CallBody {
     /// True if the host refused the call with this body although the grants allow it, for example because of a budget.
     #[must_use]
     pub fn is_refusal(bytes: &[u8]) -> bool {
+        Self::has_note(bytes, REFUSED)
+    }
+
+    /// True if the call with this body has a note with this name.
+    #[must_use]
+    pub fn has_note(bytes: &[u8], name: &str) -> bool {
         let notes = Self::decode(bytes).ok().and_then(|body| body.notes);
-        notes.is_some_and(|notes| notes.to_json().get(REFUSED).is_some())
+        notes.is_some_and(|notes| notes.get(name).is_some())
     }
 
     /// Decodes a body. Unknown keys are ignored.

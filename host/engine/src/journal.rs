@@ -748,6 +748,14 @@ impl Journal {
         })
     }
 
+    /// True if an operator has let the agent decide anew after an earlier attempt made this write.
+    #[must_use]
+    pub fn is_released(&self, call: &CallRecord<'_>) -> bool {
+        let is_released =
+            |live: &mut LiveJournal| call.key.is_some_and(|key| live.earlier.is_released(&key));
+        self.with(|mode| mode.live().is_some_and(is_released))
+    }
+
     /// The answer of people to the question about the call with this key.
     #[must_use]
     pub fn answer(&self, key: &Digest) -> Option<GivenAnswer> {

@@ -51,6 +51,25 @@ pub fn compact(json: &str) -> String {
     kept.map(|(_, c, _)| c).collect()
 }
 
+/// The text with `null` in the place of `NaN` and `Infinity`, which Python writes although JSON does not have them.
+#[must_use]
+pub fn without_nan(json: &str) -> String {
+    let (mut whole, mut from) = (String::new(), 0);
+    for (at, ..) in
+        characters(json).filter(|(_, c, is_text)| !is_text && matches!(c, 'N' | 'I' | '-'))
+    {
+        let rest = json.get(at..).filter(|_| at >= from).unwrap_or_default();
+        if let Some(word) = ["NaN", "Infinity", "-Infinity"]
+            .iter()
+            .find(|word| rest.starts_with(**word))
+        {
+            whole.extend([json.get(from..at).unwrap_or_default(), "null"]);
+            from = at + word.len();
+        }
+    }
+    whole + json.get(from..).unwrap_or_default()
+}
+
 /// The places of the numbers in a JSON text that change if the text is parsed and written again: integers with more than
 /// 64 bits, and fractions with more digits than a double holds.
 fn inexact_numbers(json: &str) -> impl Iterator<Item = (usize, &str)> {

@@ -5,19 +5,21 @@
 //! corrected component can follow the record too. An attempt that departs from the record gets live results, but it
 //! may cause no new effect until it has reached each earlier one again.
 
+mod read;
 mod resources;
 
-use crate::interface::{Interface, InterfaceFunction};
-use crate::interpose::drop_function;
+use crate::interface::Interface;
 use manes_format::ids::{ActivationId, Digest, hash};
-use manes_format::value::{Handle, Value};
-use manes_policy::classifier::{CallClassifier, CallFacts, Classification, Effect, MEMORY, TASKS};
-use manes_policy::cursor::{RecordedCall, RecordedOutcome};
+use manes_format::value::{Handle, Origin, Value};
+use manes_policy::classifier::{CallClassifier, CallFacts, Effect, TASKS};
+use manes_policy::cursor::{RecordedCall, RecordedOutcome, encode_args};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Grants;
-use manes_policy::host_package::HostPackage;
-use manes_policy::idempotency::WriteCounter;
+use read::ReadCall;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+
+/// The note of a call that returned an error although its capability had caused an effect.
+pub const HAS_WRITTEN: &str = "has_written";
 
 /// The agent's own calls in an attempt that has ended.
 #[derive(Debug)]
@@ -27,8 +29,8 @@ pub struct PriorAttempt {
     pub start: Digest,
     /// The calls with their whole arguments.
     pub calls: Vec<RecordedCall>,
-    /// True if a person has decided that later attempts need not follow this one.
-    pub is_released: bool,
+    /// The numbers of the calls with the note [`HAS_WRITTEN`].
+    pub have_written: HashSet<u64>,
 }
 
 /// What a new attempt has to follow. The default has nothing.
@@ -36,15 +38,11 @@ pub struct PriorAttempt {
 pub struct PriorCalls {
     /// The number and the start of the attempt that is followed.
     attempt: (u64, Digest),
-    /// The results of calls without handles, by function and arguments, in order.
-    results: HashMap<Digest, VecDeque<Vec<u8>>>,
-    /// The results of calls with handles, by number, because a handle is named after the call that returned it.
-    of_resources: HashMap<u64, ResourceCall>,
-    /// The groups in `of_resources` whose first call was answered.
-    begun: HashSet<u64>,
-    /// The handles that the guest has from recorded results. No provider knows them.
-    handles: HashSet<Handle>,
-    /// The idempotency keys of all calls in the followed attempt.
+    /// The results by function and arguments, in order.
+    results: HashMap<Digest, VecDeque<PriorResult>>,
+    /// The handles that the guest has from recorded results, with their names in the record. No provider knows them.
+    handles: HashMap<Handle, Handle>,
+    /// The idempotency keys of all writes in the followed attempt.
     keys: HashSet<Digest>,
     /// The effects that the new attempt has not reached yet, by key: the number and the target of the call.
     pending: HashMap<Digest, (u64, String)>,
@@ -53,22 +51,11 @@ pub struct PriorCalls {
 }
 
 #[derive(Debug)]
-struct ResourceCall {
-    digest: Digest,
-    /// The number of the first call that belongs to the same request, file or other resource.
-    group: u64,
-    outcome: Vec<u8>,
-}
-
-/// A recorded call, read with the types of the component that runs now.
-struct ReadCall {
-    recorded: RecordedCall,
-    /// `None` if the component does not import the function with these types.
-    function: Option<InterfaceFunction>,
-    args: Vec<Value>,
-    returned: Option<Value>,
-    facts: CallFacts,
-    key: Option<Digest>,
+struct PriorResult {
+    /// `None` if the call is made again. It keeps its place, so that an equal call after it gets the right result.
+    outcome: Option<Vec<u8>>,
+    /// True if the call finishes the request or file of the last effect.
+    is_after_last: bool,
 }
 
 /// True if a call changes something that must not be changed twice. A request to a model only costs money. Starting a
@@ -91,8 +78,25 @@ pub fn starts_tasks(function: &FunctionId) -> bool {
     function.name == "start" && function.unversioned() == TASKS
 }
 
-fn digest(function: &FunctionId, args: &[u8]) -> Digest {
-    Digest(hash("call", &[function.to_string().as_bytes(), args]))
+/// Identifies a call in each attempt. A handle stands for the one that `recorded` returns, or else for its facts.
+fn digest(
+    function: &FunctionId,
+    args: &[Value],
+    classifier: &CallClassifier,
+    recorded: &dyn Fn(&Handle) -> Option<Handle>,
+) -> Digest {
+    let leaf = |leaf: &Value| {
+        let handle = leaf.as_handle().and_then(recorded);
+        Some(handle.map_or_else(|| classifier.replace_handles(leaf), Value::Handle))
+    };
+    let args: Vec<Value> = args
+        .iter()
+        .filter_map(|arg| arg.with_leaves(&leaf))
+        .collect();
+    Digest(hash(
+        "call",
+        &[function.to_string().as_bytes(), &encode_args(&args)],
+    ))
 }
 
 impl PriorCalls {
@@ -112,20 +116,21 @@ impl PriorCalls {
             let read = ReadCall::all(attempt.calls, activation, imports);
             versioned.extend(read.iter().filter_map(ReadCall::versioned_entry));
             let keys: HashSet<Digest> = read.iter().filter_map(|call| call.key).collect();
-            if attempt.is_released {
-                followed = Self::default();
-            } else if followed.pending.keys().all(|key| keys.contains(key)) {
-                let effect = |call: &ReadCall| {
-                    let key = call.key?;
-                    let counts =
-                        call.may_have_taken_effect() || followed.pending.contains_key(&key);
-                    counts.then(|| (key, (call.recorded.number, call.target())))
-                };
-                followed.pending = read.iter().filter_map(effect).collect();
-                followed.attempt = (attempt.number, attempt.start);
-                followed.keys = keys;
-                calls = read;
+            if !followed.pending.keys().all(|key| keys.contains(key)) {
+                continue;
             }
+            let refused = resources::refused_requests(&read);
+            let effect = |call: &ReadCall| {
+                let (key, number) = (call.key?, call.recorded.number);
+                let counts = (call.may_have_taken_effect() && !refused.contains(&number))
+                    || attempt.have_written.contains(&number)
+                    || followed.pending.contains_key(&key);
+                counts.then(|| (key, (number, call.target())))
+            };
+            followed.pending = read.iter().filter_map(effect).collect();
+            followed.attempt = (attempt.number, attempt.start);
+            followed.keys = keys;
+            calls = read;
         }
         if let Some(last) = followed.pending.values().map(|(number, _)| *number).max() {
             followed.keep_results(calls, last, &versioned, grants);
@@ -133,8 +138,8 @@ impl PriorCalls {
         followed
     }
 
-    /// Keeps the results up to the effect with the number `last`. Whether this last write is reused or repeated is the
-    /// business of [`crate::prior_writes`], unless it belongs to a resource that the attempt has closed.
+    /// Keeps the results up to the effect with the number `last`. If this last write has no handles, it is the business
+    /// of [`crate::prior_writes`], which reuses or repeats it.
     fn keep_results(
         &mut self,
         calls: Vec<ReadCall>,
@@ -142,71 +147,67 @@ impl PriorCalls {
         versioned: &HashSet<String>,
         grants: &Grants,
     ) {
-        let groups = resources::groups(&calls, last, grants);
+        let with_handles = resources::answered(&calls, last, grants);
         for call in calls {
-            let is_plain = call.is_answered_alone(versioned);
-            let RecordedCall {
-                number,
-                function,
-                args,
-                outcome: RecordedOutcome::Returned(outcome),
-                ..
-            } = call.recorded
-            else {
-                continue;
+            let number = call.recorded.number;
+            let is_answered = with_handles.contains(&number)
+                || (number < last && call.is_answered_alone(versioned));
+            let outcome = match call.recorded.outcome {
+                RecordedOutcome::Returned(outcome) if is_answered => Some(outcome),
+                _ if number > last => continue,
+                _ => None,
             };
-            let digest = digest(&function, &args);
-            if let Some(&group) = groups.get(&number) {
-                let call = ResourceCall {
-                    digest,
-                    group,
-                    outcome,
-                };
-                self.of_resources.insert(number, call);
-            } else if is_plain && number < last {
-                self.results.entry(digest).or_default().push_back(outcome);
-            }
+            let is_after_last = number > last;
+            let results = self.results.entry(call.digest).or_default();
+            results.push_back(PriorResult {
+                outcome,
+                is_after_last,
+            });
         }
     }
 
     /// Takes the recorded result of a call, if there is one.
     pub(crate) fn take(
         &mut self,
-        number: u64,
         function: &FunctionId,
-        classification: &Classification,
-        args: &[u8],
+        args: &[Value],
+        (classifier, facts): (&CallClassifier, &CallFacts),
     ) -> Option<Vec<u8>> {
-        let is_following = !self.pending.is_empty();
-        if !is_following && self.of_resources.is_empty() {
+        if self.results.is_empty() {
             return None;
         }
-        let digest = digest(function, args);
-        if let Some(call) = self.of_resources.remove(&number)
-            && call.digest == digest
-            && (self.begun.contains(&call.group) || (is_following && call.group == number))
-        {
-            self.begun.insert(call.group);
-            return Some(call.outcome);
-        }
-        let results = self.results.get_mut(&digest).filter(|_| is_following);
-        let result = results.and_then(VecDeque::pop_front);
-        let is_model = matches!(classification.facts, CallFacts::Model { .. });
-        self.has_asked_again |= is_following && is_model && result.is_none();
-        result
+        let digest = digest(function, args, classifier, &|handle| {
+            self.handles.get(handle).cloned()
+        });
+        let result = self.results.get_mut(&digest).and_then(VecDeque::pop_front);
+        let outcome = result.and_then(|result| result.outcome);
+        self.has_asked_again |= matches!(facts, CallFacts::Model { .. }) && outcome.is_none();
+        outcome
     }
 
-    /// Notes the handles in a recorded result that the guest gets.
-    pub(crate) fn observe(&mut self, outcome: Option<&Value>) {
-        let mut add = |handle: &Handle| self.handles.extend([handle.clone()]);
+    /// Names the handles in a recorded result after the call that returns them now.
+    pub(crate) fn adopt(&mut self, outcome: Value, call: u64) -> Value {
+        let renamed = |handle: &Handle| Handle {
+            origin: Origin {
+                call,
+                ..handle.origin
+            },
+            ..handle.clone()
+        };
+        outcome.handles(&mut |handle| self.handles.extend([(renamed(handle), handle.clone())]));
         outcome
-            .into_iter()
-            .for_each(|value| value.handles(&mut add));
+            .with_handles(&|handle| Some(renamed(handle)))
+            .unwrap_or(outcome)
     }
 
     /// Notes that the attempt has reached the call with this key.
     pub(crate) fn reach(&mut self, key: &Digest) {
-        self.pending.remove(key);
+        if self.pending.remove(key).is_some() && self.pending.is_empty() {
+            self.results.retain(|_, results| {
+                results.retain(|result| result.is_after_last);
+                !results.is_empty()
+            });
+        }
     }
 
     /// The reason why a call must not be made live, if there is one. `effect` is its key if it has an effect.
@@ -215,12 +216,12 @@ impl PriorCalls {
             return None;
         }
         let mut is_lost = false;
-        let mut visit = |handle: &Handle| is_lost |= self.handles.contains(handle);
+        let mut visit = |handle: &Handle| is_lost |= self.handles.contains_key(handle);
         args.iter().for_each(|arg| arg.handles(&mut visit));
         if is_lost {
             let (number, _) = self.attempt;
             return Some(format!(
-                "it needs a handle of attempt {number}, which has ended"
+                "attempt {number} has already changed something, and this attempt uses one of its requests or files in another way"
             ));
         }
         effect.filter(|key| !self.keys.contains(key))?;
@@ -245,105 +246,5 @@ impl PriorCalls {
     /// The leaf hash of the start of the followed attempt.
     pub(crate) const fn start(&self) -> Digest {
         self.attempt.1
-    }
-}
-
-impl ReadCall {
-    /// Reads the calls of one attempt in the same way as the call path did, so that they get the same facts and keys.
-    fn all(
-        calls: Vec<RecordedCall>,
-        activation: &ActivationId,
-        imports: &BTreeMap<String, Interface>,
-    ) -> Vec<Self> {
-        let mut classifier = CallClassifier::new();
-        let mut occurrences = WriteCounter::default();
-        let read = |recorded: RecordedCall| {
-            let id = &recorded.function;
-            let function = match id.name.strip_prefix("[resource-drop]") {
-                Some(name) => Some(drop_function(&format!("{}/{name}", id.interface))),
-                None => {
-                    let interface = imports.get(&id.interface);
-                    interface.and_then(|interface| interface.functions.get(&id.name).cloned())
-                }
-            };
-            let typed = function.and_then(|function| {
-                let args = recorded.arguments(&function.signature)?;
-                Some((function, args))
-            });
-            let (function, args) = typed.unzip();
-            let args = args.unwrap_or_default();
-            let signature = function.as_ref().map(|function| &function.signature);
-            let returned = signature.and_then(|signature| recorded.returned(signature));
-            let facts = classifier.classify(id, &args).facts;
-            let is_keyed = recorded.effect == Effect::Write || starts_tasks(id);
-            let is_denied = matches!(recorded.outcome, RecordedOutcome::Denied(_));
-            // Only an intent has its key.
-            let key = (is_keyed && !is_denied).then(|| {
-                let key = occurrences.key(activation, "", id, &args, &classifier);
-                recorded.key.unwrap_or(key)
-            });
-            classifier.observe_outcome(id, &args, returned.as_ref());
-            Self {
-                recorded,
-                function,
-                args,
-                returned,
-                facts,
-                key,
-            }
-        };
-        calls.into_iter().map(read).collect()
-    }
-
-    fn may_have_taken_effect(&self) -> bool {
-        let call = &self.recorded;
-        let was_made = match &call.outcome {
-            // An error says that the call did nothing.
-            RecordedOutcome::Returned(_) => !matches!(self.returned, Some(Value::Result(Err(_)))),
-            RecordedOutcome::Ended(why) => {
-                call.key.is_some() && !crate::prior_writes::was_not_made(Some(why))
-            }
-            RecordedOutcome::Unknown => true,
-            RecordedOutcome::Denied(_) => false,
-        };
-        was_made && is_effect(&call.function, call.effect, &self.facts)
-    }
-
-    fn target(&self) -> String {
-        match self.function {
-            Some(_) => self.facts.to_string(),
-            None => self.recorded.function.to_string(),
-        }
-    }
-
-    /// The key of the entry of the memory, if the call changes it and names the version that it expects.
-    fn versioned_entry(&self) -> Option<String> {
-        let is_memory = self.recorded.function.unversioned() == MEMORY;
-        let has_version = matches!(self.args.last(), Some(Value::Option(Some(_))));
-        let key = self.args.first()?.as_str()?;
-        (is_memory && has_version).then(|| key.to_owned())
-    }
-
-    /// True if the recorded result can answer the call without its provider. Settings, the number of the attempt and the
-    /// log belong to the new attempt.
-    fn is_answered_alone(&self, versioned: &HashSet<String>) -> bool {
-        let function = &self.recorded.function;
-        if function.unversioned() == MEMORY && function.name != "append" {
-            let key = self.args.first().and_then(Value::as_str);
-            let key = key.unwrap_or_default();
-            return match function.name.as_str() {
-                "scan" | "search" => !versioned.iter().any(|entry| entry.starts_with(key)),
-                _ => !versioned.contains(key),
-            };
-        }
-        let mut has_handles = false;
-        let values = self.args.iter().chain(&self.returned);
-        values.for_each(|value| value.handles(&mut |_| has_handles = true));
-        let package = HostPackage::of(&function.interface);
-        let varies = matches!(
-            package,
-            None | Some(HostPackage::Clocks | HostPackage::Random)
-        );
-        self.function.is_some() && varies && !has_handles
     }
 }

@@ -45,6 +45,10 @@ pub struct PriorWrites {
     failed: HashSet<Digest>,
     /// The records of the writes that an operator decided to repeat.
     answered: HashSet<Digest>,
+    /// The starts of the attempts that have written something.
+    starts: HashSet<Digest>,
+    /// The writes of the attempts that an operator has released: they may be repeated if they cannot be reused.
+    released: HashSet<Digest>,
     /// The calls that waited for people, by the leaf hash of the question: their keys, and the groups.
     questions: HashMap<Digest, (Digest, BTreeSet<String>)>,
     /// The answers to these questions, by the key of the call.
@@ -96,6 +100,13 @@ impl PriorWrites {
                     };
                     self.answers.insert(*key, answer);
                 }
+                _ if entry
+                    .envelope
+                    .cause
+                    .is_some_and(|leaf| self.starts.contains(&leaf)) =>
+                {
+                    self.released.extend(self.by_key.keys());
+                }
                 _ => self.answered.extend(entry.envelope.cause),
             }
             return;
@@ -129,6 +140,8 @@ impl PriorWrites {
                 return;
             };
             announced.insert(leaf, key);
+            self.starts.extend(entry.envelope.cause);
+            self.released.remove(&key);
             let before = self.by_key.insert(key, PriorWrite::Unknown { leaf });
             self.before.insert(key, before);
             return;
@@ -168,6 +181,12 @@ impl PriorWrites {
             Some(write) => drop(self.by_key.insert(key, write)),
             None => drop(self.by_key.remove(&key)),
         }
+    }
+
+    /// True if an operator has let the agent decide anew after the write with this key.
+    #[must_use]
+    pub fn is_released(&self, key: &Digest) -> bool {
+        self.released.contains(key)
     }
 
     /// The answer to the question about the call with this key.

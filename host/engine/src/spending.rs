@@ -1,8 +1,10 @@
 //! The amounts that the agents of a host have used. All attempts share them.
 
+use manes_format::ids::FlowId;
 use manes_policy::budget::{Amounts, Budgets, Charge, Spending, Unit};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
@@ -20,6 +22,8 @@ struct SpendingState {
     /// The extra reservations, which `spending` includes.
     extras: HashMap<u64, CallCharge>,
     last_extra: u64,
+    /// The number of running attempts with budgets in each flow.
+    running: HashMap<FlowId, u64>,
 }
 
 impl SpendingState {
@@ -52,7 +56,14 @@ impl SharedSpending {
         work(&mut self.state().spending)
     }
 
-    /// Reserves the amounts of `call`, and in addition what the budgets have left, up to `most`. Extra reservations
+    /// Counts an attempt of `flow` as running, until the result is dropped.
+    #[must_use]
+    pub fn share(&self, flow: FlowId) -> RunningSpender {
+        *self.state().running.entry(flow).or_default() += 1;
+        RunningSpender(self.clone(), flow)
+    }
+
+    /// Reserves the amounts of `call`, and in addition its share of what the budgets have left, up to `most`. Extra reservations
     /// never refuse another call: it waits until they end.
     ///
     /// # Errors
@@ -84,9 +95,16 @@ impl SharedSpending {
         call: &CallCharge,
         most: CallCost,
     ) -> ExtraReservation {
+        // The attempts of a flow are about to ask too, and should not have to wait for each other.
+        let running = state
+            .running
+            .get(&call.charge.flow)
+            .copied()
+            .unwrap_or_default();
+        let sharing = (running * 2).saturating_sub(1).max(1);
         let extra = |unit, needed: u64, most: u64| {
             let left = state.spending.left(budgets, &call.charge, unit)?;
-            Some(left.min(most.saturating_sub(needed)))
+            Some((left / sharing).min(most.saturating_sub(needed)))
         };
         let needed = call.amounts;
         let tokens = extra(Unit::Tokens, needed.tokens, most.tokens);
@@ -109,6 +127,21 @@ impl SharedSpending {
             (self.clone(), id)
         });
         ExtraReservation { allowance, held }
+    }
+}
+
+/// An attempt that shares the budgets of its flow with others.
+#[derive(Debug)]
+pub struct RunningSpender(SharedSpending, FlowId);
+
+impl Drop for RunningSpender {
+    fn drop(&mut self) {
+        if let Entry::Occupied(mut running) = self.0.state().running.entry(self.1) {
+            *running.get_mut() -= 1;
+            if *running.get() == 0 {
+                running.remove();
+            }
+        }
     }
 }
 
@@ -207,4 +240,58 @@ impl From<CallCost> for Amounts {
 pub struct CallCharge {
     pub charge: Charge,
     pub amounts: Amounts,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt as _;
+
+    #[test]
+    fn the_attempts_of_a_flow_share_what_a_budget_has_left() {
+        let budgets = Budgets {
+            own: vec!["30000 tokens per flow".parse().unwrap()],
+            shared: Vec::new(),
+        };
+        let cost = |tokens| CallCost {
+            tokens,
+            money: None,
+        };
+        let charge = Charge {
+            flow: FlowId::default(),
+            activation: manes_format::ids::ActivationId::default(),
+            agent: "a".to_owned(),
+            target: "default".to_owned(),
+            time_ns: 0,
+        };
+        let call = CallCharge {
+            charge,
+            amounts: cost(4_000).into(),
+        };
+        for (attempts, at_once) in [(1, 1), (4, 4)] {
+            let spending = SharedSpending::default();
+            let _running: Vec<_> = (0..attempts)
+                .map(|_| spending.share(FlowId::default()))
+                .collect();
+            let reserve = |_| {
+                spending
+                    .reserve(&budgets, &call, cost(32_000))
+                    .now_or_never()
+            };
+            let reserved: Vec<_> = (0..4).map_while(reserve).map(Result::unwrap).collect();
+            assert_eq!(reserved.len(), at_once);
+            assert!(
+                reserved
+                    .iter()
+                    .all(|extra| extra.allowance.tokens > Some(4_000))
+            );
+            assert!(
+                reserved
+                    .iter()
+                    .filter_map(|extra| extra.allowance.tokens)
+                    .sum::<u64>()
+                    <= 30_000
+            );
+        }
+    }
 }

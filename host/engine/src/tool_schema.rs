@@ -50,8 +50,11 @@ pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
         return Err("the arguments are not a JSON object".to_owned());
     }
     let written = serde_json::from_str(schema).unwrap_or_default();
-    let validator = jsonschema::validator_for(&written)
-        .or_else(|_| jsonschema::validator_for(&tidied(written)));
+    // OpenAPI's `nullable` is no error for a validator, which would ignore it.
+    let exact = jsonschema::validator_for(&written)
+        .ok()
+        .filter(|_| !schema.contains("\"nullable\""));
+    let validator = exact.or_else(|| jsonschema::validator_for(&tidied(written)).ok());
     let checked = validator.map_or(Ok(()), |validator| validator.validate(arguments));
     checked.map_err(|error| format!("{}: {error}", error.instance_path()))
 }
@@ -150,6 +153,11 @@ fn upgrade(keywords: &mut Map<String, Json>) {
         Some(name) => rename_type(name),
         None => {}
     }
+    if keywords.shift_remove("nullable") == Some(Json::Bool(true))
+        && let Some(name @ Json::String(_)) = keywords.get_mut("type")
+    {
+        *name = json!([name, "null"]);
+    }
     for (exclusive, bound) in [
         ("exclusiveMinimum", "minimum"),
         ("exclusiveMaximum", "maximum"),
@@ -221,10 +229,11 @@ mod tests {
                 "pair": { "type": "array", "items": [{ "type": "string" }] },
                 "other": { "type": "any", "$ref": "https://example.com/other.json" },
                 "short": "bool",
+        "note": { "type": "string", "nullable": true },
             },
         });
         let schema = schema.to_string();
-        let fits = json!({ "id": 1, "name": "a", "pair": ["a", 1], "other": 1, "short": true });
+        let fits = json!({ "id": 1, "name": "a", "pair": ["a", 1], "other": 1, "short": true, "note": null });
         assert_eq!(check(&schema, &fits), Ok(()));
         for wrong in [
             json!({}),

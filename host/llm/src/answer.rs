@@ -96,24 +96,33 @@ fn check(schema: &Json, text: &str) -> Result<String, String> {
         Ok(text)
     };
     let text = without_thoughts(text);
-    let parts = values(&text);
-    let Some(last) = parts.last().filter(|_| parse(&text).is_err()) else {
-        return matching(&text);
-    };
-    let mut found: Vec<String> = parts
-        .iter()
-        .filter_map(|part| matching(part).ok())
-        .collect();
-    found.dedup();
-    // A value at the end of the text is the answer, and those before it are drafts.
-    let is_at_end = text
-        .trim_end_matches(|c: char| c.is_whitespace() || c == '`')
-        .ends_with(last);
-    match found.as_slice() {
-        [only] if !is_at_end => Ok(only.clone()),
-        [_, _, ..] if !is_at_end => Err("the answer has several different JSON values".to_owned()),
-        _ => matching(last),
+    match parse(&text) {
+        Ok(_) => matching(&text),
+        Err(why) => matching(answer_in(&text, is_wrapped(schema)).ok_or(why)?),
     }
+}
+
+/// The JSON that a text presents as its answer: the last one on lines of its own, or at the end after a colon, or else the
+/// only one in its sentences. `None` if that is not clear.
+fn answer_in(text: &str, may_be_list: bool) -> Option<&str> {
+    let mut values = values(text);
+    values.retain(|(_, value, _)| may_be_list || value.starts_with('{'));
+    let is_presented = |(before, _, after): &&(&str, &str, &str)| {
+        let begins = before.is_empty()
+            || before.ends_with('\n')
+            || before.trim_end_matches("json").ends_with("```");
+        let ends = after
+            .lines()
+            .next()
+            .is_none_or(|rest| ["", "```"].contains(&rest.trim()));
+        (begins && ends) || (before.trim_end().ends_with(':') && ["", "."].contains(&after.trim()))
+    };
+    if let Some((_, value, _)) = values.iter().rfind(is_presented) {
+        return Some(value);
+    }
+    let (_, first, _) = values.first()?;
+    let is_clear = first.len() > 2 && values.iter().all(|(_, value, _)| value == first);
+    is_clear.then_some(first)
 }
 
 /// The text without reasoning in tags. A tag inside the JSON stays.
@@ -131,25 +140,31 @@ fn without_thoughts(text: &str) -> String {
     text
 }
 
-/// The objects and lists in a text that are not a part of another one, even of a broken one.
-fn values(text: &str) -> Vec<&str> {
-    let (mut found, mut rest) = (Vec::new(), text);
-    while let Some(from) = rest.find(['{', '[']).and_then(|at| rest.get(at..)) {
+/// The objects and lists in a text that are not a part of another one, even of a broken one. Each comes with the text before
+/// and after it.
+fn values(text: &str) -> Vec<(&str, &str, &str)> {
+    let (mut found, mut at) = (Vec::new(), 0);
+    while let Some(start) = text.get(at..).and_then(|rest| rest.find(['{', '['])) {
+        let (before, from) = text.split_at(at + start);
         let mut stream = serde_json::Deserializer::from_str(from).into_iter::<IgnoredAny>();
         let length = match stream.next() {
-            Some(Ok(_)) => {
-                found.extend(from.get(..stream.byte_offset()));
-                stream.byte_offset()
+            Some(Err(error)) if error.is_eof() => break,
+            // Everything up to the mistake belongs to the broken value.
+            Some(Err(error)) => {
+                let lines: usize = from
+                    .split_inclusive('\n')
+                    .take(error.line().saturating_sub(1))
+                    .map(str::len)
+                    .sum();
+                from.ceil_char_boundary((lines + error.column().saturating_sub(1)).max(1))
             }
-            _ if from
-                .trim_start_matches(['{', '[', ' ', '\n'])
-                .starts_with('"') =>
-            {
-                return Vec::new();
+            _ => {
+                let (value, after) = from.split_at(stream.byte_offset());
+                found.push((before, value, after));
+                value.len()
             }
-            _ => from.len() - from.trim_start_matches(['{', '[']).len(),
         };
-        rest = from.get(length..).unwrap_or_default();
+        at = before.len() + length.max(1);
     }
     found
 }
@@ -207,6 +222,8 @@ mod tests {
             "so {\"ok\":0} is wrong</think>```json\n{\"ok\":1}\n```",
             "Here it is [1]: {\"ok\":1}. Anything {else}?",
             "First {\"ok\":0}, but in the end:\n```\n{\"ok\":1}\n```",
+            "I need {\"ok\": true or false}.\n{\"ok\":1}",
+            "Draft: {\"ok\":0}. No. Final: {\"ok\":1}.",
             "{\"ok\":1}<think>or {\"ok\":0}</think>",
         ] {
             assert_eq!(check(&schema, text).as_deref(), Ok(r#"{"ok":1}"#), "{text}");
@@ -216,6 +233,15 @@ mod tests {
             "{\"a\": {\"ok\":1}, \"b",
         ] {
             assert!(check(&schema, unclear).is_err(), "{unclear}");
+        }
+        for unclear in [
+            "They are [1, 2]. I left out [3]",
+            "I cannot, so I do not return [] here.",
+        ] {
+            assert!(
+                check(&json!({ "type": "array" }), unclear).is_err(),
+                "{unclear}"
+            );
         }
         for exact in [r#"{"ok":"a </think> b"}"#, r#"{"ok":25000000000000000001}"#] {
             assert_eq!(check(&schema, exact).as_deref(), Ok(exact));

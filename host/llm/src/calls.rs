@@ -5,6 +5,7 @@
 
 use crate::types::ToolCall;
 use serde::de::IgnoredAny;
+use serde_json::Value as Json;
 use std::collections::HashSet;
 
 /// A part of a call. Each field may be missing.
@@ -38,6 +39,14 @@ pub(crate) struct CallAssembly {
 }
 
 impl OpenCall {
+    /// True if the server has only repeated `first`, which has the same number and name.
+    fn is_copy_of(&self, first: &Self) -> bool {
+        let parsed = |call: &Self| serde_json::from_str::<Json>(&call.arguments).ok();
+        let adds_nothing = || self.arguments.trim() == "{}" || parsed(self) == parsed(first);
+        // Without ids, nothing shows that two equal calls are one.
+        self.arguments.trim().is_empty() || (!first.id.is_empty() && adds_nothing())
+    }
+
     fn is_complete(&self) -> bool {
         self.arguments.trim_end().ends_with('}')
             && serde_json::from_str::<IgnoredAny>(&self.arguments).is_ok()
@@ -70,6 +79,9 @@ impl CallAssembly {
         let has_other_name = piece.name != call.name && self.tools.contains(&call.name);
         if has_other_id || has_other_name {
             self.add_whole(piece);
+        } else if call.arguments == "{}" && !piece.id.is_empty() && piece.id == call.id {
+            // The call was announced with empty arguments.
+            self.extend(place, piece);
         } else if call.is_complete() {
             let repeats = (piece.name == call.name).then_some(place);
             self.calls.push(OpenCall {
@@ -102,6 +114,11 @@ impl CallAssembly {
         numbered()
             .find(has_id)
             .or_else(|| numbered().next())
+            .or_else(|| {
+                latest()
+                    .find(has_id)
+                    .filter(|(_, call)| piece.name.is_empty() && !call.is_complete())
+            })
             .or_else(unfinished)
     }
 
@@ -139,9 +156,7 @@ impl CallAssembly {
     pub(crate) fn finish(self, turn: usize) -> Vec<(ToolCall, String)> {
         let is_real = |call: &&OpenCall| match call.repeats.and_then(|place| self.calls.get(place))
         {
-            Some(_) if call.arguments.trim().is_empty() => false,
-            // Without ids, nothing shows that the server has sent one call twice.
-            Some(first) => call.id.is_empty() || first.arguments != call.arguments,
+            Some(first) => !call.is_copy_of(first),
             None => !call.name.is_empty() || !call.arguments.trim().is_empty(),
         };
         let mut calls: Vec<&OpenCall> = self.calls.iter().filter(is_real).collect();
@@ -205,6 +220,13 @@ mod tests {
             // The call is sent again, its name comes in parts, or the pieces are counted.
             &[(Some(0), "a", pay, whole), (Some(0), "a", pay, whole)][..],
             &[(Some(0), "a", pay, whole), (Some(0), "a", pay, "")],
+            &[(Some(0), "a", pay, whole), (Some(0), "a", pay, "{}")],
+            &[(Some(0), "a", pay, "{}"), (Some(0), "a", pay, whole)],
+            &[
+                (Some(0), "a", pay, whole),
+                (Some(0), "", pay, r#"{"n": 1}"#),
+            ],
+            &[(Some(0), "a", pay, r#"{"n""#), (Some(1), "a", "", ":1}")],
             &[(Some(0), "a", "bank_", ""), (Some(0), "", "_pay", whole)],
             &[(Some(0), "a", pay, r#"{"n""#), (Some(1), "", "", ":1}")],
             &[(Some(0), "a", pay, "{}"), (Some(0), "", "", whole)],

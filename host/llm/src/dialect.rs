@@ -1,12 +1,21 @@
 //! The variant of a format that one server takes.
 //!
 //! Servers that share a format differ in details, and the name of a model does not tell them. So an endpoint begins with
-//! the likeliest variant. If the server refuses something that the host itself has chosen, the endpoint asks again
-//! without it, and remembers the variant that was answered. Settings of the manifest are never given up.
+//! the likeliest variant, and [`crate::concession`] changes it.
 
-use crate::error::EndpointError;
-use crate::formats::Format;
-use crate::prompt::Prompt;
+/// A format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    /// OpenAI's Chat Completions, which most servers speak.
+    Chat,
+    /// OpenAI's Responses API.
+    Responses,
+    Anthropic,
+    Gemini,
+    Ollama,
+    /// One of the formats that `genai` speaks for us.
+    Other,
+}
 
 /// Where the schema of an answer goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +41,7 @@ pub(crate) struct Dialect {
     /// The highest limit of an answer.
     pub(crate) max_tokens: u32,
     /// True if `max_tokens` does not depend on the length of the prompt.
-    limit_is_of_model: bool,
+    pub(crate) limit_is_of_model: bool,
     /// True if the model takes the pictures that tools return.
     pub(crate) sees_pictures: bool,
     /// True if the server takes requests to cache a prompt or to return encrypted reasoning.
@@ -72,77 +81,6 @@ impl Dialect {
             takes_hints: true,
             lacks_version: false,
         }
-    }
-
-    /// What to remember of a variant that was answered, if `known` was refused. The server may have refused only one
-    /// schema or one picture, or a limit that did not fit beside a long prompt. Later requests begin with them again.
-    pub(crate) const fn lasting(self, known: Self) -> Self {
-        Self {
-            schemas: known.schemas,
-            sees_pictures: known.sees_pictures,
-            max_tokens: if self.limit_is_of_model {
-                self.max_tokens
-            } else {
-                known.max_tokens
-            },
-            ..self
-        }
-    }
-
-    /// The variant to try after the server has refused `prompt`. `None` if the error has another cause.
-    pub(crate) fn after(self, error: &EndpointError, prompt: &Prompt) -> Option<Self> {
-        let status = error.status?;
-        let reason = error.reason.to_lowercase();
-        let says = |words: &[&str]| words.iter().any(|word| reason.contains(word));
-        // llama.cpp and Ollama refuse some requests with status 500.
-        let is_refusal = matches!(status, 400 | 402 | 404 | 413 | 415 | 422 | 500 | 501);
-        let mut next = self;
-        if !is_refusal {
-            return None;
-        } else if self.format == Format::Chat && says(&["/responses"]) {
-            next.format = Format::Responses;
-        } else if self.format == Format::Chat
-            && !self.counts_completion
-            && says(&[
-                "'max_completion_tokens' instead",
-                "use max_completion_tokens",
-                "use `max_completion_tokens`",
-            ])
-        {
-            next.counts_completion = true;
-        } else if prompt.has_tool_pictures()
-            && says(&["image", "vision", "multimodal", "multi-modal", "content"])
-        {
-            next.sees_pictures = false;
-        } else if self.takes_hints && says(&["cache_control", "encrypted"]) {
-            next.takes_hints = false;
-        } else if prompt.schema.is_some()
-            && says(&[
-                "schema",
-                "format",
-                "mime",
-                "json",
-                "grammar",
-                "output_config",
-            ])
-        {
-            next.schemas = match prompt.tools.is_empty() {
-                true => SchemaSupport::Never,
-                false => SchemaSupport::WithoutTools,
-            };
-        } else if prompt.limit.tokens > prompt.limit.least && says(&["token", "context", "length"])
-        {
-            // The message usually has the limit of the model. If it was the size of the context, the next one is lower.
-            let numbers = reason.split(|c: char| !c.is_ascii_digit());
-            let lower = prompt.limit.least..prompt.limit.tokens;
-            let named = numbers.filter_map(|number| number.parse().ok());
-            let named = named.filter(|number| lower.contains(number)).min();
-            next.max_tokens = named.unwrap_or(prompt.limit.least);
-            next.limit_is_of_model &= !says(&["context", "prompt", "input", "credit", "minute"]);
-        } else if self.format == Format::Anthropic && status == 404 && !says(&["model"]) {
-            next.lacks_version = true;
-        }
-        (next != self).then_some(next)
     }
 }
 

@@ -3,9 +3,11 @@
 //! Answers are streamed. So a server that stops in the middle is noticed early, and people see the text while
 //! it arrives.
 
-use crate::dialect::Dialect;
+mod other;
+
+use crate::dialect::{Dialect, Format};
 use crate::error::EndpointError;
-use crate::formats::{Format, Reader, WireRequest, other};
+use crate::formats::{Reader, WireRequest};
 use crate::frames::Frames;
 use crate::prompt::{Prompt, RequestSettings};
 use crate::received::{EndpointAnswer, Received};
@@ -14,7 +16,7 @@ use crate::types::Request;
 use genai::adapter::AdapterKind;
 use manes_engine::json_text::protected;
 use manes_runtime::manifest::{ModelSection, SecretValue};
-use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Proxy, Response, Url};
 use serde_json::{Map, Value as Json};
 use std::sync::{Mutex, PoisonError};
@@ -22,7 +24,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 /// The largest answer of a model. Models write much less.
-pub(crate) const ANSWER_BYTES_MAX: usize = 16 << 20;
+const ANSWER_BYTES_MAX: usize = 16 << 20;
 /// The largest stream. Each token of an answer can have an event of its own.
 const STREAM_BYTES_MAX: usize = 256 << 20;
 /// The part of an error's body that is read.
@@ -46,14 +48,14 @@ pub(crate) struct Credentials {
 
 /// The way to a server.
 #[derive(Debug)]
-pub(crate) struct Connection {
-    pub(crate) http: reqwest::Client,
+struct Connection {
+    http: reqwest::Client,
     base: Url,
-    pub(crate) key: Option<SecretValue>,
-    pub(crate) headers: HeaderMap,
-    pub(crate) extra_body: Map<String, Json>,
+    key: Option<SecretValue>,
+    headers: HeaderMap,
+    extra_body: Map<String, Json>,
     /// Longest pause in an answer.
-    pub(crate) stall: Duration,
+    stall: Duration,
 }
 
 /// A model on a server.
@@ -175,7 +177,7 @@ impl Endpoint {
 
 impl Connection {
     /// The address of a request. It keeps the query of the base, such as Azure's `api-version`.
-    pub(crate) fn address(&self, path: &str) -> Url {
+    fn address(&self, path: &str) -> Url {
         let mut address = self.base.clone();
         address.set_path(&format!(
             "{}/{path}",
@@ -185,7 +187,7 @@ impl Connection {
     }
 
     /// The address without the parts that may have a credential.
-    pub(crate) fn shown_address(&self) -> String {
+    fn shown_address(&self) -> String {
         format!(
             "{}{}",
             self.base.origin().ascii_serialization(),
@@ -243,8 +245,10 @@ impl Connection {
         answer: &mut Received,
         on_text: &(dyn Fn(&str) + Sync),
     ) -> Result<(), EndpointError> {
+        let kind = response.headers().get(CONTENT_TYPE);
+        let is_json = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
         let mut frames = Frames::default();
-        let mut size = 0;
+        let (mut size, mut is_document) = (0, false);
         while !answer.is_over {
             let next = self.within_stall(response.chunk());
             let bytes = match answer.ending {
@@ -258,13 +262,17 @@ impl Connection {
             };
             let Some(bytes) = bytes else {
                 let last = frames.finish();
-                return last.map_or(Ok(()), |frame| add(&frame, read, answer, on_text));
+                last.map_or(Ok(()), |frame| add(&frame, read, answer, on_text))?;
+                return match is_document && answer.bytes() == 0 && answer.ending.is_none() {
+                    true => Err(self.wrong_address("other data than a model's answer")),
+                    false => Ok(()),
+                };
             };
-            if size == 0 && bytes.trim_ascii_start().starts_with(b"<") {
-                let address = self.shown_address();
-                return Err(EndpointError::refused(format!(
-                    "{address} answers with a web page; check `url`"
-                )));
+            if size == 0 {
+                match bytes.trim_ascii_start().first() {
+                    Some(b'<') => return Err(self.wrong_address("a web page")),
+                    first => is_document = first == Some(&b'{') && is_json,
+                }
             }
             size += bytes.len();
             for frame in frames.push(&bytes) {
@@ -275,6 +283,13 @@ impl Connection {
             }
         }
         Ok(())
+    }
+
+    fn wrong_address(&self, content: &str) -> EndpointError {
+        EndpointError::refused(format!(
+            "{} answers with {content}; check `url`",
+            self.shown_address()
+        ))
     }
 
     async fn within_stall<T>(
@@ -317,7 +332,7 @@ fn add(
     Ok(())
 }
 
-pub(crate) fn too_large() -> EndpointError {
+fn too_large() -> EndpointError {
     EndpointError::interrupted("the answer is larger than 16 MiB")
 }
 

@@ -68,7 +68,7 @@ impl EndpointError {
 
     /// A response with another status than 200.
     pub(crate) fn from_response(status: u16, headers: &HeaderMap, body: &str) -> Self {
-        let body: Json = serde_json::from_str(body).unwrap_or_default();
+        let body = serde_json::from_str(body).unwrap_or_else(|_| Json::from(body.trim()));
         let body = body.get(0).unwrap_or(&body);
         let mut error = Self::from_body(status, body);
         error.retry_after = retry_after(headers).or(error.retry_after);
@@ -96,22 +96,27 @@ impl EndpointError {
             _ => None,
         });
         let status = number.filter(|code| (400..600).contains(code)).or(named);
-        Self::from_body(status.unwrap_or(500), event)
+        // LM Studio answers a wrong path with status 200.
+        let is_misplaced = message(event).contains("Unexpected endpoint");
+        Self::from_body(
+            status.unwrap_or(if is_misplaced { 404 } else { 500 }),
+            event,
+        )
     }
 
     fn from_body(status: u16, body: &Json) -> Self {
-        // Only the message is repeated, because the rest of a body can contain the request.
-        let paths = ["/error/message", "/message", "/error", "/detail"];
-        let message = paths.iter().find_map(|path| body.pointer(path)?.as_str());
+        let message = message(body);
         let details = body.pointer("/error/details").and_then(Json::as_array);
         let delay = details.into_iter().flatten().find_map(|detail| {
             seconds(detail.get("retryDelay")?.as_str()?.strip_suffix('s')?, 1.0)
         });
-        let mut error = Self::from_status(status, delay, message.unwrap_or_default());
+        let mut error = Self::from_status(status, delay, &message);
         let is_unpaid = |kind: &str| {
-            kind.starts_with("billing") || kind == "insufficient_quota" || kind.contains("balance")
+            ["billing", "_quota", "balance"]
+                .iter()
+                .any(|part| kind.contains(part))
         };
-        if kinds(body).any(is_unpaid) {
+        if kinds(body).any(is_unpaid) || message.to_lowercase().contains("insufficient balance") {
             error.may_pass = false;
         }
         error
@@ -124,7 +129,7 @@ impl EndpointError {
         }
         let causes = std::iter::successors(error.source(), |cause| (*cause).source());
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();
-        let is_wrong = ["not known", "No address", "certificate"];
+        let is_wrong = ["not known", "No address", "certificate", "corrupt message"];
         match is_wrong.iter().any(|words| cause.contains(words)) {
             true => Self::refused(format!("cannot connect to {address}: {cause}; check `url`")),
             false => Self::unavailable(format!(
@@ -147,6 +152,36 @@ impl EndpointError {
             self.reason.trim_end_matches(['.', ':', ' '])
         )
     }
+}
+
+/// The reason in a body. The rest is not repeated, because it can contain the request.
+fn message(body: &Json) -> String {
+    let paths = ["/error/message", "/message", "/error", "/detail", ""];
+    let first = paths.iter().find_map(|path| body.pointer(path)?.as_str());
+    let mut parts: Vec<String> = first
+        .filter(|text| !text.starts_with('<'))
+        .map(str::to_owned)
+        .into_iter()
+        .collect();
+    // OpenRouter has the body of the provider behind it.
+    if let Some(Json::String(inner)) = body.pointer("/error/metadata/raw") {
+        parts.push(message(
+            &serde_json::from_str(inner).unwrap_or_else(|_| Json::from(inner.as_str())),
+        ));
+    }
+    // Servers in Python list the invalid fields.
+    let fields = ["/detail", "/message/detail"]
+        .iter()
+        .find_map(|path| body.pointer(path)?.as_array());
+    for field in fields.into_iter().flatten() {
+        parts.extend(
+            field
+                .get("loc")
+                .zip(field.get("msg"))
+                .map(|(place, why)| format!("{place}: {why}")),
+        );
+    }
+    parts.join("; ")
 }
 
 /// The names that a body has for its error.
@@ -208,6 +243,21 @@ mod tests {
         let gemini = json!([{ "error": { "details": [{}, { "retryDelay": "20s" }] } }]);
         assert_eq!(wait(&[], gemini), Some(20_000));
         assert_eq!(wait(&[("retry-after", "-1")], json!({})), None);
+    }
+
+    #[test]
+    fn the_reason_is_found_in_each_form_of_a_body() {
+        for body in [
+            json!({ "detail": [{ "loc": ["body", "max_tokens"], "msg": "too high", "input": "secret" }] }),
+            json!({ "error": { "message": "Provider error", "metadata": { "raw": "{\"message\":\"max_tokens\"}" } } }),
+            json!("max_tokens is too high"),
+        ] {
+            let reason = response(400, &[], &body).reason;
+            assert!(
+                reason.contains("max_tokens") && !reason.contains("secret"),
+                "{reason}"
+            );
+        }
     }
 
     #[test]

@@ -4,10 +4,10 @@
 //! |---|---|
 //! | `provider` | answers the calls of agents |
 //! | `model` | one model: retries, fallbacks and time limits |
-//! | `cost` | prices, and the tokens that a budget leaves to an answer |
+//! | `model::cost` | prices, and the tokens that a budget leaves to an answer |
 //! | `endpoint` | one request to a server |
 //! | `service` | the providers that `uses` can name |
-//! | `dialect` | the details in which servers of one format differ |
+//! | `dialect`, `concession` | the details in which servers of one format differ |
 //! | `prompt`, `names`, `schema` | a request in the form that servers accept |
 //! | `formats` | the wire format of each provider |
 //! | `frames`, `received`, `calls` | an answer while it arrives |
@@ -25,7 +25,7 @@
 mod answer;
 mod breaker;
 mod calls;
-mod cost;
+mod concession;
 mod dialect;
 mod endpoint;
 mod error;

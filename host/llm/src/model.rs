@@ -1,8 +1,9 @@
 //! The models of a host: retries, fallbacks and time limits.
 
+mod cost;
+
 use crate::answer;
 use crate::breaker::Breaker;
-use crate::cost::{higher, is_within, left, sum};
 use crate::endpoint::Endpoint;
 use crate::error::EndpointError;
 use crate::prompt::{RequestSettings, TokenLimit};
@@ -10,6 +11,7 @@ use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
 use crate::schema;
 use crate::script::{self, Script};
 use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
+use cost::{higher, is_within, left, sum};
 use manes_engine::spending::{Allowance, CallCost, CostRange};
 use manes_runtime::manifest::{ModelPrice, ModelSection};
 use serde::Serialize;
@@ -343,14 +345,9 @@ impl Model {
             allowance.money = None;
         }
         if !is_within(call.cost, allowance) {
-            let last = call
-                .failed
-                .last()
-                .map(|failed| format!("{}; ", failed.reason));
-            let last = last.unwrap_or_default();
-            return Err(EndpointError::unavailable(format!(
-                "{last}earlier requests have used up what the budget grants to this call"
-            )));
+            return Err(EndpointError::unavailable(
+                "it was not asked, because earlier requests have used up what the budget grants to this call",
+            ));
         }
         let kept = share.kept.unwrap_or(CallCost::NOTHING);
         Ok(self.limit_within(request, left(allowance, sum(call.cost, kept))))

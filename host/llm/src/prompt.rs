@@ -1,8 +1,7 @@
 //! A request in the form that all formats are written from: with the names that servers accept, without empty
 //! messages, and with the schema in the place where the server takes it.
 
-use crate::dialect::{Dialect, SchemaSupport};
-use crate::formats::Format;
+use crate::dialect::{Dialect, Format, SchemaSupport};
 use crate::names::ToolNames;
 use crate::schema::{self, Strict};
 use crate::types::{Attachment, Message, Request, ToolCall, Turn};

@@ -74,6 +74,8 @@ pub(crate) struct Received {
     pub(crate) ending: Option<Ending>,
     /// True if the server has said that nothing follows.
     pub(crate) is_over: bool,
+    /// True if the reason for the end says that the answer has calls.
+    announces_calls: bool,
 }
 
 impl Received {
@@ -86,6 +88,7 @@ impl Received {
 
     /// Notes a reason. Some gateways end each stream with "stop", also after another reason.
     pub(crate) fn end(&mut self, reason: &str) {
+        self.announces_calls |= ["tool_calls", "tool_use", "function_call"].contains(&reason);
         if !reason.is_empty()
             && self
                 .ending
@@ -120,7 +123,7 @@ impl Received {
     /// # Errors
     /// The stream has ended before the answer.
     pub(crate) fn finish(mut self, prompt: &Prompt) -> Result<EndpointAnswer, EndpointError> {
-        let ending = match self.ending.take() {
+        let mut ending = match self.ending.take() {
             Some(Ending::Other(reason))
                 if ["error", "insufficient_system_resource"].contains(&&*reason) =>
             {
@@ -161,6 +164,9 @@ impl Received {
             }
             call.name = prompt.names.original(&call.name);
             turn.calls.push(call);
+        }
+        if self.announces_calls && turn.calls.is_empty() && ending == Ending::Complete {
+            ending = Ending::Other("calls of tools, although it has none".to_owned());
         }
         if !state.parts.is_empty() || !state.calls.is_empty() {
             turn.state = serde_json::to_string(&state).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! The providers that `uses` can name. `genai` knows their addresses and the variables with their credentials.
 
-use crate::formats::Format;
+use crate::dialect::Format;
 use genai::adapter::AdapterKind;
 use genai::{Client, ModelIden};
 

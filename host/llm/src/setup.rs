@@ -230,10 +230,20 @@ fn credentials(manifest: &Manifest, section: &ModelSection) -> Result<Credential
     let mut read = |value: &VariableValue| manifest.variable(value, &mut secrets);
     let headers = section.headers.iter();
     let headers = headers.map(|(name, value)| Ok((name.clone(), read(value)?)));
+    let headers = headers.collect::<Result<_, String>>()?;
+    let proxy = section.proxy.as_ref().map(read).transpose()?;
+    // A server repeats a token without the word before it, such as `Bearer`.
+    let tokens = secrets
+        .iter()
+        .filter_map(|secret| secret.reveal().rsplit_once(' '));
+    let tokens: Vec<SecretValue> = tokens
+        .map(|(_, token)| SecretValue::new(token.to_owned()))
+        .collect();
+    secrets.extend(tokens);
     Ok(Credentials {
         key,
-        headers: headers.collect::<Result<_, String>>()?,
-        proxy: section.proxy.as_ref().map(read).transpose()?,
+        headers,
+        proxy,
         secrets,
     })
 }

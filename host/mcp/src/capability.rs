@@ -51,13 +51,15 @@ impl ProviderFactory for McpCapability {
 
     fn instantiate<'a>(
         &'a self,
-        _guest: &'a GuestContext,
+        guest: &'a GuestContext,
         _agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
         let instance: Box<dyn Provider> = Box::new(McpInstance {
             connector: self.connector.clone(),
             interfaces: self.interfaces.clone(),
             accepted: self.accepted.clone(),
+            bytes_max: usize::try_from(guest.journal.subject().call_kib << 10)
+                .unwrap_or(usize::MAX),
             notes: None,
         });
         Box::pin(ready(Ok(instance)))
@@ -73,6 +75,8 @@ struct McpInstance {
     connector: Arc<Connector>,
     interfaces: BTreeMap<String, Interface>,
     accepted: Arc<ServerTools>,
+    /// The largest outcome that the agent takes.
+    bytes_max: usize,
     notes: Option<Json>,
 }
 
@@ -146,7 +150,7 @@ impl McpInstance {
             text,
             data,
             pictures,
-        } = ToolResult::new(result);
+        } = ToolResult::new(result, self.bytes_max);
         self.notes = (!pictures.is_empty()).then(|| json!({ PICTURES: pictures }));
         let cleaned = |text: String| self.connector.address.cleaned(&text);
         match is_error {

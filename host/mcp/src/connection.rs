@@ -1,10 +1,12 @@
 //! A connection to one MCP server.
 
+mod program;
+
 use crate::accepted::{AcceptedTool, ServerTools};
 use crate::http::{HttpClient, HttpError};
 use crate::lines::lines;
-use crate::program::{CLOSE_TIMEOUT, Program};
 use manes_runtime::manifest::{Manifest, McpSection, SecretValue};
+use program::{CLOSE_TIMEOUT, Program};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,
     Implementation, MetaObject, ProtocolVersion, RequestMetaObject,
@@ -75,9 +77,9 @@ fn refusal(error: ClientInitializeError) -> String {
 pub(crate) struct ServerAddress {
     pub(crate) name: String,
     pub(crate) section: McpSection,
-    pub(crate) folder: PathBuf,
+    folder: PathBuf,
     /// The variables of the program with their values.
-    pub(crate) variables: Vec<(String, SecretValue)>,
+    variables: Vec<(String, SecretValue)>,
     /// All credentials, to remove them from messages.
     secrets: Vec<SecretValue>,
     key: Option<SecretValue>,

@@ -3,7 +3,7 @@
 //! `rmcp` begins and ends sessions. Requests about tools are sent here, because the host has to know whether a failed
 //! call can have reached the tool, and has to read results with broken characters.
 
-use crate::lines::lines;
+use crate::lines::{lines, repair};
 use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
 use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage};
@@ -21,6 +21,14 @@ type Headers = HashMap<HeaderName, HeaderValue>;
 
 /// The largest body that is not a stream.
 const BODY_BYTES_MAX: usize = 64 << 20;
+/// The words with which servers refuse a session that they no longer know.
+const LOST_SESSION: [&str; 5] = [
+    "session id",
+    "session not found",
+    "unknown session",
+    "invalid session",
+    "not initialized",
+];
 
 #[derive(Debug, Clone)]
 pub(crate) struct HttpClient(pub(crate) reqwest::Client);
@@ -119,20 +127,24 @@ async fn read(
     {
         body.extend_from_slice(&line);
     }
-    let answer: Json = serde_json::from_slice(&body).unwrap_or_default();
+    let mut answer: Json = serde_json::from_slice(&body).unwrap_or_default();
+    repair(&mut answer);
     let is_own = answer.get("id") == Some(&id);
     let reason = answer
         .pointer("/error/message")
         .and_then(Json::as_str)
         .unwrap_or_default();
-    let is_about_session = !is_own || reason.to_lowercase().contains("session");
+    let is_about_session = !is_own
+        || LOST_SESSION
+            .iter()
+            .any(|words| reason.to_lowercase().contains(words));
     let answer = match status.as_u16() {
         // The specification demands 404 after a restart, but many servers answer with 400. `rmcp` begins a new session.
         404 if has_session => return Err(HttpError::SessionExpired),
         400 if has_session && is_about_session => return Err(HttpError::SessionExpired),
         _ if is_own => answer,
-        // The request has not reached the tool.
-        300..500 | 503 => {
+        // The request has not reached the tool. A gateway can send the other statuses after the tool has acted.
+        300..=407 | 413 | 415 | 422 | 429 => {
             let message = format!("the server answered with HTTP {status} {reason}");
             json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message.trim_end() } })
         }

@@ -17,7 +17,6 @@ mod connection;
 mod factory;
 mod http;
 mod lines;
-mod program;
 mod result;
 mod server;
 

@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
-use manes_engine::json_text::{protected, repaired};
+use manes_engine::json_text::{protected, repaired, without_nan};
+use rmcp::model::ContentBlock;
+use serde::Deserialize as _;
+use serde_json::{Value as Json, json};
 use std::io;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
@@ -24,12 +27,59 @@ pub(crate) fn lines(
             LINE_BYTES_MAX => return Err(io::Error::other("a message is larger than 64 MiB")),
             _ => {}
         }
-        let line = repaired(&line);
-        let line = match line.contains("\"structuredContent\"") {
-            true => protected(&line).into_owned(),
-            false => line.into_owned(),
-        };
+        let line = readable(&repaired(&line));
         Ok(Some((Bytes::from(line), from)))
     });
     lines.boxed()
+}
+
+/// A line of a program or of an event stream, in a form that `rmcp` reads. It would drop a message that it cannot read.
+fn readable(line: &str) -> String {
+    let (field, json) = line.split_at(if line.starts_with("data:") {
+        "data:".len()
+    } else {
+        0
+    });
+    let is_whole = json.contains("\"result\"");
+    let json = without_nan(json);
+    let json = if json.contains("\"structuredContent\"") {
+        protected(&json)
+    } else {
+        json.as_str().into()
+    };
+    match serde_json::from_str(&json).ok().filter(|_| is_whole) {
+        Some(mut message) => {
+            repair(&mut message);
+            format!("{field}{message}\n")
+        }
+        None => format!("{field}{json}"),
+    }
+}
+
+/// Gives each tool a schema, and turns each block of a result that the protocol does not have into a text.
+pub(crate) fn repair(message: &mut Json) {
+    for tool in items(message, "/result/tools").filter_map(Json::as_object_mut) {
+        if !tool.get("inputSchema").is_some_and(Json::is_object) {
+            tool.insert("inputSchema".to_owned(), json!({ "type": "object" }));
+        }
+    }
+    for block in items(message, "/result/content") {
+        if ContentBlock::deserialize(&*block).is_err() {
+            let kind = block.get("type").unwrap_or(&Json::Null);
+            let note = json!(format!("(a part of the type {kind} is left out)"));
+            let text = [Some(&*block), block.get("text")]
+                .into_iter()
+                .flatten()
+                .find(|text| text.is_string());
+            *block = json!({ "type": "text", "text": text.unwrap_or(&note) });
+        }
+    }
+}
+
+fn items<'a>(message: &'a mut Json, path: &str) -> impl Iterator<Item = &'a mut Json> + use<'a> {
+    message
+        .pointer_mut(path)
+        .and_then(Json::as_array_mut)
+        .into_iter()
+        .flatten()
 }

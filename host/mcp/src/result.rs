@@ -1,16 +1,21 @@
 //! The result of a tool in the form that agents and their models can use.
 
-use manes_engine::json_text::restored;
+use manes_engine::json_text::{protected, restored};
 use manes_engine::pictures::Picture;
 use rmcp::model::{CallToolResult, ContentBlock, ResourceContents};
 use serde_json::Value as Json;
 
-/// The kinds of pictures that all providers take.
-const PICTURE_TYPES: [&str; 4] = ["image/png", "image/jpeg", "image/gif", "image/webp"];
+/// The kinds of pictures that all providers take, with the beginning of their Base64.
+const PICTURE_TYPES: [(&str, &str); 4] = [
+    ("image/png", "iVBOR"),
+    ("image/jpeg", "/9j/"),
+    ("image/gif", "R0lGOD"),
+    ("image/webp", "UklGR"),
+];
 /// The size of all pictures in one result, in Base64. Anthropic takes no larger picture.
 const PICTURES_BYTES_MAX: usize = 5 << 20;
 
-/// A result without binary data.
+/// A result whose text has no binary data.
 #[derive(Debug, Default)]
 pub(crate) struct ToolResult {
     pub(crate) text: String,
@@ -21,97 +26,124 @@ pub(crate) struct ToolResult {
 }
 
 impl ToolResult {
-    pub(crate) fn new(result: CallToolResult) -> Self {
+    /// The structured result keeps its binary data if the whole result has at most `bytes_max`.
+    pub(crate) fn new(result: CallToolResult, bytes_max: usize) -> Self {
         let mut whole = Self::default();
-        let mut structured = result.structured_content;
-        let mut texts = Vec::new();
-        for block in result.content {
-            let (kind, data) = match block {
-                ContentBlock::Text(text) => {
-                    texts.push(text.text);
-                    continue;
-                }
-                ContentBlock::Image(image) => (image.mime_type, image.data),
-                ContentBlock::Audio(sound) => (sound.mime_type, sound.data),
-                ContentBlock::Resource(embedded) => match embedded.resource {
-                    ResourceContents::BlobResourceContents {
-                        mime_type, blob, ..
-                    } => (mime_type.unwrap_or_else(|| "binary data".to_owned()), blob),
-                    ResourceContents::TextResourceContents { uri, text, .. } => {
-                        texts.push(format!("{uri}:\n{text}"));
-                        continue;
-                    }
-                    _ => continue,
-                },
-                other => {
-                    texts.push(serde_json::to_string(&other).unwrap_or_default());
-                    continue;
-                }
-            };
-            let note = whole.add_binary(kind, &data);
-            // The official servers repeat their blocks in the structured result.
-            structured
-                .iter_mut()
-                .for_each(|value| replace(value, &data, &note));
-            texts.push(note);
-        }
+        let texts: Vec<String> = result
+            .content
+            .into_iter()
+            .map(|block| whole.text_of(block))
+            .collect();
         whole.text = texts.join("\n");
-        whole.data = structured
-            .as_ref()
-            .map(|value| restored(&value.to_string()).into_owned());
-        if let (Some(value), Some(data)) = (&structured, &whole.data)
-            && !is_in_text(value, &whole.text)
+        let Some(mut structured) = result.structured_content else {
+            return whole;
+        };
+        let written = |value: &Json| restored(&value.to_string()).into_owned();
+        let data = written(&structured);
+        whole.leave_out_binary(&mut structured);
+        // A server need not repeat the data as text, and many write only a sentence beside it. A text that is JSON stays so.
+        if serde_json::from_str::<Json>(&whole.text).is_err()
+            && (whole.text.trim().is_empty() || !is_in(&structured, &texts))
         {
-            whole.text = format!("{}\n{data}", whole.text).trim_start().to_owned();
+            whole.text = format!("{}\n{}", whole.text, written(&structured))
+                .trim_start()
+                .to_owned();
         }
+        let fits = whole.text.len() + data.len() < bytes_max;
+        whole.data = Some(if fits { data } else { written(&structured) });
         whole
     }
 
-    /// Returns the text that stands for data in Base64.
-    fn add_binary(&mut self, media_type: String, data: &str) -> String {
-        let known: usize = self.pictures.iter().map(|picture| picture.data.len()).sum();
-        if !PICTURE_TYPES.contains(&media_type.as_str()) || known + data.len() > PICTURES_BYTES_MAX
-        {
+    fn text_of(&mut self, block: ContentBlock) -> String {
+        match block {
+            ContentBlock::Text(text) => text.text,
+            ContentBlock::Image(image) => self.note(&image.mime_type, &image.data),
+            ContentBlock::Audio(sound) => self.note(&sound.mime_type, &sound.data),
+            ContentBlock::Resource(embedded) => match embedded.resource {
+                ResourceContents::BlobResourceContents {
+                    mime_type, blob, ..
+                } => self.note(mime_type.as_deref().unwrap_or("binary data"), &blob),
+                ResourceContents::TextResourceContents { uri, text, .. } => {
+                    format!("{uri}:\n{text}")
+                }
+                _ => "(a resource is left out)".to_owned(),
+            },
+            other => serde_json::to_string(&other).unwrap_or_default(),
+        }
+    }
+
+    /// Returns the text that stands for data in Base64, and keeps the data if it is a picture.
+    fn note(&mut self, label: &str, data: &str) -> String {
+        // Providers refuse a picture whose content has another type than its label.
+        let by_content = PICTURE_TYPES
+            .iter()
+            .find(|(_, begin)| label.starts_with("image/") && data.starts_with(begin));
+        let kind = by_content.or_else(|| {
+            PICTURE_TYPES
+                .iter()
+                .find(|(kind, _)| *kind == label && !data.is_empty())
+        });
+        let others = self.pictures.iter().filter(|picture| picture.data != data);
+        let size = others.map(|picture| picture.data.len()).sum::<usize>() + data.len();
+        let Some((media_type, _)) = kind.filter(|_| size <= PICTURES_BYTES_MAX) else {
             return format!(
-                "({} bytes of {media_type} are left out)",
+                "({} bytes of {label} are left out)",
                 data.trim_end_matches('=').len() * 3 / 4
             );
-        }
+        };
         let picture = Picture {
-            media_type,
+            media_type: (*media_type).to_owned(),
             data: data.to_owned(),
         };
         let reference = picture.reference();
-        self.pictures.push(picture);
+        if !self.pictures.contains(&picture) {
+            self.pictures.push(picture);
+        }
         reference
     }
-}
 
-fn replace(value: &mut Json, data: &str, note: &str) {
-    match value {
-        Json::String(text) if text == data && !data.is_empty() => note.clone_into(text),
-        Json::Array(items) => items.iter_mut().for_each(|item| replace(item, data, note)),
-        Json::Object(fields) => fields
-            .values_mut()
-            .for_each(|field| replace(field, data, note)),
-        _ => {}
-    }
-}
-
-/// True if a model would learn nothing from the structured result. A server need not repeat it as text, and many write only
-/// a sentence beside it.
-fn is_in_text(value: &Json, text: &str) -> bool {
-    fn has_values(value: &Json, text: &str) -> bool {
+    /// Replaces long texts in Base64. Servers repeat their blocks in the structured result, or have files only there.
+    fn leave_out_binary(&mut self, value: &mut Json) {
         match value {
-            Json::Null => true,
-            Json::String(part) => {
-                text.contains(part) || text.contains(restored(&value.to_string()).as_ref())
+            Json::Array(items) => items
+                .iter_mut()
+                .for_each(|item| self.leave_out_binary(item)),
+            Json::Object(fields) => {
+                let label = fields
+                    .get("mimeType")
+                    .and_then(Json::as_str)
+                    .unwrap_or("binary data")
+                    .to_owned();
+                for field in fields.values_mut() {
+                    match field {
+                        Json::String(text) if is_base64(text) => *text = self.note(&label, text),
+                        other => self.leave_out_binary(other),
+                    }
+                }
             }
-            Json::Array(items) => items.iter().all(|item| has_values(item, text)),
-            Json::Object(fields) => fields.values().all(|field| has_values(field, text)),
-            other => text.contains(&other.to_string()),
+            _ => {}
         }
     }
-    let is_same = || serde_json::from_str::<Json>(text).is_ok_and(|parsed| parsed == *value);
-    !text.trim().is_empty() && (is_same() || has_values(value, text))
+}
+
+/// True for a text that is too long to be a word or a token, and has only the characters of Base64.
+fn is_base64(text: &str) -> bool {
+    text.len() > 8_192
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
+}
+
+/// True if the blocks of a result have all parts of a value, as they do if an SDK has wrapped a text or a list.
+fn is_in(value: &Json, texts: &[String]) -> bool {
+    let is_equal = |text: &String| {
+        value == text
+            || serde_json::from_str::<Json>(&protected(text)).is_ok_and(|parsed| parsed == *value)
+    };
+    texts.iter().any(is_equal)
+        || match value {
+            Json::Array(items) => items.iter().all(|item| is_in(item, texts)),
+            Json::Object(fields) => fields.values().all(|field| is_in(field, texts)),
+            _ => false,
+        }
 }

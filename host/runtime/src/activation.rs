@@ -234,6 +234,8 @@ pub async fn execute(
         pictures,
         effects: EffectCounter::default(),
     };
+    let has_budgets = !subject.budgets.is_empty();
+    let _sharing = has_budgets.then(|| subject.shared.spending.share(subject.flow));
     let since = system.clock.monotonic_ns();
     let recorded_mib = deployment.limits.recorded_mib;
     let has_waited = task.begun.as_ref().is_some_and(|begun| {

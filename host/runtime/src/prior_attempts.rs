@@ -1,14 +1,15 @@
 //! What a new attempt learns from the records of the earlier attempts of its activation.
 
 use crate::attempt_record::AttemptRecord;
+use manes_engine::bodies::CallBody;
 use manes_engine::deploy::Deployment;
-use manes_engine::prior_calls::{PriorAttempt, PriorCalls};
+use manes_engine::prior_calls::{HAS_WRITTEN, PriorAttempt, PriorCalls};
 use manes_format::history::CallHistory;
-use manes_format::ids::{ActivationId, Digest};
+use manes_format::ids::ActivationId;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::Effect;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most interrupted attempts that do not count, in case the agent itself is the reason why its hosts stop.
 const UNCOUNTED_MAX: usize = 50;
@@ -23,11 +24,19 @@ pub(crate) fn calls(
     deployment: &Deployment,
 ) -> Result<PriorCalls, String> {
     let mut by_attempt: BTreeMap<u64, Vec<Entry>> = BTreeMap::new();
-    let mut answered: HashSet<Digest> = HashSet::new();
+    // The cause of an attempt's first call is its start.
+    let start_of = |calls: &[Entry]| calls.first()?.envelope.cause;
     for entry in records {
         let envelope = &entry.envelope;
         match (envelope.kind(), envelope.attempt) {
-            (RecordKind::Answer, _) => answered.extend(envelope.cause),
+            // A person has decided that later attempts need not follow the earlier ones.
+            (RecordKind::Answer, _)
+                if by_attempt
+                    .values()
+                    .any(|calls| start_of(calls) == envelope.cause) =>
+            {
+                by_attempt.clear();
+            }
             (RecordKind::Intent | RecordKind::Outcome, Some(number)) if number < attempt => {
                 by_attempt.entry(number).or_default().push(entry.clone());
             }
@@ -39,8 +48,20 @@ pub(crate) fn calls(
         let Some(first) = calls.first().cloned() else {
             continue;
         };
-        // The cause of an attempt's first call is its start.
-        let start = first.envelope.cause.unwrap_or_default();
+        let start = start_of(&calls).unwrap_or_default();
+        let has_note = |entry: &&Entry| {
+            let is_write = entry.envelope.effect == Some(Effect::Write.as_u64());
+            let body = entry
+                .body
+                .as_deref()
+                .filter(|_| is_write && entry.envelope.parent.is_none());
+            body.is_some_and(|body| CallBody::has_note(body, HAS_WRITTEN))
+        };
+        let have_written = calls
+            .iter()
+            .filter(has_note)
+            .filter_map(|entry| entry.envelope.call)
+            .collect();
         let record = AttemptRecord {
             calls,
             ..AttemptRecord::started(first)
@@ -56,7 +77,7 @@ pub(crate) fn calls(
             number,
             start,
             calls,
-            is_released: answered.contains(&start),
+            have_written,
         });
     }
     let imports = &deployment.component.imports;

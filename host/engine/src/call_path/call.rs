@@ -7,7 +7,7 @@ use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord, Journal, JournalAnswer, RootEvent};
 use crate::limits::{LimitKey, Limits};
-use crate::prior_calls::PriorCalls;
+use crate::prior_calls::{HAS_WRITTEN, PriorCalls};
 use crate::provider::{BASE, ProviderCall, ProviderFailure, ProviderSet, WASI, is_capability};
 use crate::quota::QuotaShare;
 use crate::scope::CallScope;
@@ -171,9 +171,8 @@ impl CallPath {
             self.count(classification.effect)?;
         }
         // Taken even if the attempt's own records answer, so that a resumed attempt is at the same place.
-        let before = self
-            .prior
-            .take(self.number, &function.id, &classification, &encoded);
+        let facts = (&self.classifier, &classification.facts);
+        let before = self.prior.take(&function.id, &args, facts);
         let decided = (&classification, &decision);
         // Steps 5 to 7: a replay takes the outcome from the record. A live call is performed
         // between its intent and its outcome.
@@ -543,6 +542,7 @@ impl CallPath {
             args,
         };
         let since = self.journal.system().clock.monotonic_ns();
+        let effects = self.journal.subject().effects.get();
         let performing = self.providers.call(&call.provider, provider_call);
         let result = if has_own_deadline {
             self.journal.without_deadline(performing).await
@@ -556,6 +556,10 @@ impl CallPath {
         call.notes = self.providers.notes(&call.provider);
         if let Some(notes) = &call.notes {
             self.journal.subject().pictures.add(notes);
+        }
+        let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
+        if has_failed && self.journal.subject().effects.get() > effects {
+            call.notes = Some(json!({ HAS_WRITTEN: true }));
         }
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));

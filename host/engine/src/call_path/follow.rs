@@ -26,7 +26,7 @@ impl CallPath {
     ) -> Result<Option<Value>, AbortReason> {
         let shape = function.signature.result.as_ref();
         let outcome = shape.map(|shape| decode(shape, result)).transpose()?;
-        self.prior.observe(outcome.as_ref());
+        let outcome = outcome.map(|outcome| self.prior.adopt(outcome, call.number));
         call.earlier = Some(self.prior.start());
         let end = CallEnd::Reused(outcome.as_ref());
         self.journal().outcome(&call, None, &end)?;

@@ -76,7 +76,9 @@ impl CallPath {
             PriorWrite::Unknown { leaf } => (leaf, UNKNOWN),
         };
         call.earlier = Some(leaf);
-        self.may_repeat(&function.id, call, classification, reason)?;
+        if !self.journal().is_released(call) {
+            self.may_repeat(&function.id, call, classification, reason)?;
+        }
         Ok(None)
     }
 

@@ -5,7 +5,7 @@ mod wit;
 pub use wit::{WitError, parse_wit};
 
 use manes_format::ids::{Digest, hash};
-use manes_format::value::FunctionType;
+use manes_format::value::{FunctionType, Shape};
 use manes_policy::function::{FunctionId, compatible};
 use std::collections::BTreeMap;
 
@@ -51,5 +51,20 @@ impl Interface {
             "wit",
             &[self.id().as_bytes(), lines.join("\n").as_bytes()],
         ))
+    }
+}
+
+/// The function that is recorded when the guest drops a resource.
+pub(crate) fn drop_function(resource: &str) -> InterfaceFunction {
+    let (interface, name) = resource.rsplit_once('/').unwrap_or(("", resource));
+    InterfaceFunction {
+        id: FunctionId {
+            interface: interface.to_owned(),
+            name: format!("[resource-drop]{name}"),
+        },
+        signature: FunctionType {
+            params: vec![("self".into(), Shape::Own(resource.to_owned()))],
+            result: None,
+        },
     }
 }

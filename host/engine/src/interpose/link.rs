@@ -2,10 +2,10 @@
 
 use super::convert::{HandlePassing, from_val, to_val};
 use super::typed::{AdapterVisitor, TypedParams, TypedResult, adapter};
-use crate::interface::{Interface, InterfaceFunction};
+use crate::interface::{Interface, InterfaceFunction, drop_function};
 use crate::store_data::{StoreData, limit_fuel_after_record};
-use manes_format::value::{FunctionType, Handle, Shape, Value};
-use manes_policy::function::{FunctionId, compatible};
+use manes_format::value::{Handle, Value};
+use manes_policy::function::compatible;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use wasmtime::component::types::ComponentItem;
@@ -118,21 +118,6 @@ pub fn link(
         }
     }
     Ok(())
-}
-
-/// The function that is recorded when the guest drops a resource.
-pub(crate) fn drop_function(resource: &str) -> InterfaceFunction {
-    let (interface, name) = resource.rsplit_once('/').unwrap_or(("", resource));
-    InterfaceFunction {
-        id: FunctionId {
-            interface: interface.to_owned(),
-            name: format!("[resource-drop]{name}"),
-        },
-        signature: FunctionType {
-            params: vec![("self".into(), Shape::Own(resource.to_owned()))],
-            result: None,
-        },
-    }
 }
 
 /// An imported function. Guests call it with typed values or through `Val`. Both ways lead to the

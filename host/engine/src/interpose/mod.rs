@@ -9,6 +9,5 @@ pub mod shape;
 mod typed;
 
 pub use convert::{HandlePassing, from_val, to_val};
-pub(crate) use link::drop_function;
 pub use link::link;
 pub use typed::{AdapterVisitor, TypedParams, TypedResult, adapter};

@@ -3,7 +3,7 @@
 //! Handles end with their attempt. So the calls that share handles form a group, and a later attempt gets the results
 //! of either all of them or none. It gets them if the earlier attempt has closed the resource in time.
 
-use super::ReadCall;
+use super::read::ReadCall;
 use crate::provider::BASE;
 use manes_format::value::{Handle, Shape, Value};
 use manes_policy::classifier::{CallFacts, Effect};
@@ -19,10 +19,21 @@ struct Group<'a> {
     open: HashSet<&'a Handle>,
 }
 
-/// The calls with handles that the record answers: by their number, the number of the first call in their group.
-/// `last` is the number of the last effect.
-pub(super) fn groups(calls: &[ReadCall], last: u64, grants: &Grants) -> HashMap<u64, u64> {
-    let mut answered = HashMap::new();
+const STATUS: &str = "[method]incoming-response.status";
+/// The errors of a request that has not reached its server.
+const UNSENT: [&str; 4] = [
+    "DNS-",
+    "destination-",
+    "connection-refused",
+    "connection-timeout",
+];
+
+/// The numbers of the calls with handles that the record answers. `last` is the number of the last effect.
+pub(super) fn answered(calls: &[ReadCall], last: u64, grants: &Grants) -> HashSet<u64> {
+    let is_file = |call: &ReadCall| is_about_files(&call.facts);
+    let (mut answered, mut grouped) = (HashSet::new(), HashSet::new());
+    // A file that is written again may need what the agent did after it opened the file, such as a rename.
+    let mut files_end = last + 1;
     for (first, group) in collect(calls) {
         let numbers: HashSet<u64> = group.numbers().collect();
         let end = group.numbers().max().unwrap_or_default();
@@ -38,11 +49,56 @@ pub(super) fn groups(calls: &[ReadCall], last: u64, grants: &Grants) -> HashMap<
         } else {
             end < last
         };
-        if is_in_time && group.is_complete() {
-            answered.extend(numbers.into_iter().map(|number| (number, first)));
+        let of_files = || group.calls.iter().filter(|call| is_file(call));
+        if is_in_time && group.is_complete() && (first < files_end || of_files().next().is_none()) {
+            answered.extend(&numbers);
+        } else if of_files().any(|call| call.recorded.effect == Effect::Write) {
+            files_end = files_end.min(first);
         }
+        grouped.extend(numbers);
     }
+    // The other calls about files use only a granted folder.
+    let others = calls
+        .iter()
+        .filter(|call| is_file(call))
+        .map(|call| call.recorded.number);
+    answered.extend(others.filter(|number| *number < files_end && !grouped.contains(number)));
     answered
+}
+
+fn is_about_files(facts: &CallFacts) -> bool {
+    match facts {
+        CallFacts::Many(all) => all.iter().any(is_about_files),
+        facts => matches!(facts, CallFacts::File { .. }),
+    }
+}
+
+/// The numbers of the calls that belong to requests which certainly had no effect: the server has refused them with a
+/// status from 400 to 499, or was not reached.
+pub(super) fn refused_requests(calls: &[ReadCall]) -> HashSet<u64> {
+    let is_refusal = |call: &&ReadCall| match (call.recorded.function.name.as_str(), &call.returned)
+    {
+        (STATUS, Some(Value::U16(status))) => (400..500).contains(status),
+        ("[method]future-incoming-response.get", Some(outcome)) => {
+            let outcome = outcome.to_string();
+            UNSENT.iter().any(|error| outcome.contains(error))
+        }
+        _ => false,
+    };
+    // Requests that were polled together are one group.
+    let is_refused = |group: &Group<'_>| {
+        group
+            .calls
+            .iter()
+            .copied()
+            .filter(|call| is_refusal(call))
+            .count()
+            >= group.requests().count().max(1)
+    };
+    let groups = collect(calls).into_values().filter(is_refused);
+    groups
+        .flat_map(|group| group.numbers().collect::<Vec<_>>())
+        .collect()
 }
 
 /// The groups, by the number of their first call.
@@ -93,17 +149,22 @@ impl Group<'_> {
         self.open.is_empty() && self.calls.iter().all(has_returned)
     }
 
+    /// The calls that send a request.
+    fn requests(&self) -> impl Iterator<Item = &&ReadCall> {
+        let calls = self.calls.iter();
+        calls.filter(|call| {
+            call.recorded.effect == Effect::Write && matches!(call.facts, CallFacts::Http { .. })
+        })
+    }
+
     /// True for a request that is left to `on-unknown`. The response may be the reason for the retry, so the agent gets
     /// a new one if the request has failed or is safe to repeat.
     fn is_sent_again(&self, grants: &Grants) -> bool {
-        let is_request = |call: &&&ReadCall| {
-            call.recorded.effect == Effect::Write && matches!(call.facts, CallFacts::Http { .. })
-        };
         let has_succeeded = |call: &&ReadCall| {
-            call.recorded.function.name == "[method]incoming-response.status"
+            call.recorded.function.name == STATUS
                 && matches!(call.returned, Some(Value::U16(..400)))
         };
-        self.calls.iter().find(is_request).is_some_and(|request| {
+        self.requests().any(|request| {
             grants.on_unknown(&request.facts) == OnUnknown::Repeat
                 || !self.calls.iter().any(has_succeeded)
         })

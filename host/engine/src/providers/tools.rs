@@ -247,11 +247,16 @@ impl ToolInstance {
         let key = call.key.unwrap_or_default().to_string();
         let args = [tool.to_owned(), arguments, key].map(Value::String);
         let effects = self.guest.journal.subject().effects.get();
+        // The host does not see what native code has done.
+        let is_component =
+            |server: &Arc<dyn ProviderFactory>| server.identity().component.is_some();
+        let is_component = self.servers.get(server).is_some_and(is_component);
         let outcome = match self.serve(server, &call, "call-tool", args.into()).await {
             // After an effect, an error would be wrong: the model might call the tool again.
             Err(ref failure)
-                if self.guest.journal.subject().effects.get() == effects
-                    && let Some(why) = defect(&failure) =>
+                if is_component
+                    && self.guest.journal.subject().effects.get() == effects
+                    && let Some(why) = defect(failure) =>
             {
                 // An instance cannot be entered after a trap.
                 self.instances.remove(server);

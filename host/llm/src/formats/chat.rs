@@ -25,6 +25,16 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
             }
         }
     }
+    // Gateways pass this request on to Anthropic, which caches nothing without it.
+    if prompt.model.starts_with("anthropic/") && prompt.dialect.takes_hints {
+        let marked = if prompt.tools.is_empty() { 1 } else { 2 };
+        let mut all = messages.iter_mut();
+        [all.next(), all.next_back()]
+            .into_iter()
+            .take(marked)
+            .flatten()
+            .for_each(cache_up_to);
+    }
     let limit = match prompt.dialect.counts_completion {
         true => "max_completion_tokens",
         false => "max_tokens",
@@ -42,6 +52,13 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         "stream_options": { "include_usage": true },
     });
     WireRequest::new("chat/completions", body, read)
+}
+
+fn cache_up_to(message: &mut Json) {
+    if let Some(content @ Json::String(_)) = message.get_mut("content") {
+        *content =
+            json!([{ "type": "text", "text": content, "cache_control": { "type": "ephemeral" } }]);
+    }
 }
 
 /// The schema of an answer with its name. It is strict if it can be.
@@ -104,23 +121,9 @@ fn assistant(turn: &SentTurn) -> Json {
 
 #[expect(clippy::unnecessary_wraps, reason = "all readers have one type")]
 fn read(answer: &mut Received, chunk: &Json) -> Result<(), EndpointError> {
-    if let Some(usage) = chunk.get("usage") {
-        let cached = count(usage, "/prompt_tokens_details/cached_tokens");
-        let reasoning = count(usage, "/completion_tokens_details/reasoning_tokens");
-        let output = count(usage, "/completion_tokens");
-        let tokens = Usage {
-            input: count(usage, "/prompt_tokens"),
-            cached: cached.max(count(usage, "/prompt_cache_hit_tokens")),
-            cache_write: count(usage, "/prompt_tokens_details/cache_write_tokens"),
-            // The output usually includes the reasoning. It cannot if it is smaller.
-            output: if reasoning > output {
-                reasoning.saturating_add(output)
-            } else {
-                output
-            },
-            cost: None,
-        };
-        answer.count(tokens, count(usage, "/total_tokens"));
+    // Groq and Moonshot have places of their own.
+    for usage in ["/x_groq/usage", "/choices/0/usage", "/usage"].map(|path| chunk.pointer(path)) {
+        read_usage(answer, usage.unwrap_or(&Json::Null));
     }
     // Further choices are other answers to the same request.
     let Some(choice) = list(chunk, "/choices")
@@ -129,17 +132,51 @@ fn read(answer: &mut Received, chunk: &Json) -> Result<(), EndpointError> {
     else {
         return Ok(());
     };
-    match (choice.get("delta"), choice.get("message")) {
-        (Some(delta @ Json::Object(_)), _) => read_message(answer, delta, false),
-        // A server that cannot stream sends the whole message.
-        (_, Some(message)) if answer.bytes() == 0 => read_message(answer, message, true),
-        _ => {}
+    if let Some(delta) = choice.get("delta") {
+        read_message(answer, delta);
+    }
+    // A server that cannot stream sends the whole message.
+    if let Some(message) = choice.get("message").filter(|_| answer.bytes() == 0) {
+        read_message(answer, message);
     }
     answer.end(text(choice, "/finish_reason"));
     Ok(())
 }
 
-fn read_message(answer: &mut Received, message: &Json, is_whole: bool) {
+fn read_usage(answer: &mut Received, usage: &Json) {
+    let highest = |paths: &[&str]| {
+        paths
+            .iter()
+            .map(|path| count(usage, path))
+            .max()
+            .unwrap_or_default()
+    };
+    let reasoning = count(usage, "/completion_tokens_details/reasoning_tokens");
+    let output = count(usage, "/completion_tokens");
+    let tokens = Usage {
+        input: count(usage, "/prompt_tokens"),
+        cached: highest(&[
+            "/prompt_tokens_details/cached_tokens",
+            "/prompt_cache_hit_tokens",
+            "/cached_tokens",
+        ]),
+        cache_write: highest(&[
+            "/prompt_tokens_details/cache_write_tokens",
+            "/prompt_tokens_details/cache_creation_tokens",
+            "/cache_creation_input_tokens",
+        ]),
+        // The output usually includes the reasoning. It cannot if it is smaller.
+        output: if reasoning > output {
+            reasoning.saturating_add(output)
+        } else {
+            output
+        },
+        cost: None,
+    };
+    answer.count(tokens, count(usage, "/total_tokens"));
+}
+
+fn read_message(answer: &mut Received, message: &Json) {
     answer.text += text(message, "/content");
     for part in list(message, "/content") {
         answer.text += text(part, "/text");
@@ -154,7 +191,11 @@ fn read_message(answer: &mut Received, message: &Json, is_whole: bool) {
     for detail in list(message, "/reasoning_details") {
         add_detail(answer, detail);
     }
-    for call in list(message, "/tool_calls") {
+    // Old servers have one call, outside the list.
+    let single = message.get("function_call").filter(|call| call.is_object());
+    let single = single.map(|function| json!({ "function": function }));
+    let mut named = Vec::new();
+    for call in list(message, "/tool_calls").iter().chain(&single) {
         let index = call.get("index");
         let piece = CallPiece {
             index: index.and_then(|index| index.as_i64().or_else(|| index.as_str()?.parse().ok())),
@@ -163,7 +204,10 @@ fn read_message(answer: &mut Received, message: &Json, is_whole: bool) {
             arguments: &arguments(call.pointer("/function/arguments")),
             signature: text(call, "/extra_content/google/thought_signature"),
         };
-        match is_whole {
+        // Two entries of one list that would be taken for the same call are two calls.
+        let is_further = !piece.name.is_empty() && named.contains(&index);
+        named.extend((!piece.name.is_empty()).then_some(index));
+        match is_further {
             true => answer.calls.add_whole(piece),
             false => answer.calls.add(piece),
         }

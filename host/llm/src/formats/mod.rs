@@ -7,27 +7,13 @@ mod anthropic;
 mod chat;
 mod gemini;
 mod ollama;
-pub(crate) mod other;
 mod responses;
 
+use crate::dialect::Format;
 use crate::error::EndpointError;
 use crate::prompt::Prompt;
 use crate::received::Received;
 use serde_json::Value as Json;
-
-/// A format.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Format {
-    /// OpenAI's Chat Completions, which most servers speak.
-    Chat,
-    /// OpenAI's Responses API.
-    Responses,
-    Anthropic,
-    Gemini,
-    Ollama,
-    /// One of the formats that `genai` speaks for us.
-    Other,
-}
 
 /// A request in one format.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 9] = [
+    let tested: [(&str, Test); 11] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -21,10 +21,18 @@ fn every_fixture_has_its_test() -> Result<()> {
             "echo-two",
             crate::capabilities::grants::a_capability_uses_another_one_under_its_own_grant,
         ),
+        ("fragile", || {
+            crate::models::results::a_model_reads_why_a_tool_has_crashed_and_calls_it_again();
+            Ok(())
+        }),
         (
             "hostile",
             crate::hostile::a_guest_that_only_computes_is_stopped,
         ),
+        ("payer", || {
+            crate::models::retries::an_operator_decides_about_an_attempt_that_departs_from_the_record();
+            Ok(())
+        }),
         ("relay", the_relay_passes_its_event_on),
         ("remember", crate::memory::the_fixture_reads_its_steps),
         (

@@ -82,6 +82,21 @@ fn an_incomplete_answer_is_an_error_that_names_its_cause() {
     let response =
         json!({ "status": "incomplete", "incomplete_details": { "reason": "max_output_tokens" } });
     let cases = [
+        (
+            "openai",
+            Reply::chat(&[half()], "tool_calls"),
+            "it has none",
+            1,
+        ),
+        (
+            "github_copilot",
+            Reply::events(&[
+                json!({ "choices": [{ "delta": half() }] }).to_string(),
+                "[DONE]".to_owned(),
+            ]),
+            "without a reason",
+            1,
+        ),
         ("openai", Reply::chat(&[half()], "length"), "max_tokens", 1),
         (
             "openai",

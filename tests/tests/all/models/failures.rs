@@ -68,6 +68,14 @@ fn an_error_that_stays_is_shown_at_once_and_not_retried() {
         json!({ "error": { "message": "You exceeded your quota", "code": "insufficient_quota" } });
     for (reply, words) in [
         (
+            Reply::json(200, json!({ "status": "ok" })),
+            ["other data", "`url`"],
+        ),
+        (
+            Reply::error(402, "No tokens are left"),
+            ["No tokens", "account"],
+        ),
+        (
             Reply::error(401, "Incorrect API key"),
             ["Incorrect API key", "credential"],
         ),
@@ -121,6 +129,10 @@ fn reasoning_and_writes_to_the_cache_cost_money() {
     let gemini = Reply::events(&[
         json!({ "candidates": [{ "finishReason": "MAX_TOKENS" }], "usageMetadata": usage }),
     ]);
+    let usage = json!({ "prompt_tokens": 500, "completion_tokens": 900 });
+    let groq = Reply::events(&[
+        json!({ "choices": [{ "finish_reason": "length" }], "x_groq": { "usage": usage } }),
+    ]);
     for (uses, reply, more, cost) in [
         ("anthropic/m", claude.clone(), "", 4 + 5000 + 100 + 200),
         (
@@ -130,6 +142,7 @@ fn reasoning_and_writes_to_the_cache_cost_money() {
             4 + 8000 + 100 + 200,
         ),
         ("gemini/m", gemini, "", 40 + 40_000),
+        ("groq/m", groq, "", 2_000 + 9_000),
     ] {
         let model = Mock::new(move |_| reply.clone());
         let price = format!("price = {{ input = 4, cached = 1, output = 10{more} }}");

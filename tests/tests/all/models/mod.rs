@@ -14,7 +14,7 @@ mod mcp;
 mod mcp_server;
 pub(crate) mod mock;
 mod requests;
-mod results;
+pub(crate) mod results;
 pub(crate) mod retries;
 mod secrets;
 mod server;

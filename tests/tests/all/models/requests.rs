@@ -189,6 +189,27 @@ fn a_server_with_other_rules_gets_requests_that_it_takes() {
 }
 
 #[test]
+fn the_default_limit_is_lowered_for_a_rate_limit_but_not_after_a_passing_error() {
+    let model = Mock::new(
+        |request| match (request.number, request.body["max_tokens"].as_u64()) {
+            (0, _) => Reply::error(500, "failed to refresh upstream token"),
+            (_, Some(30_000..)) => Reply::error(
+                429,
+                "Request too large on tokens per min (TPM): Limit 30000",
+            ),
+            _ => Reply::say("Hello."),
+        },
+    );
+    ask(&clerk(&[&model.section("")]), "x").ok();
+    let limits: Value = model
+        .requests()
+        .iter()
+        .map(|request| request.body["max_tokens"].clone())
+        .collect();
+    assert_eq!(limits, json!([32_000, 32_000, 4096]));
+}
+
+#[test]
 fn a_section_sets_the_query_headers_proxy_effort_and_further_fields() {
     let proxy = Mock::new(|_| Reply::say("Hello."));
     let section = format!(

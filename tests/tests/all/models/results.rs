@@ -15,6 +15,9 @@ fn a_model_gets_the_whole_result_without_binary_data() {
     let blob = "QUJD".repeat(100_000);
     let resource = json!({ "type": "resource", "resource": { "uri": "file:///a", "mimeType": "application/zip", "blob": blob } });
     let cases = [
+        (r#"{"content":[{"type":"text","text":"120 done"}],"structuredContent":{"bad":12,"mean":NaN}}"#.to_owned(), "120 done\n{\"bad\":12,\"mean\":null}"),
+        (r#"{"content":[{"type":"chart"},{"type":"text","text":"a"}]}"#.to_owned(), "(a part of the type \"chart\" is left out)\na"),
+        (json!({ "content": [], "structuredContent": { "file": blob } }).to_string(), r#"{"file":"(300000 bytes of binary data are left out)"}"#),
         (
             r#"{"content":[],"structuredContent":{"n":25000000000000000001}}"#.to_owned(),
             r#"{"n":25000000000000000001}"#,
@@ -34,8 +37,8 @@ fn a_model_gets_the_whole_result_without_binary_data() {
             "cut \u{fffd}",
         ),
         (
-            json!({ "content": [resource], "structuredContent": { "blob": blob } }).to_string(),
-            "(300000 bytes of application/zip are left out)",
+            json!({ "content": [resource], "structuredContent": { "blob": blob, "mimeType": "application/zip" } }).to_string(),
+            "(300000 bytes of application/zip are left out)\n{\"blob\":\"(300000 bytes of application/zip are left out)\",\"mimeType\":\"application/zip\"}",
         ),
     ];
     let (results, next) = (cases.clone(), AtomicUsize::new(0));
@@ -98,7 +101,7 @@ fn a_picture_reaches_a_model_that_takes_it_also_after_an_approval() {
 #[test]
 fn a_tool_with_a_sloppy_schema_is_usable() {
     let schema = json!({ "properties": { "n": { "type": "int", "required": true }, "tags": { "type": "array" } } });
-    let listed = json!([{ "name": "get", "inputSchema": schema }]);
+    let listed = json!([{ "name": "get", "inputSchema": schema }, { "name": "other" }]);
     let tools =
         Mock::new(move |request| mcp(request, &listed, &|_| json!({ "content": [] }).to_string()));
     let model = Mock::calling("x__get", r#"{"n":1}"#);
@@ -149,6 +152,35 @@ fn a_server_that_restarts_is_connected_again_and_one_that_is_down_is_unavailable
 }
 
 #[test]
+fn an_error_of_a_gateway_does_not_prove_that_a_tool_has_done_nothing() {
+    for (status, is_own, reason) in [
+        (503, false, "its outcome is unknown"),
+        (400, true, "checkout session"),
+    ] {
+        let listed = json!([{ "name": "get", "inputSchema": { "type": "object" } }]);
+        let tools = Mock::new(move |request| {
+            let id = is_own.then_some(&request.body["id"]);
+            let error =
+                json!({ "code": -32000, "message": "charged, but the checkout session is open" });
+            let mut reply = match request.body["method"] == "tools/call" {
+                true => Reply::json(
+                    status,
+                    json!({ "jsonrpc": "2.0", "id": id, "error": error }),
+                ),
+                false => mcp(request, &listed, &|_| String::new()),
+            };
+            reply.headers += "mcp-session-id: 1\r\n";
+            reply
+        });
+        let desk = Desk::new(&format!("{ASKS}{}", tools.server("x")));
+        Cmd::manes(&desk)
+            .args(["run", "ask", "{}"])
+            .refuses(3, &[reason]);
+        assert_eq!(tools.calls().len(), 1);
+    }
+}
+
+#[test]
 fn a_server_that_cannot_start_shows_its_last_lines_without_credentials() {
     let command =
         r#"command = ["sh", "-c", "echo starting >&2; echo the token $TOKEN has expired >&2"]"#;
@@ -169,7 +201,7 @@ fn a_server_that_cannot_start_shows_its_last_lines_without_credentials() {
 }
 
 #[test]
-fn a_model_reads_why_a_tool_has_crashed_and_calls_it_again() {
+pub(crate) fn a_model_reads_why_a_tool_has_crashed_and_calls_it_again() {
     let component = crate::cli::desk::component("fragile");
     let files = tempfile::tempdir().expect("a folder");
     let toolbox = format!(

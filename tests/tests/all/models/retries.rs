@@ -1,33 +1,28 @@
 //! Retries of real agents. `tests/sim/decisions.rs` has each kind of failure at each call.
 
 use super::mock::{Mock, Reply, clerk};
-use crate::cli::cmd::Cmd;
+use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up, component};
 use serde_json::{Value, json};
-use std::collections::HashSet;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A model calls a tool that writes, is unavailable, and is cut off in the next attempt. No agent may ask for the call again,
 /// or use half of an answer. `project` has the golden programs, already built.
 pub(crate) fn no_language_decides_again(desk: &Desk, project: &Path, agents: &[&str]) {
-    let failed = std::sync::Mutex::new(HashSet::new());
+    let is_busy = Arc::new(AtomicBool::new(false));
+    let fails = is_busy.clone();
     let model = Mock::new(move |request| match request.results().first() {
         _ if request.text.contains("Greet") => Reply::say("Good day"),
         None => Reply::call(
             "toolbox__add",
             format!(r#"{{"a":{},"b":9007199254740993}}"#, request.number),
         ),
-        Some(result)
-            if failed
-                .lock()
-                .expect("no panic")
-                .insert((*result).to_owned()) =>
-        {
-            Reply {
-                headers: "retry-after: 9000\r\n".to_owned(),
-                ..Reply::error(503, "busy")
-            }
-        }
+        Some(_) if fails.swap(false, Ordering::SeqCst) => Reply {
+            headers: "retry-after: 9000\r\n".to_owned(),
+            ..Reply::error(503, "busy")
+        },
         Some(_) => Reply::chat(&[json!({ "content": "The sum" })], "length"),
     });
     let tools = Mock::tools(&["add"], |call| {
@@ -43,15 +38,22 @@ pub(crate) fn no_language_decides_again(desk: &Desk, project: &Path, agents: &[&
     .expect("written");
     let manes = |arguments: &[&str]| Cmd::bare(desk).inside(project).args(arguments);
     let up = Up::ready(manes(&["up"]));
-    // A model gets no requests after five failures in a row, and the SDKs wait for half a minute.
     let mut running = Vec::new();
     for agent in agents {
+        // The program in Go panics at each error, so it has no second attempt.
+        is_busy.store(*agent != "go", Ordering::SeqCst);
         let run = manes(&["run", agent, r#"{"name":"Ada"}"#]).start();
-        crate::cli::cmd::until("the first failure", || {
-            run.errors().contains("will try again").then_some(())
+        let errors = until("the first failure", || {
+            Some(run.errors()).filter(|errors| errors.contains("openai/m"))
         });
+        assert_eq!(
+            errors.contains("will try again"),
+            *agent != "go",
+            "{errors}"
+        );
         running.push(run);
     }
+    // The SDKs wait for half a minute.
     for (agent, run) in agents.iter().zip(running) {
         let ran = run.end(agent);
         assert!(
@@ -128,15 +130,10 @@ fn run_twice(grants: &str, mut script: Value) -> (Desk, Value) {
 
 #[test]
 fn a_request_or_a_file_that_was_finished_is_not_written_again() {
-    let server = Mock::new(|request| {
-        Reply::json(
-            if request.line.contains("busy") {
-                503
-            } else {
-                200
-            },
-            "{}",
-        )
+    let server = Mock::new(|request| match request.line.split_whitespace().nth(1) {
+        Some("/busy") => Reply::json(503, "{}"),
+        Some("/stale") => Reply::json(412, "{}"),
+        _ => Reply::json(200, "{}"),
     });
     let grants = format!(
         "http = [\"* http://{}/\"]\ndirectories = [{{ host = \"files\", guest = \"/files\", access = \"read-write\" }}]",
@@ -166,4 +163,81 @@ fn a_request_or_a_file_that_was_finished_is_not_written_again() {
     // The response may have been the reason for the retry, so it is not used again.
     let (_, view) = run_twice(&grants, json!([request("POST", "busy")]));
     assert_eq!(view["activations"][1]["status"], "unknown", "{view}");
+    // A request that was refused has changed nothing, so the agent reads again what it needs for the next one.
+    let before = server.requests().len();
+    run_twice(
+        &grants,
+        json!([request("GET", "doc"), request("PUT", "stale")]),
+    );
+    assert_eq!(server.requests().len(), before + 4);
+}
+
+#[test]
+fn a_retry_leaves_the_files_as_the_first_attempt_left_them() {
+    let grants = "directories = [{ host = \"files\", guest = \"/f\", access = \"read-write\" }]";
+    let step =
+        |name: &str, path: &str, more: &str| json!(["must", [name, format!("/f/{path}"), more]]);
+    let logs = json!(["while-attempt", 1, ["say", 3]]);
+    for script in [
+        json!([
+            step("write", "a", "old"),
+            step("remove", "a", ""),
+            step("write", "a", "x")
+        ]),
+        json!([step("write", "t", "x"), step("rename", "t", "/f/a")]),
+        json!([
+            ["read", "/f/a"],
+            logs,
+            step("append", "a", "x"),
+            step("mkdir", "d", "")
+        ]),
+    ] {
+        let (desk, view) = run_twice(grants, script);
+        assert_eq!(
+            (&view["status"], &view["activations"][1]["status"]),
+            (&json!("done"), &json!("done")),
+            "{view}"
+        );
+        assert_eq!(
+            std::fs::read_to_string(desk.folder().join("files/a")).expect("a file"),
+            "x"
+        );
+    }
+}
+
+#[test]
+pub(crate) fn an_operator_decides_about_an_attempt_that_departs_from_the_record() {
+    let bank = Mock::obliging(&["rate", "pay", "mail"]);
+    let desk = Arc::new(Desk::new(""));
+    let operator = desk.clone();
+    let model = Mock::new(move |request| {
+        if request.number == 1 {
+            // The entry on which the payment was based changes.
+            Cmd::manes(&operator)
+                .args(["memory", "set", "shared/bills", "1"])
+                .ok();
+        }
+        Reply::say(&format!("wording {}", request.number))
+    });
+    desk.write_manifest(&format!(
+        "results = [\"paid\"]\n[agent.payer]\ncomponent = {:?}\nsubscribe = [\"bill\"]\npublish = [\"paid\"]\n\
+         models = [\"default\"]\ntools = [\"bank/*\"]\nmemory = [\"shared/*\"]\n{}{}reads = [\"rate\"]",
+        component("payer"),
+        model.section(""),
+        bank.server("bank")
+    ));
+    let up = desk.up();
+    let manes = |arguments: &[&str]| Cmd::manes(&desk).args(arguments);
+    let payments = || {
+        bank.calls()
+            .iter()
+            .filter(|call| call.starts_with("pay"))
+            .count()
+    };
+    manes(&["run", "bill"]).refuses(6, &["(bank/pay) was not made", "manes answer"]);
+    assert_eq!(payments(), 1);
+    let open = manes(&["answer"]).json();
+    manes(&["answer", open[0]["id"].as_str().expect("an id"), "repeat"]).ok();
+    assert_eq!(payments(), 2);
+    up.terminate();
 }

@@ -173,6 +173,7 @@ fn a_cloud_event_counts_once_and_loses_its_envelope_only_if_the_manifest_says_so
         ("shop.order", "a", 1),
         ("shop.order", "a", 1),
         ("shop.order", "a", 2),
+        ("shop.order", "a", 2),
         ("other", "b", 3),
     ] {
         writer.publish(

@@ -1,6 +1,6 @@
 //! The price of requests, and the number of tokens that a budget leaves to an answer.
 
-use crate::model::Model;
+use super::Model;
 use crate::prompt::TokenLimit;
 use crate::types::{Request, Usage};
 use manes_engine::spending::{Allowance, CallCost};
@@ -16,7 +16,7 @@ const TOKENS_PER_SECOND: u64 = 250;
 
 impl Model {
     /// The limit of an answer if no budget lowers it.
-    pub(crate) fn limit(&self, request: &Request) -> TokenLimit {
+    pub(super) fn limit(&self, request: &Request) -> TokenLimit {
         let (least, tokens) = self.section.max_tokens();
         let asked = request.max_tokens.unwrap_or(u32::MAX);
         TokenLimit {
@@ -27,7 +27,7 @@ impl Model {
 
     /// The limit of an answer whose request may cost `left`. It does not fall below the least one, which the call path
     /// has reserved.
-    pub(crate) fn limit_within(&self, request: &Request, left: Allowance) -> TokenLimit {
+    pub(super) fn limit_within(&self, request: &Request, left: Allowance) -> TokenLimit {
         let TokenLimit { tokens, least } = self.limit(request);
         let (mut low, mut high) = (least, tokens);
         while low < high {
@@ -40,7 +40,7 @@ impl Model {
         TokenLimit { tokens: low, least }
     }
 
-    pub(crate) fn cost(&self, usage: &Usage) -> CallCost {
+    pub(super) fn cost(&self, usage: &Usage) -> CallCost {
         CallCost {
             tokens: usage.input.saturating_add(usage.output),
             money: self.price.map(|price| money(&price, usage)),
@@ -48,7 +48,7 @@ impl Model {
     }
 
     /// The most that one request can cost, if its answer has at most `tokens`.
-    pub(crate) fn most(&self, request: &Request, tokens: u32) -> CallCost {
+    pub(super) fn most(&self, request: &Request, tokens: u32) -> CallCost {
         self.cost(&Usage {
             input: request.bytes() / TOKEN_BYTES_MIN,
             output: tokens.into(),
@@ -57,7 +57,7 @@ impl Model {
     }
 
     /// The most that a request can have cost whose answer broke off after `time`.
-    pub(crate) fn most_after(
+    pub(super) fn most_after(
         &self,
         request: &Request,
         limit: TokenLimit,
@@ -71,21 +71,21 @@ impl Model {
     }
 }
 
-pub(crate) fn sum(a: CallCost, b: CallCost) -> CallCost {
+pub(super) fn sum(a: CallCost, b: CallCost) -> CallCost {
     CallCost {
         tokens: a.tokens.saturating_add(b.tokens),
         money: a.money.zip(b.money).map(|(a, b)| a.saturating_add(b)),
     }
 }
 
-pub(crate) fn higher(a: CallCost, b: CallCost) -> CallCost {
+pub(super) fn higher(a: CallCost, b: CallCost) -> CallCost {
     CallCost {
         tokens: a.tokens.max(b.tokens),
         money: a.money.zip(b.money).map(|(a, b)| a.max(b)),
     }
 }
 
-pub(crate) fn is_within(cost: CallCost, allowance: Allowance) -> bool {
+pub(super) fn is_within(cost: CallCost, allowance: Allowance) -> bool {
     allowance.tokens.is_none_or(|tokens| cost.tokens <= tokens)
         && allowance
             .money
@@ -93,7 +93,7 @@ pub(crate) fn is_within(cost: CallCost, allowance: Allowance) -> bool {
 }
 
 /// The part of an allowance that `cost` does not need.
-pub(crate) fn left(allowance: Allowance, cost: CallCost) -> Allowance {
+pub(super) fn left(allowance: Allowance, cost: CallCost) -> Allowance {
     Allowance {
         tokens: allowance.tokens.map(|all| all.saturating_sub(cost.tokens)),
         money: allowance

@@ -1,7 +1,7 @@
 //! The formats that only `genai` speaks, such as those of Bedrock, Vertex and Cohere.
 
+use super::{ANSWER_BYTES_MAX, Connection, too_large};
 use crate::calls::CallPiece;
-use crate::endpoint::{ANSWER_BYTES_MAX, Connection, too_large};
 use crate::error::EndpointError;
 use crate::prompt::{Entry, Part, Prompt, SentTurn, StatePart, pictures_of};
 use crate::received::{Ending, Received};
@@ -18,7 +18,7 @@ use manes_runtime::manifest::SecretValue;
 use tokio::time::timeout;
 
 /// Sends a request, and adds its answer to `answer`.
-pub(crate) async fn send(
+pub(super) async fn send(
     (connection, kind): (&Connection, AdapterKind),
     prompt: &Prompt,
     answer: &mut Received,
@@ -209,13 +209,15 @@ fn read_end(answer: &mut Received, end: StreamEnd) {
         cost: None,
     };
     answer.count(counted, tokens(usage.total_tokens));
-    answer.ending = Some(match end.captured_stop_reason {
-        Some(StopReason::MaxTokens(_)) => Ending::Length,
-        Some(StopReason::ContentFilter(_)) => Ending::Filtered,
-        Some(StopReason::Other(reason)) => Ending::named(&reason),
-        // `genai` does not pass on the reason for each provider.
-        _ => Ending::Complete,
+    answer.ending = end.captured_stop_reason.map(|reason| match reason {
+        StopReason::MaxTokens(_) => Ending::Length,
+        StopReason::ContentFilter(_) => Ending::Filtered,
+        StopReason::Other(reason) => Ending::named(&reason),
+        StopReason::Completed(_) | StopReason::ToolCall(_) | StopReason::StopSequence(_) => {
+            Ending::Complete
+        }
     });
+    answer.is_over = true;
 }
 
 /// Describes an error of `genai` without the request. Its own texts can contain the request.

@@ -1,6 +1,6 @@
 //! The program of a server that the host starts.
 
-use crate::connection::ServerAddress;
+use super::ServerAddress;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::collections::VecDeque;
 use std::process::Stdio;
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// Time for a server to end after its input was closed, and after SIGTERM.
-pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const TERMINATE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of lines of standard error that an error repeats, and the number of characters in each.
 const LINES_MAX: usize = 8;
@@ -23,7 +23,7 @@ const LAST_LINES_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The program of a server, with all processes that it has started.
 #[derive(Debug)]
-pub(crate) struct Program {
+pub(super) struct Program {
     child: Child,
     /// The last lines of its standard error, without credentials.
     lines: watch::Receiver<VecDeque<String>>,
@@ -31,7 +31,7 @@ pub(crate) struct Program {
 
 impl Program {
     /// Starts the program in a process group of its own. Returns it with its output and input.
-    pub(crate) fn start(
+    pub(super) fn start(
         address: &ServerAddress,
     ) -> Result<(Self, ChildStdout, ChildStdin), String> {
         let (program, arguments) = address.section.command.split_first().ok_or("no command")?;
@@ -60,7 +60,7 @@ impl Program {
     }
 
     /// Adds the last lines of standard error to the reason of a failure. Programs say there why they cannot work.
-    pub(crate) async fn explain(&self, why: String) -> String {
+    pub(super) async fn explain(&self, why: String) -> String {
         let mut lines = self.lines.clone();
         let _is_running = timeout(LAST_LINES_TIMEOUT, lines.wait_for(|_| false))
             .await
@@ -73,7 +73,7 @@ impl Program {
     }
 
     /// Waits for the end of a program whose input is closed. Then sends SIGTERM, and at last SIGKILL.
-    pub(crate) async fn end(mut self) {
+    pub(super) async fn end(mut self) {
         if timeout(CLOSE_TIMEOUT, self.child.wait()).await.is_err() {
             self.signal(Signal::TERM);
             // Afterwards, the program is killed when it is dropped.

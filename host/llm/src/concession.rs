@@ -1,0 +1,101 @@
+//! What the host gives up if a server refuses a request.
+//!
+//! If the server refuses something that the host itself has chosen, the endpoint asks again without it. Settings of the
+//! manifest are never given up.
+
+use crate::dialect::{Dialect, Format, SchemaSupport};
+use crate::error::EndpointError;
+use crate::prompt::Prompt;
+
+impl Dialect {
+    /// What to remember of a variant that was answered, if `known` was refused. The server may have refused only one
+    /// schema or one picture, or a limit that did not fit beside a long prompt. Later requests begin with them again.
+    pub(crate) const fn lasting(self, known: Self) -> Self {
+        Self {
+            schemas: known.schemas,
+            sees_pictures: known.sees_pictures,
+            max_tokens: if self.limit_is_of_model {
+                self.max_tokens
+            } else {
+                known.max_tokens
+            },
+            ..self
+        }
+    }
+
+    /// The variant to try after the server has refused `prompt`. `None` if the error has another cause.
+    pub(crate) fn after(self, error: &EndpointError, prompt: &Prompt) -> Option<Self> {
+        let status = error.status?;
+        let reason = error.reason.to_lowercase();
+        let words: Vec<&str> = reason.split(|c: char| !c.is_ascii_alphanumeric()).collect();
+        let says = |any: &[&str]| any.iter().any(|word| words.contains(word));
+        let is_refusal = matches!(status, 400 | 404 | 413 | 415 | 422);
+        // llama.cpp and Ollama refuse what a model cannot do with status 500.
+        let is_unsupported = is_refusal
+            || (matches!(status, 500 | 501)
+                && says(&["support", "supported", "unsupported", "cannot", "missing"]));
+        let is_too_long = match status {
+            // An account or a rate limit may have room for a shorter answer.
+            402 => says(&["afford", "fewer"]),
+            429 => reason.contains("too large") || says(&["tpm"]),
+            _ => {
+                is_refusal
+                    && (says(&[
+                        "tokens",
+                        "token",
+                        "maxtokens",
+                        "maxoutputtokens",
+                        "context",
+                        "length",
+                    ]) || (status != 404 && reason.ends_with(": ")))
+            }
+        };
+        let is_chat = is_refusal && self.format == Format::Chat;
+        let mut next = self;
+        if is_chat && reason.contains("/responses") {
+            next.format = Format::Responses;
+        } else if is_chat
+            && !self.counts_completion
+            && reason.contains("max_completion_tokens")
+            && says(&["use", "instead"])
+        {
+            next.counts_completion = true;
+        } else if is_unsupported
+            && prompt.has_tool_pictures()
+            && says(&[
+                "image",
+                "images",
+                "vision",
+                "multimodal",
+                "modal",
+                "content",
+            ])
+        {
+            next.sees_pictures = false;
+        } else if is_refusal && self.takes_hints && says(&["cache", "encrypted"]) {
+            next.takes_hints = false;
+        } else if is_unsupported
+            && prompt.schema.is_some()
+            && says(&["schema", "format", "mime", "json", "grammar", "structured"])
+        {
+            next.schemas = match prompt.tools.is_empty() {
+                true => SchemaSupport::Never,
+                false => SchemaSupport::WithoutTools,
+            };
+        } else if is_too_long && prompt.limit.tokens > prompt.limit.least {
+            // The message usually has the limit of the model. If it was the size of the context, the next one is lower.
+            let lower = prompt.limit.least..prompt.limit.tokens;
+            let named = words.iter().filter_map(|word| word.parse().ok());
+            let named = named
+                .filter(|number| lower.contains(number) && status != 429)
+                .min();
+            next.max_tokens = named.unwrap_or(prompt.limit.least);
+            next.limit_is_of_model &= status != 402
+                && !says(&["context", "prompt", "input", "inputs"])
+                && (status != 429 || says(&["large"]));
+        } else if self.format == Format::Anthropic && status == 404 && !says(&["model"]) {
+            next.lacks_version = true;
+        }
+        (next != self).then_some(next)
+    }
+}
