@@ -65,15 +65,17 @@ impl Dialect {
             format => format,
         };
         let is_old_gemini = model.starts_with("gemini-1") || model.starts_with("gemini-2");
+        // A server for open models enforces a schema with a grammar, which leaves no way to write a call. llama.cpp
+        // reports no error then, and the model invents the result of the tool.
+        let has_grammar =
+            matches!(format, Format::Chat | Format::Ollama) && version.is_none() && !is_o_series;
         Self {
             format,
-            schemas: match format == Format::Ollama || is_old_gemini {
+            schemas: match has_grammar || is_old_gemini {
                 true => SchemaSupport::WithoutTools,
                 false => SchemaSupport::Always,
             },
-            hides_schemas: matches!(format, Format::Chat | Format::Ollama)
-                && version.is_none()
-                && !is_o_series,
+            hides_schemas: has_grammar,
             counts_completion: is_openai || is_o_series || version >= Some((5, 0)),
             max_tokens: u32::MAX,
             limit_is_of_model: true,
@@ -100,6 +102,15 @@ fn version(name: &str) -> Option<(u32, u32)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_schema_does_not_keep_an_open_model_from_its_tools() {
+        let schemas = |model| Dialect::guess(Format::Chat, model, false).schemas;
+        assert_eq!(schemas("gpt-4o"), SchemaSupport::Always);
+        for model in ["qwen3", "gpt-oss-20b"] {
+            assert_eq!(schemas(model), SchemaSupport::WithoutTools, "{model}");
+        }
+    }
 
     #[test]
     fn current_models_of_openai_use_the_responses_api() {

@@ -161,7 +161,7 @@ fn ollama_sees_the_schema() {
 
 #[test]
 fn a_server_with_other_rules_gets_requests_that_it_takes() {
-    let requests = round("openai/old", |request| match &request.body {
+    let requests = round("openai/gpt-4", |request| match &request.body {
         body if body.get("max_tokens").is_some() => Reply::error(
             400,
             "'max_tokens' is not supported. Use 'max_completion_tokens' instead.",
