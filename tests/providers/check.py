@@ -94,7 +94,8 @@ def responses(body, calls):
 def anthropic(body, calls):
     typed(MessageCreateParamsStreaming, body)
     blocks = [{"type": "thinking", "thinking": "Hm.", "signature": "s"}, {"type": "redacted_thinking", "data": "d"}]
-    blocks += [{"type": "tool_use", "id": "c", "name": TOOL, "input": {}} if calls else {"type": "text", "text": ANSWER}]
+    call = {"type": "tool_use", "id": "c", "name": TOOL, "input": {}}
+    blocks.append(call if calls else {"type": "text", "text": ANSWER})
     listed = [{"type": "content_block_start", "index": at, "content_block": block} for at, block in enumerate(blocks)]
     delta = {"stop_reason": "tool_use" if calls else "end_turn"}
     listed.append({"type": "message_delta", "delta": delta, "usage": {"output_tokens": 1}})
@@ -124,8 +125,9 @@ def ollama(body, calls):
 
 def mcp(message):
     schema = {"properties": {"kind": {"type": "str"}, "tags": {"type": "array"}}}
+    server = {"name": "shop", "version": "1"}
     result = {
-        "initialize": {"protocolVersion": "2025-06-18", "capabilities": {}, "serverInfo": {"name": "s", "version": "1"}},
+        "initialize": {"protocolVersion": "2025-06-18", "capabilities": {}, "serverInfo": server},
         "tools/list": {"tools": [{"name": "stock", "description": "The stock", "inputSchema": schema}]},
         "tools/call": {"content": [{"type": "image", "mimeType": "image/png", "data": "cGljdHVyZQ=="}]},
     }

@@ -177,7 +177,8 @@ pub(crate) enum CliCommand {
     /// List calls that need an approval and writes that need a decision, show one, or answer
     #[command(
         after_help = "A call needs an approval if its grant ends in `ask`. A write with an unknown \
-            outcome needs a decision if its grant has on-unknown = \"ask\".\n\
+            outcome needs a decision if its grant has on-unknown = \"ask\". So does a retry that \
+            departs from the attempt that has already written something.\n\
             Example: manes answer\n         \
             manes answer 7c1e yes\n         \
             manes answer 7c1e no --reason 'wrong month'"

@@ -50,6 +50,7 @@ pub(crate) struct Credentials {
 #[derive(Debug)]
 struct Connection {
     http: reqwest::Client,
+    has_proxy: bool,
     base: Url,
     key: Option<SecretValue>,
     headers: HeaderMap,
@@ -111,6 +112,7 @@ impl Endpoint {
             dialect: Mutex::new(Dialect::guess(service.format(), &service.model, is_openai)),
             connection: Connection {
                 http,
+                has_proxy: credentials.proxy.is_some(),
                 base,
                 key: credentials.key,
                 headers,
@@ -298,7 +300,11 @@ impl Connection {
     ) -> Result<T, EndpointError> {
         let result = timeout(self.stall, step).await;
         let result = result.map_err(|_| EndpointError::silent(self.stall))?;
-        result.map_err(|error| EndpointError::from_transport(&error, &self.shown_address()))
+        result.map_err(|error| self.failure(&error))
+    }
+
+    fn failure(&self, error: &reqwest::Error) -> EndpointError {
+        EndpointError::from_transport(error, &self.shown_address(), self.has_proxy)
     }
 }
 

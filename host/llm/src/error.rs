@@ -123,17 +123,29 @@ impl EndpointError {
     }
 
     /// A request that has failed below HTTP. `address` has no credentials.
-    pub(crate) fn from_transport(error: &reqwest::Error, address: &str) -> Self {
+    pub(crate) fn from_transport(error: &reqwest::Error, address: &str, has_proxy: bool) -> Self {
         if !error.is_connect() {
             return Self::interrupted("the connection was lost");
         }
         let causes = std::iter::successors(error.source(), |cause| (*cause).source());
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();
-        let is_wrong = ["not known", "No address", "certificate", "corrupt message"];
+        let is_wrong = [
+            "not known",
+            "No address",
+            "certificate",
+            "corrupt message",
+            "proxy authorization",
+        ];
+        let (keys, running) = match has_proxy {
+            true => ("`proxy` and `url`", "are the `proxy` and the server"),
+            false => ("`url`", "is the server"),
+        };
         match is_wrong.iter().any(|words| cause.contains(words)) {
-            true => Self::refused(format!("cannot connect to {address}: {cause}; check `url`")),
+            true => Self::refused(format!(
+                "cannot connect to {address}: {cause}; check {keys}"
+            )),
             false => Self::unavailable(format!(
-                "cannot connect to {address}; is the server running? ({cause})"
+                "cannot connect to {address}; {running} running? ({cause})"
             )),
         }
     }
@@ -143,6 +155,7 @@ impl EndpointError {
         let advice = match self.status {
             _ if self.may_pass => return self.reason.clone(),
             Some(401 | 403) => "the credential of the model",
+            Some(407) => "`proxy` in the section of the model",
             Some(402 | 429) => "the account at the provider",
             Some(300..=399 | 404 | 405) => "`uses` and `url` in the section of the model",
             _ => return self.reason.clone(),

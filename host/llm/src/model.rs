@@ -324,7 +324,13 @@ impl Model {
                 reason: error.reason.clone(),
                 wait_ms: if repeats { wait_ms } else { 0 },
             });
-            tracing::warn!(model = self.name, "{}", error.with_advice().escape_debug());
+            let (model, advice) = (&self.name, error.with_advice());
+            if error.may_pass || share.kept.is_none() {
+                tracing::warn!(model, "{}", advice.escape_debug());
+            } else {
+                // The fallback would hide a mistake in the section. Each command shows warnings about the manifest.
+                tracing::warn!(target: "manes::manifest", model, "{}", advice.escape_debug());
+            }
             if !repeats {
                 return Err(error);
             }

@@ -218,10 +218,16 @@ impl Prompt {
                     .pictures
                     .iter()
                     .filter(|_| self.dialect.sees_pictures);
+                let mut text = if is_empty { NOTHING } else { &result.text }.to_owned();
+                if !result.pictures.is_empty() && !self.dialect.sees_pictures {
+                    text.push_str(
+                        "\n(the pictures are left out, because the server has refused them)",
+                    );
+                }
                 let result = SentResult {
                     id: result.id.clone(),
                     tool: call.map(|call| call.name.clone()).unwrap_or_default(),
-                    text: if is_empty { NOTHING } else { &result.text }.to_owned(),
+                    text,
                     pictures: pictures.cloned().collect(),
                 };
                 match self.entries.last_mut() {

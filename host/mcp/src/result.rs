@@ -14,6 +14,8 @@ const PICTURE_TYPES: [(&str, &str); 4] = [
 ];
 /// The size of all pictures in one result, in Base64. Anthropic takes no larger picture.
 const PICTURES_BYTES_MAX: usize = 5 << 20;
+/// A longer text in Base64 is binary data, and no word or token.
+const TOKEN_BYTES_MAX: usize = 8_192;
 
 /// A result whose text has no binary data.
 #[derive(Debug, Default)]
@@ -85,7 +87,8 @@ impl ToolResult {
         });
         let others = self.pictures.iter().filter(|picture| picture.data != data);
         let size = others.map(|picture| picture.data.len()).sum::<usize>() + data.len();
-        let Some((media_type, _)) = kind.filter(|_| size <= PICTURES_BYTES_MAX) else {
+        let Some((media_type, _)) = kind.filter(|_| size <= PICTURES_BYTES_MAX && is_base64(data))
+        else {
             return format!(
                 "({} bytes of {label} are left out)",
                 data.trim_end_matches('=').len() * 3 / 4
@@ -116,7 +119,9 @@ impl ToolResult {
                     .to_owned();
                 for field in fields.values_mut() {
                     match field {
-                        Json::String(text) if is_base64(text) => *text = self.note(&label, text),
+                        Json::String(text) if text.len() > TOKEN_BYTES_MAX && is_base64(text) => {
+                            *text = self.note(&label, text)
+                        }
                         other => self.leave_out_binary(other),
                     }
                 }
@@ -126,12 +131,10 @@ impl ToolResult {
     }
 }
 
-/// True for a text that is too long to be a word or a token, and has only the characters of Base64.
+/// True for a text that has only the characters of Base64.
 fn is_base64(text: &str) -> bool {
-    text.len() > 8_192
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
+    text.bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
 }
 
 /// True if the blocks of a result have all parts of a value, as they do if an SDK has wrapped a text or a list.

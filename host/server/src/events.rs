@@ -266,8 +266,11 @@ async fn outcome(
         WaitEnd::TimeLimit => waiting::agents(host).await?,
         WaitEnd::Ended | WaitEnd::NeedsAnswer => Vec::new(),
     };
-    waiting.extend(waiting::answers(&flow));
-    waiting.extend(waiting::retries(&flow));
+    // The last attempt still names its next step after a person has given up or cancelled it.
+    if end != WaitEnd::Ended {
+        waiting.extend(waiting::answers(&flow));
+        waiting.extend(waiting::retries(&flow));
+    }
     Ok(FlowOutcome {
         ended: end == WaitEnd::Ended,
         needs_answer: end == WaitEnd::NeedsAnswer,

@@ -14,7 +14,7 @@ use wasip2::http::types::{
     ErrorCode, Fields, IncomingBody, IncomingResponse, Method, OutgoingBody, OutgoingRequest,
     Scheme,
 };
-use wasip2::io::streams::StreamError;
+use wasip2::io::streams::{OutputStream, StreamError};
 
 /// Bytes of an answer that one call reads at most.
 const READ_BYTES: u64 = 1 << 20;
@@ -28,8 +28,23 @@ impl Guest for HttpClient {
             .body()
             .map_err(|()| invalid("the request has no body"))?;
         let answer = outgoing_handler::handle(outgoing, None).map_err(|error| failed(&error))?;
-        write(&body, &request.body)?;
-        OutgoingBody::finish(body, None).map_err(|error| failed(&error))?;
+        let written = match request.body.as_slice() {
+            [] => Ok(()),
+            bytes => {
+                let stream = body.write();
+                write(
+                    &stream.map_err(|()| invalid("the request has no body"))?,
+                    bytes,
+                )
+            }
+        };
+        let finished = OutgoingBody::finish(body, None);
+        match written {
+            Ok(()) => finished.map_err(|error| failed(&error))?,
+            // The connection takes no more: it has the whole body, an early answer, or an error. The answer tells which.
+            Err(StreamError::Closed) => {}
+            Err(error) => return Err(unavailable(&format!("the body was not sent: {error}"))),
+        }
         answer.subscribe().block();
         let response = answer
             .get()
@@ -110,25 +125,18 @@ fn parsed_method(method: &str) -> Method {
     }
 }
 
-fn write(body: &OutgoingBody, mut bytes: &[u8]) -> Result<(), Error> {
-    if bytes.is_empty() {
-        return Ok(());
-    }
-    let failed = |error| unavailable(&format!("the body was not sent: {error}"));
-    let stream = body
-        .write()
-        .map_err(|()| invalid("the request has no body"))?;
+fn write(stream: &OutputStream, mut bytes: &[u8]) -> Result<(), StreamError> {
     while !bytes.is_empty() {
-        let allowed = usize::try_from(stream.check_write().map_err(failed)?).unwrap_or(usize::MAX);
+        let allowed = usize::try_from(stream.check_write()?).unwrap_or(usize::MAX);
         if allowed == 0 {
             stream.subscribe().block();
             continue;
         }
         let (piece, rest) = bytes.split_at_checked(allowed).unwrap_or((bytes, &[]));
-        stream.write(piece).map_err(failed)?;
+        stream.write(piece)?;
         bytes = rest;
     }
-    stream.blocking_flush().map_err(failed)
+    stream.blocking_flush()
 }
 
 fn read(response: &IncomingResponse) -> Result<Response, Error> {

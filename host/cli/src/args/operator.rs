@@ -63,7 +63,7 @@ pub(crate) enum AnswerChoice {
     Yes,
     /// Refuse the call; the agent gets an error
     No,
-    /// Repeat a write with an unknown outcome: it did not happen, or may happen twice
+    /// Go on, even if a write then happens twice, or in another form
     Repeat,
     /// Do not repeat it; the event becomes a dead letter
     GiveUp,

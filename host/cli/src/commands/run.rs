@@ -291,10 +291,11 @@ pub(super) fn exit(outcome: &FlowOutcome) -> CommandExit {
 pub(super) fn failures(outcome: &FlowOutcome) -> impl Iterator<Item = &ActivationView> {
     let all = &outcome.flow.activations;
     let counts = |event: Option<&String>| event.is_none_or(|event| matters(outcome, event));
-    // If a dead letter was requeued, only its last generation counts.
+    // If a dead letter was requeued or a question was answered, only the last attempt counts.
     let is_last = |a: &ActivationView| {
+        let is_later = |b: &ActivationView| (b.generation, b.attempt) > (a.generation, a.attempt);
         !all.iter()
-            .any(|b| b.agent == a.agent && b.event == a.event && b.generation > a.generation)
+            .any(|b| b.agent == a.agent && b.event == a.event && is_later(b))
     };
     all.iter().filter(move |a| {
         !matches!(a.status.as_str(), "done" | "open" | "waiting")

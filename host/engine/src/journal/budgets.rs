@@ -21,7 +21,7 @@ impl AttemptContext {
         if cost.needed.money.is_none() && self.budgets.need_price(target) {
             return Err(format!(
                 "a budget limits the money for {target}, but its price is not known; add `price` to the section \
-                 of the model"
+                 of the model, and to those of its fallbacks"
             ));
         }
         let call = CallCharge {

@@ -36,7 +36,7 @@ pub(super) async fn send(
     };
     let options = options(connection, prompt);
     let silent = |_| EndpointError::silent(connection.stall);
-    let failed = |error: genai::Error| describe(&error, &connection.shown_address());
+    let failed = |error: genai::Error| describe(&error, connection);
     let sent = client.exec_chat_stream(target, request(prompt), Some(&options));
     let sent = timeout(connection.stall, sent).await.map_err(silent)?;
     let mut stream = sent.map_err(failed)?.stream;
@@ -221,7 +221,7 @@ fn read_end(answer: &mut Received, end: StreamEnd) {
 }
 
 /// Describes an error of `genai` without the request. Its own texts can contain the request.
-fn describe(error: &genai::Error, address: &str) -> EndpointError {
+fn describe(error: &genai::Error, connection: &Connection) -> EndpointError {
     use genai::Error::{ChatResponse, HttpError, WebAdapterCall, WebModelCall, WebStream};
     use genai::webc::Error::{Reqwest, ResponseFailedStatus};
     let response = |body: &str| {
@@ -232,14 +232,14 @@ fn describe(error: &genai::Error, address: &str) -> EndpointError {
         || EndpointError::interrupted("the server does not answer, or its answer is not readable");
     match error {
         WebStream { error, .. } => match (error.downcast_ref(), error.downcast_ref()) {
-            (Some(inner), _) => describe(inner, address),
-            (_, Some(inner)) => EndpointError::from_transport(inner, address),
+            (Some(inner), _) => describe(inner, connection),
+            (_, Some(inner)) => connection.failure(inner),
             _ => unreadable(),
         },
         HttpError { body, .. } => response(body),
         ChatResponse { body, .. } => EndpointError::from_event(body),
         WebModelCall { webc_error, .. } | WebAdapterCall { webc_error, .. } => match webc_error {
-            Reqwest(error) => EndpointError::from_transport(error, address),
+            Reqwest(error) => connection.failure(error),
             ResponseFailedStatus { body, .. } => response(body),
             _ => unreadable(),
         },

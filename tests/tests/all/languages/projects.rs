@@ -5,6 +5,7 @@
 use super::tools;
 use crate::cli::cmd::{Cmd, Ran};
 use crate::cli::desk::{Desk, component, copy, repository};
+use crate::models::mock::{Mock, Reply};
 use manes_format::ids::Digest;
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -309,4 +310,24 @@ fn requests_need_the_grant_of_the_component_and_replay_without_the_server() {
     let flow = ran["flow"].as_str().expect("a flow");
     let replayed = project.manes(&["replay", flow]).ok().stdout;
     assert!(replayed.starts_with("identical"), "{replayed}");
+}
+
+/// The connection stops taking a body when it has all of it, when it has failed, or when the server answers early.
+#[test]
+fn the_answer_decides_whether_a_request_with_a_body_has_failed() {
+    let Some(project) = Project::new("js", &["hello"]) else {
+        return;
+    };
+    let server = Mock::new(|request| Reply::json(200, request.text.len()));
+    let url = format!("http://{}/notes", server.address);
+    let post = format!("send('{url}', {{ method: 'POST', body: 'note' }}).text()");
+    let posts = format!("Array.from({{ length: 200 }}, () => {post}).join('')");
+    let source = FETCHER.replace("send('URL').text()", &posts);
+    std::fs::write(project.path("main.js"), source).expect("written");
+    let manifest = std::fs::read_to_string(project.path("manes.toml")).expect("a manifest");
+    let grant = format!("{manifest}\nhttp = [\"POST {url}\"]\n");
+    std::fs::write(project.path("manes.toml"), grant).expect("written");
+    let ran = project.greet("Ada").ok();
+    assert!(ran.stdout.contains(&"4".repeat(200)), "{}", ran.stdout);
+    assert_eq!(server.requests().len(), 200);
 }

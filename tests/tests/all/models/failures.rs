@@ -96,6 +96,32 @@ fn an_error_that_stays_is_shown_at_once_and_not_retried() {
 }
 
 #[test]
+fn a_fallback_does_not_hide_a_wrong_key_or_proxy() {
+    let refusing = Mock::new(|request| match request.line.starts_with("CONNECT") {
+        true => Reply::error(407, "Who are you?"),
+        false => Reply::error(401, "Incorrect API key"),
+    });
+    let spare = Mock::new(|_| Reply::say("Hello."));
+    let address = &refusing.address;
+    for (keys, words) in [
+        (format!("url = \"http://{address}\""), "Incorrect API key"),
+        (
+            format!("url = \"https://{address}\"\nproxy = \"http://{address}\""),
+            "check `proxy`",
+        ),
+    ] {
+        let first = format!("[model.default]\nuses = \"openai/m\"\nfallback = [\"spare\"]\n{keys}");
+        let ran = ask(
+            &clerk(&[&first, &spare.model("spare", "openai/m", "")]),
+            "x",
+        )
+        .ok();
+        assert!(ran.stderr.contains(words), "{}", ran.stderr);
+    }
+    assert_eq!(refusing.requests().len(), 2);
+}
+
+#[test]
 fn an_error_that_may_pass_is_shown_before_the_next_attempt() {
     // Gemini's stream ends without a reason.
     let model = Mock::new(|_| {

@@ -16,6 +16,7 @@ fn a_model_gets_the_whole_result_without_binary_data() {
     let resource = json!({ "type": "resource", "resource": { "uri": "file:///a", "mimeType": "application/zip", "blob": blob } });
     let cases = [
         (r#"{"content":[{"type":"text","text":"120 done"}],"structuredContent":{"bad":12,"mean":NaN}}"#.to_owned(), "120 done\n{\"bad\":12,\"mean\":null}"),
+        (r#"{"content":[{"type":"image","mimeType":"image/png","data":"!!no"}]}"#.to_owned(), "(3 bytes of image/png are left out)"),
         (r#"{"content":[{"type":"chart"},{"type":"text","text":"a"}]}"#.to_owned(), "(a part of the type \"chart\" is left out)\na"),
         (json!({ "content": [], "structuredContent": { "file": blob } }).to_string(), r#"{"file":"(300000 bytes of binary data are left out)"}"#),
         (
@@ -94,6 +95,8 @@ fn a_picture_reaches_a_model_that_takes_it_also_after_an_approval() {
         let question = open[0]["question"]["leaf"].as_str().expect("an id");
         let answered = Cmd::manes(&desk).args(["answer", question, "yes"]).ok();
         assert_eq!(answered.stdout.trim(), sees.to_string());
+        let last = model.requests().pop().expect("a request");
+        assert_eq!(last.text.contains("the pictures are left out"), !sees);
         Cmd::reading(&desk).args(["replay", flow]).ok();
     }
 }

@@ -1,12 +1,12 @@
 //! Retries of real agents. `tests/sim/decisions.rs` has each kind of failure at each call.
 
-use super::mock::{Mock, Reply, clerk};
+use super::mock::{Mock, Reply, clerk, mcp};
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up, component};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// A model calls a tool that writes, is unavailable, and is cut off in the next attempt. No agent may ask for the call again,
 /// or use half of an answer. `project` has the golden programs, already built.
@@ -95,7 +95,7 @@ fn a_role_with_a_memory_sends_each_mail_once_although_no_summary_succeeds_at_fir
     let ran = Cmd::manes(&desk)
         .args(["run", "greet", &people.to_string()])
         .json();
-    assert_eq!((tools.calls().len(), &ran["activations"]), (64, &json!(65)));
+    assert_eq!((tools.calls().len(), &ran["status"]), (64, &json!("done")));
     assert!(
         model
             .requests()
@@ -237,7 +237,66 @@ pub(crate) fn an_operator_decides_about_an_attempt_that_departs_from_the_record(
     manes(&["run", "bill"]).refuses(6, &["(bank/pay) was not made", "manes answer"]);
     assert_eq!(payments(), 1);
     let open = manes(&["answer"]).json();
-    manes(&["answer", open[0]["id"].as_str().expect("an id"), "repeat"]).ok();
+    let id = open[0]["id"].as_str().expect("an id");
+    let answered = manes(&["answer", id, "repeat"]).ok();
+    assert!(
+        !answered.stderr.contains("manes answer"),
+        "{}",
+        answered.stderr
+    );
     assert_eq!(payments(), 2);
     up.terminate();
+}
+
+#[test]
+fn a_tool_that_fails_after_its_write_has_had_an_effect() {
+    let model = Mock::new(|request| Reply::say(&format!("wording {}", request.number)));
+    let desk = Desk::new(&format!(
+        "[agent.payer]\ncomponent = {:?}\nsubscribe = [\"bill\"]\nmodels = [\"default\"]\ntools = [\"bank/*\"]\nmemory = [\"shared/*\"]\n\
+         [capability.bank]\ncomponent = {:?}\ndirectories = [{{ host = \"files\", guest = \"/files\", access = \"read-write\" }}]\n{}",
+        component("payer"),
+        component("fragile"),
+        model.section(""),
+    ));
+    let files = desk.folder().join("files");
+    std::fs::create_dir(&files).expect("a folder");
+    let ran = Cmd::manes(&desk)
+        .args(["run", "bill", "--json"])
+        .exits(3)
+        .json();
+    // All attempts have made the same call, so the tool could recognise it by its key.
+    let payments = std::fs::read_dir(files).expect("a folder").count();
+    assert_eq!(
+        (&ran["attempts"], model.requests().len(), payments),
+        (&json!(5), 1, 1)
+    );
+}
+
+#[test]
+fn interrupted_attempts_do_not_count_while_the_agent_makes_progress() {
+    let model = Mock::new(|request| match request.results().len() {
+        7 => Reply::say("Done."),
+        step => Reply::call(
+            "x__step",
+            json!({ "step": step, "wording": request.number }),
+        ),
+    });
+    // The first answer to each call is lost.
+    let (listed, calls) = (json!([{ "name": "step" }]), AtomicUsize::new(0));
+    let tools = Mock::new(move |request| {
+        match request.body["method"] == "tools/call"
+            && calls.fetch_add(1, Ordering::SeqCst) % 2 == 0
+        {
+            true => Reply::json(502, ""),
+            false => mcp(request, &listed, &|_| json!({ "content": [] }).to_string()),
+        }
+    });
+    let desk = clerk(&[
+        "tools = [\"x/*\"]",
+        &model.section(""),
+        &tools.server("x"),
+        "repeats = [\"*\"]",
+    ]);
+    let ran = Cmd::manes(&desk).args(["run", "clerk", "Go"]).json();
+    assert_eq!((&ran["attempts"], model.requests().len()), (&json!(8), 8));
 }
