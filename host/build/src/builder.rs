@@ -6,7 +6,7 @@ use crate::lock::lock;
 use crate::sdk;
 use crate::sources::{BuildMethod, BuildRecord, BuildTarget, Sources, outdated};
 use anyhow::{Context as _, Result, anyhow};
-use manes_runtime::manifest::{BUILD_FOLDER, Manifest, ROLE_COMPONENT, WORKFLOW_COMPONENT};
+use manes_manifest::{BUILD_FOLDER, Manifest, ROLE_COMPONENT, WORKFLOW_COMPONENT};
 use std::collections::BTreeMap;
 use std::os::fd::AsFd as _;
 use std::path::Path;

@@ -12,7 +12,7 @@ use crate::language::Language;
 use crate::sources::{BuildMethod, BuildTarget};
 use crate::toolchain::{InstalledToolchain, Toolchain};
 use anyhow::{Context as _, Result, anyhow, bail};
-use manes_runtime::manifest::BUILD_FOLDER;
+use manes_manifest::BUILD_FOLDER;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use tokio::process::Command;

@@ -43,7 +43,7 @@ const fn folders(language: Language) -> &'static [&'static str] {
 pub fn write(project: &Path, language: Language) -> Result<()> {
     let root = project.join(FOLDER);
     write_folder(&root.join("wit"), &files(&WIT))?;
-    let schema = manes_runtime::manifest::SCHEMA.as_bytes().to_vec();
+    let schema = manes_manifest::SCHEMA.as_bytes().to_vec();
     write_files(&root, &[(PathBuf::from("manes.schema.json"), schema)])?;
     for name in folders(language) {
         let folder = SDK.get_dir(name).map(files).unwrap_or_default();

@@ -7,7 +7,7 @@
 use crate::language::Language;
 use ignore::{DirEntry, WalkBuilder};
 use manes_format::ids::Digest;
-use manes_runtime::manifest::{BUILD_FOLDER, ComponentFiles, Manifest};
+use manes_manifest::{BUILD_FOLDER, ComponentFiles, Manifest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};

@@ -15,7 +15,7 @@ use crate::service::Service;
 use crate::types::Request;
 use genai::adapter::AdapterKind;
 use manes_engine::json_text::protected;
-use manes_runtime::manifest::{ModelSection, SecretValue};
+use manes_manifest::{ModelSection, SecretValue};
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Proxy, Response, Url};
 use serde_json::{Map, Value as Json};

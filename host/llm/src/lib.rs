@@ -20,7 +20,7 @@
 //! | `types` | the types of `wit/llm/llm.wit` |
 //!
 //! Invariant: a credential is only in `endpoint`. Errors and notes go through
-//! [`SecretValue::removed_from`](manes_runtime::manifest::SecretValue::removed_from).
+//! [`SecretValue::removed_from`](manes_manifest::SecretValue::removed_from).
 
 mod answer;
 mod breaker;

@@ -13,7 +13,7 @@ use crate::script::{self, Script};
 use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
 use cost::{higher, is_within, left, sum};
 use manes_engine::spending::{Allowance, CallCost, CostRange};
-use manes_runtime::manifest::{ModelPrice, ModelSection};
+use manes_manifest::{ModelPrice, ModelSection};
 use serde::Serialize;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

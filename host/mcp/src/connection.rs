@@ -5,7 +5,7 @@ mod program;
 use crate::accepted::{AcceptedTool, ServerTools};
 use crate::http::{HttpClient, HttpError};
 use crate::lines::lines;
-use manes_runtime::manifest::{Manifest, McpSection, SecretValue};
+use manes_manifest::{Manifest, McpSection, SecretValue};
 use program::{CLOSE_TIMEOUT, Program};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,

@@ -6,11 +6,11 @@ use crate::connection::{Connector, ServerAddress};
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::providers::{TOOLBOX, toolbox};
 use manes_format::ids::{Digest, hash};
+use manes_manifest::Manifest;
+use manes_manifest::NativeCapabilities;
 use manes_policy::classifier::Effect;
 use manes_policy::function::unversioned;
 use manes_policy::grants::EffectClaims;
-use manes_runtime::manifest::Manifest;
-use manes_runtime::native::NativeCapabilities;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -8,7 +8,6 @@ pub mod activation;
 pub mod attempt_record;
 mod behavior;
 pub mod compaction;
-pub mod did_you_mean;
 pub mod exported_flow;
 mod forked;
 pub mod grants;
@@ -16,8 +15,7 @@ pub mod host;
 pub mod inspect;
 #[cfg(test)]
 mod ledger_builder;
-pub mod manifest;
-pub mod native;
+mod native;
 pub mod open_activations;
 mod prior_attempts;
 pub mod proof;
@@ -27,3 +25,5 @@ pub mod replay;
 pub mod router;
 pub mod schedules;
 pub mod workers;
+
+pub use manes_manifest::{self as manifest, did_you_mean};

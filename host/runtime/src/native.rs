@@ -6,34 +6,12 @@ pub(crate) mod proofs;
 pub(crate) mod schedules;
 pub(crate) mod tasks;
 
-use crate::manifest::Manifest;
-use manes_api::TextChunk;
+use crate::manifest::{Manifest, NativeCapabilities};
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_memory::{self as memory, Memory};
 pub(crate) use people::PeopleService;
-use std::fmt::Debug;
 use std::future::ready;
 use std::sync::Arc;
-use tokio::sync::broadcast;
-
-/// Creates native capabilities for a manifest. A host asks for them each time it applies a manifest, so a
-/// change takes effect without a restart.
-pub trait NativeCapabilities: Send + Sync + Debug {
-    /// Creates the capabilities that the manifest describes. A capability that has not changed has the same
-    /// version as before.
-    ///
-    /// # Errors
-    /// The reason why the manifest cannot be applied.
-    fn create<'a>(
-        &'a self,
-        manifest: &'a Manifest,
-    ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>>;
-
-    /// The text of models, while it arrives. `None` for capabilities without models.
-    fn text(&self) -> Option<broadcast::Receiver<TextChunk>> {
-        None
-    }
-}
 
 /// The memory, for manifests that grant it.
 #[derive(Debug)]

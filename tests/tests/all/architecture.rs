@@ -29,6 +29,27 @@ fn the_verifier_and_the_policies_do_not_depend_on_the_host() {
     }
 }
 
+/// So a provider such as `llm`, `mcp` or `build` never depends on the runtime.
+#[test]
+fn a_crate_uses_only_the_rows_below_its_own() {
+    let text = fs::read_to_string(repository().join("ARCHITECTURE.md")).unwrap();
+    let (_, section) = text.split_once("## Crates").unwrap();
+    let rows = section.split("```").nth(1).unwrap().lines().enumerate();
+    let rows: BTreeMap<&str, usize> = rows
+        .flat_map(|(row, names)| names.split(", ").map(move |name| (name, row)))
+        .collect();
+    for entry in fs::read_dir(repository().join("host")).unwrap() {
+        let folder = entry.unwrap().path();
+        let name = folder.file_name().unwrap().to_str().unwrap();
+        let manifest = fs::read_to_string(folder.join("Cargo.toml")).unwrap();
+        let manifest: toml::Table = manifest.parse().unwrap();
+        let dependencies = manifest["dependencies"].as_table().unwrap().keys();
+        for used in dependencies.filter_map(|used| used.strip_prefix("manes-")) {
+            assert!(rows[name] < rows[used], "{name} uses {used}");
+        }
+    }
+}
+
 #[test]
 fn modules_do_not_use_each_other_in_a_circle() {
     for entry in fs::read_dir(repository().join("host")).unwrap() {

@@ -18,7 +18,7 @@ use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_runtime::host::{Host, PreparedManifest, Submission};
 use manes_runtime::manifest::Manifest;
-use manes_runtime::native::NativeCapabilities;
+use manes_runtime::manifest::NativeCapabilities;
 use manes_runtime::query;
 use manes_system::System;
 use manes_tests::sim::{CutPoint, Machine, SimDisk, boot_with};

@@ -14,7 +14,7 @@ use genai::chat::{
 };
 use genai::resolver::{AuthData, Endpoint as Address};
 use genai::{Client, ModelIden, ServiceTarget};
-use manes_runtime::manifest::SecretValue;
+use manes_manifest::SecretValue;
 use tokio::time::timeout;
 
 /// Sends a request, and adds its answer to `answer`.

@@ -4,7 +4,7 @@ use super::Model;
 use crate::prompt::TokenLimit;
 use crate::types::{Request, Usage};
 use manes_engine::spending::{Allowance, CallCost};
-use manes_runtime::manifest::ModelPrice;
+use manes_manifest::ModelPrice;
 use std::time::Duration;
 
 /// Bytes that count as one token before a request is sent. Few texts have shorter tokens.

@@ -4,8 +4,7 @@
 use super::HostError;
 use super::dependencies::{GrantedComponent, check_imported};
 use super::folder_grants::{self, ProtectedFolders};
-use crate::manifest::Manifest;
-use crate::native::NativeCapabilities;
+use crate::manifest::{Manifest, NativeCapabilities};
 use manes_engine::component::{self, CompiledComponent};
 use manes_engine::deploy;
 use manes_engine::engine::LoadError;

@@ -3,8 +3,7 @@
 //! The policy demands the approval of the group for each call of such a tool. So the tool itself only returns its
 //! arguments, which the people may have changed.
 
-use super::NativeCapabilities;
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, NativeCapabilities};
 use manes_engine::provider::{
     BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderCall, ProviderFactory,
     ProviderFailure,

@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 
 const HEAD: &str = "# The manifest, `manes.toml`
 
-`./justw docs` generates this page from the [schema](../host/runtime/src/manifest/schema.json), which
+`./justw docs` generates this page from the [schema](../host/manifest/src/schema.json), which
 `manes schema` prints. A test compares the schema with the code. `manes new` copies it into a
 project as `.manes/sdk/manes.schema.json`. An editor that supports TOML schemas finds it through the
 first line of the manifest: `#:schema .manes/sdk/manes.schema.json`.

@@ -202,7 +202,7 @@ fn named(key: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manifest::Manifest;
+    use crate::Manifest;
     use manes_format::ids::Digest;
     use std::path::Path;
 
@@ -258,7 +258,7 @@ limits = { memory_mib = 256 }
             provider_components: BTreeMap::new(),
             engine: Digest::of(b""),
         };
-        let agent = |(name, section): (&String, &crate::manifest::AgentSection)| DeploymentBody {
+        let agent = |(name, section): (&String, &crate::AgentSection)| DeploymentBody {
             subscribe: section.subscribe.clone(),
             grants: manifest.agent_grants(section),
             limits: section.limits.clone(),
@@ -268,14 +268,13 @@ limits = { memory_mib = 256 }
             hosts: section.hosts,
             ..empty("agent", name)
         };
-        let capability =
-            |(name, section): (&String, &crate::manifest::CapabilitySection)| DeploymentBody {
-                grants: manifest.capability_grants(section),
-                limits: section.limits.clone(),
-                config: (*section.config).clone(),
-                repeats: section.repeats.clone(),
-                ..empty("capability", name)
-            };
+        let capability = |(name, section): (&String, &crate::CapabilitySection)| DeploymentBody {
+            grants: manifest.capability_grants(section),
+            limits: section.limits.clone(),
+            config: (*section.config).clone(),
+            repeats: section.repeats.clone(),
+            ..empty("capability", name)
+        };
         manifest
             .agent
             .iter()

@@ -4,8 +4,10 @@
 //! the same in every working directory.
 
 mod component;
+pub mod did_you_mean;
 mod lock;
 mod model;
+mod native;
 mod place;
 mod recorded;
 mod role;
@@ -21,6 +23,7 @@ pub use services::{
 };
 
 pub use model::{ModelPrice, ModelSection};
+pub use native::NativeCapabilities;
 pub use role::{RoleExample, RoleSection};
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection};
 
@@ -60,7 +63,7 @@ pub const ROLE_COMPONENT: &str = ".manes/build/host/role.wasm";
 
 /// The JSON schema of a manifest, for editors and other tools. The parser checks some further rules
 /// that the schema does not contain.
-pub const SCHEMA: &str = include_str!("manifest/schema.json");
+pub const SCHEMA: &str = include_str!("schema.json");
 
 /// Errors of reading a manifest.
 #[derive(Debug, Error)]
@@ -872,7 +875,10 @@ fn check_seconds(seconds: u64) -> Result<(), String> {
 
 /// Checks the name of an agent or capability. Names appear in topics, records and messages, so they
 /// consist of letters, digits, `-` and `_`.
-pub(crate) fn check_name(name: &str) -> Result<(), String> {
+///
+/// # Errors
+/// The rule that the name breaks.
+pub fn check_name(name: &str) -> Result<(), String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let reserved = [
         manes_engine::provider::BASE,

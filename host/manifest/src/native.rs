@@ -1,0 +1,27 @@
+//! The interface between a host and the native capabilities that depend on its manifest.
+
+use crate::Manifest;
+use manes_api::TextChunk;
+use manes_engine::provider::{BoxFuture, ProviderFactory};
+use std::fmt::Debug;
+use std::sync::Arc;
+use tokio::sync::broadcast;
+
+/// Creates native capabilities for a manifest. A host asks for them each time it applies a manifest, so a
+/// change takes effect without a restart.
+pub trait NativeCapabilities: Send + Sync + Debug {
+    /// Creates the capabilities that the manifest describes. A capability that has not changed has the same
+    /// version as before.
+    ///
+    /// # Errors
+    /// The reason why the manifest cannot be applied.
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+    ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>>;
+
+    /// The text of models, while it arrives. `None` for capabilities without models.
+    fn text(&self) -> Option<broadcast::Receiver<TextChunk>> {
+        None
+    }
+}
