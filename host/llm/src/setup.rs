@@ -179,6 +179,7 @@ impl NativeCapabilities for ModelFactory {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,
+        _imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
         Box::pin(async move {
             if manifest.agent.values().all(|agent| agent.models.is_empty()) {

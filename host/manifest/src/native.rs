@@ -3,6 +3,7 @@
 use crate::Manifest;
 use manes_api::TextChunk;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
 use tokio::sync::broadcast;
@@ -11,13 +12,14 @@ use tokio::sync::broadcast;
 /// change takes effect without a restart.
 pub trait NativeCapabilities: Send + Sync + Debug {
     /// Creates the capabilities that the manifest describes. A capability that has not changed has the same
-    /// version as before.
+    /// version as before. `imports` has the interfaces that the agents import, without their versions.
     ///
     /// # Errors
     /// The reason why the manifest cannot be applied.
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,
+        imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>>;
 
     /// The text of models, while it arrives. `None` for capabilities without models.

@@ -11,7 +11,7 @@ use manes_manifest::NativeCapabilities;
 use manes_policy::classifier::Effect;
 use manes_policy::function::unversioned;
 use manes_policy::grants::EffectClaims;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Keeps the connections to MCP servers, as long as their sections in the manifest stay the same.
@@ -100,6 +100,7 @@ impl NativeCapabilities for McpFactory {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,
+        _imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
         // Running attempts may still use a removed server. It ends with the last of them.
         let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,36 +1,94 @@
-//! Native capabilities that depend on the manifest, such as its models and the memory.
+//! The list of the native capabilities that are a part of the host. Crates beside the runtime, such as `llm`, add theirs
+//! through `PreparedManifest::with_native`.
 
-pub(crate) mod peers;
+mod peers;
 mod people;
-pub(crate) mod proofs;
+mod proofs;
 pub(crate) mod schedules;
 pub(crate) mod tasks;
 
+use crate::activation::HostContext;
+use crate::behavior::Behaviors;
 use crate::manifest::{Manifest, NativeCapabilities};
-use manes_engine::provider::{BoxFuture, ProviderFactory};
-use manes_memory::{self as memory, Memory};
-pub(crate) use people::PeopleService;
+use crate::proving::TaskReplayer;
+use crate::router::RouterCommand;
+use manes_engine::interface::WitError;
+use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_policy::classifier::{PEERS, PROOFS, SCHEDULES, TASKS};
+use proofs::Prover;
+use std::collections::BTreeSet;
+use std::fmt;
 use std::future::ready;
 use std::sync::Arc;
+use tokio::sync::mpsc::WeakSender;
 
-/// The memory, for manifests that grant it.
-#[derive(Debug)]
-pub(crate) struct MemoryService(pub(crate) Arc<Memory>);
+/// The capabilities of the host itself.
+pub(crate) fn of_host(
+    context: &HostContext,
+    router: WeakSender<RouterCommand>,
+    behaviors: Arc<Behaviors>,
+    replayer: Arc<TaskReplayer>,
+) -> [Arc<dyn NativeCapabilities>; 6] {
+    let prover = Prover {
+        router: router.clone(),
+        ledger: context.ledger.clone(),
+        replayer,
+    };
+    let (entries, plans) = (context.memory.clone(), context.memory.clone());
+    let ledger = context.ledger.clone();
+    [
+        entry(move |manifest, _| {
+            let mut agents = manifest.agent.values();
+            let is_used = agents.any(|agent| !agent.memory.is_empty());
+            is_used.then(|| manes_memory::capability(entries.clone()))
+        }),
+        entry(|manifest, _| (!manifest.people.is_empty()).then(|| people::capability(manifest))),
+        if_imported(SCHEDULES, move || schedules::capability(plans.clone())),
+        if_imported(TASKS, move || tasks::capability(ledger.clone())),
+        if_imported(PEERS, move || {
+            peers::capability(router.clone(), behaviors.clone())
+        }),
+        if_imported(PROOFS, move || proofs::capability(prover.clone())),
+    ]
+}
 
-impl NativeCapabilities for MemoryService {
+/// A capability, unless the contract of Manes cannot be read.
+type Created = Result<NativeCapability, WitError>;
+
+/// Creates a capability for a manifest and the imports of its agents, if they need it.
+trait Create: Fn(&Manifest, &BTreeSet<String>) -> Option<Created> + Send + Sync + 'static {}
+
+impl<F: Fn(&Manifest, &BTreeSet<String>) -> Option<Created> + Send + Sync + 'static> Create for F {}
+
+fn entry(create: impl Create) -> Arc<dyn NativeCapabilities> {
+    Arc::new(Entry(create))
+}
+
+fn if_imported(
+    interface: &'static str,
+    create: impl Fn() -> Created + Send + Sync + 'static,
+) -> Arc<dyn NativeCapabilities> {
+    entry(move |_, imports| imports.contains(interface).then(&create))
+}
+
+struct Entry<F>(F);
+
+impl<F> fmt::Debug for Entry<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Entry").finish_non_exhaustive()
+    }
+}
+
+impl<F: Create> NativeCapabilities for Entry<F> {
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,
+        imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
-        let is_used = manifest
-            .agent
-            .values()
-            .any(|agent| !agent.memory.is_empty());
-        let memory = is_used.then(|| memory::capability(self.0.clone()));
-        let memory = memory.transpose().map_err(|error| error.to_string());
-        let capability = |memory| Arc::new(memory) as Arc<dyn ProviderFactory>;
-        Box::pin(ready(
-            memory.map(|memory| memory.map(capability).into_iter().collect()),
-        ))
+        Box::pin(ready(match self.0(manifest, imports) {
+            None => Ok(Vec::new()),
+            Some(Ok(capability)) => Ok(vec![Arc::new(capability) as Arc<dyn ProviderFactory>]),
+            Some(Err(error)) => Err(error.to_string()),
+        }))
     }
 }

@@ -65,6 +65,7 @@ impl NativeCapabilities for Outside {
     fn create<'a>(
         &'a self,
         _: &'a Manifest,
+        _: &'a std::collections::BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
         let native = |name, interfaces: std::collections::BTreeMap<_, _>| {
             let outside = self.clone();

@@ -10,7 +10,6 @@ use super::registry::{
 use super::{ApplyOutcome, Host, HostError};
 use crate::did_you_mean::suggest;
 use crate::manifest::Manifest;
-use crate::native::{peers, proofs, schedules, tasks};
 use crate::router::RouterCommand;
 use manes_api::CapabilityView;
 use manes_engine::component::CompiledComponent;
@@ -23,11 +22,11 @@ use manes_format::ids::Digest;
 use manes_format::record::Record;
 use manes_format::value::Value;
 use manes_policy::budget::Budget;
-use manes_policy::classifier::{PEERS, PROOFS, SCHEDULES, TASKS, TOOLS};
+use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{EffectClaims, Grants};
 use serde_json::Value as Json;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// Size of deployment records, in bytes, after which another append begins. Only thousands of
@@ -187,31 +186,16 @@ impl Host {
             .map(|(name, section)| (name.clone(), manifest.agent_grants(section)))
             .collect();
         let mut native = self.context.providers.capabilities.clone();
+        let agents = components.agents.values();
+        let imports = agents.flat_map(|component| component.foreign_imports());
+        let imports: BTreeSet<String> = imports
+            .map(|import| unversioned(&import.id()).to_owned())
+            .collect();
         for source in &self.native {
-            native.extend(source.create(&manifest).await.map_err(HostError::Native)?);
+            let created = source.create(&manifest, &imports).await;
+            native.extend(created.map_err(HostError::Native)?);
         }
-        let uses = |interface: &str| {
-            components.agents.values().any(|component| {
-                let mut imports = component.foreign_imports();
-                imports.any(|import| unversioned(&import.id()) == interface)
-            })
-        };
-        if uses(SCHEDULES) {
-            native.push(Arc::new(schedules::capability(
-                self.context.memory.clone(),
-            )?));
-        }
-        if uses(TASKS) {
-            native.push(Arc::new(tasks::capability(self.context.ledger.clone())?));
-        }
-        if uses(PEERS) {
-            let peers = peers::capability(self.weak_router(), self.behaviors.clone())?;
-            native.push(Arc::new(peers));
-        }
-        if uses(PROOFS) {
-            native.push(Arc::new(proofs::capability(self.prover())?));
-        }
-        let uses_tools = uses(TOOLS);
+        let uses_tools = imports.contains(TOOLS);
         if uses_tools {
             // Its servers are added when all capabilities are planned.
             native.push(Arc::new(ToolCapability::new(Vec::new())?));

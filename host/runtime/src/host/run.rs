@@ -9,8 +9,7 @@ use super::submissions::PendingSubmissions;
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
 use crate::manifest::{Manifest, NativeCapabilities};
-use crate::native::proofs::Prover;
-use crate::native::{MemoryService, PeopleService};
+use crate::native;
 use crate::proving::TaskReplayer;
 use crate::router::{self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot};
 use crate::workers::{self, LeaderError, WorkerEvent};
@@ -245,7 +244,7 @@ pub struct Submission {
 pub struct Host {
     pub(super) wasm: WasmEngine,
     pub(super) context: HostContext,
-    /// Creates the native capabilities that depend on the manifest.
+    /// Creates the native capabilities for a manifest.
     pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
     /// Stubs that answer calls instead of the agents' providers, in a test.
     pub(super) script: Option<Arc<StubScript>>,
@@ -258,7 +257,6 @@ pub struct Host {
     pub(super) cache: ComponentCache,
     pub(super) digests: FileDigests,
     pub(super) behaviors: Arc<Behaviors>,
-    replayer: Arc<TaskReplayer>,
     submissions: Arc<PendingSubmissions>,
     /// Locked while a dead letter is requeued.
     pub(super) decisions: Mutex<()>,
@@ -325,9 +323,6 @@ impl Host {
             providers,
             threads,
         };
-        let mut native = prepared.native.clone();
-        native.push(Arc::new(MemoryService(context.memory.clone())));
-        native.push(Arc::new(PeopleService));
         let registry = Registry::read(&*context.ledger)?;
         let router::RouterHandle {
             commands,
@@ -338,6 +333,8 @@ impl Host {
         let behaviors = Behaviors::new(context.ledger.clone(), context.memory.clone());
         let behaviors = Arc::new(behaviors);
         let replayer = Arc::new(TaskReplayer::new(wasm.clone()));
+        let own = native::of_host(&context, commands.downgrade(), behaviors.clone(), replayer);
+        let native = [&prepared.native[..], &own].concat();
         let ended = Arc::new(AtomicBool::new(false));
         let router = watched(task, ended.clone());
         let host = Self {
@@ -348,7 +345,6 @@ impl Host {
             own: prepared.own.clone(),
             digests: FileDigests::default(),
             behaviors,
-            replayer,
             manifest: RwLock::new(manifest),
             registry: Mutex::new(registry),
             cache: ComponentCache::new(prepared),
@@ -595,20 +591,6 @@ impl Host {
     /// [`HostError::Stopped`].
     pub async fn agents(&self) -> Result<Vec<AgentView>, HostError> {
         self.ask(RouterCommand::Agents).await
-    }
-
-    /// Proves tasks for agents.
-    pub(super) fn prover(&self) -> Prover {
-        Prover {
-            router: self.weak_router(),
-            ledger: self.context.ledger.clone(),
-            replayer: self.replayer.clone(),
-        }
-    }
-
-    /// The router, for capabilities that its agents hold.
-    pub(super) fn weak_router(&self) -> mpsc::WeakSender<RouterCommand> {
-        self.commands.downgrade()
     }
 
     pub(super) async fn send(&self, command: RouterCommand) -> Result<(), HostError> {

@@ -3,10 +3,10 @@
 //! The policy demands the approval of the group for each call of such a tool. So the tool itself only returns its
 //! arguments, which the people may have changed.
 
-use crate::manifest::{Manifest, NativeCapabilities};
+use crate::manifest::Manifest;
+use manes_engine::interface::WitError;
 use manes_engine::provider::{
-    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderCall, ProviderFactory,
-    ProviderFailure,
+    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderCall, ProviderFailure,
 };
 use manes_engine::providers::toolbox;
 use manes_format::value::Value;
@@ -20,39 +20,28 @@ use std::sync::Arc;
 const NAME: &str = "people";
 
 /// The groups of a manifest as tools.
-#[derive(Debug)]
-pub(crate) struct PeopleService;
-
-impl NativeCapabilities for PeopleService {
-    fn create<'a>(
-        &'a self,
-        manifest: &'a Manifest,
-    ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
-        let create = || {
-            let groups: Vec<String> = manifest.people.keys().cloned().collect();
-            if groups.is_empty() {
-                return Ok(Vec::new());
-            }
-            let claims = groups
-                .iter()
-                .map(|group| (format!("toolbox.{group}"), Effect::Read));
-            let claims: Vec<(String, Effect)> = claims.collect();
-            let interfaces = toolbox().map_err(|error| error.to_string())?;
-            let interfaces = NativeInterfaces::from(interfaces);
-            let effects = claims.iter().map(|(name, effect)| (name.as_str(), *effect));
-            let version = groups.join(" ");
-            let instance = PeopleInstance {
-                interfaces: interfaces.clone(),
-                groups: groups.into(),
-            };
-            let people = NativeCapability::new(NAME, interfaces, move |_, _| instance.clone())
-                .only_on_leader()
-                .with_version(&version)
-                .with_effects(EffectClaims::new(effects));
-            Ok(vec![Arc::new(people) as Arc<dyn ProviderFactory>])
-        };
-        Box::pin(ready(create()))
-    }
+///
+/// # Errors
+/// The contract of Manes cannot be read.
+pub(super) fn capability(manifest: &Manifest) -> Result<NativeCapability, WitError> {
+    let groups: Vec<String> = manifest.people.keys().cloned().collect();
+    let claims = groups
+        .iter()
+        .map(|group| (format!("toolbox.{group}"), Effect::Read));
+    let claims: Vec<(String, Effect)> = claims.collect();
+    let interfaces = NativeInterfaces::from(toolbox()?);
+    let effects = claims.iter().map(|(name, effect)| (name.as_str(), *effect));
+    let version = groups.join(" ");
+    let instance = PeopleInstance {
+        interfaces: interfaces.clone(),
+        groups: groups.into(),
+    };
+    Ok(
+        NativeCapability::new(NAME, interfaces, move |_, _| instance.clone())
+            .only_on_leader()
+            .with_version(&version)
+            .with_effects(EffectClaims::new(effects)),
+    )
 }
 
 #[derive(Debug, Clone)]
