@@ -6,8 +6,8 @@ use manes_api::TextChunk;
 use manes_engine::interface::Interface;
 use manes_engine::pictures::Picture;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
-    ProviderIdentity,
+    BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, ProviderIdentity,
 };
 use manes_engine::spending::{CallCost, CostRange};
 use manes_format::ids::Digest;
@@ -70,8 +70,6 @@ impl ProviderFactory for ModelCapability {
             models: self.models.clone(),
             chunks: self.chunks.clone(),
             guest: guest.clone(),
-            notes: None,
-            cost: None,
         });
         Box::pin(ready(Ok(instance)))
     }
@@ -92,8 +90,6 @@ struct ModelInstance {
     models: Arc<ModelSet>,
     chunks: broadcast::Sender<TextChunk>,
     guest: GuestContext,
-    notes: Option<Json>,
-    cost: Option<CallCost>,
 }
 
 /// The request in the arguments of `ask` or `complete`.
@@ -113,7 +109,7 @@ fn request(args: &[Value]) -> Result<Request, String> {
 }
 
 impl ModelInstance {
-    async fn answer(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+    async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let function = self
             .interfaces
@@ -151,7 +147,6 @@ impl ModelInstance {
             cost: CallCost::NOTHING,
         };
         let reply = self.models.complete(&request, &mut tries).await;
-        self.cost = Some(tries.cost);
         let mut notes = Map::new();
         let mut note = |name: &str, value: Json| notes.insert(name.to_owned(), value);
         if let Some(model) = self.models.0.get(&request.model) {
@@ -168,30 +163,25 @@ impl ModelInstance {
         if !tries.failed.is_empty() {
             note("failed", json!(tries.failed));
         }
-        self.notes = Some(notes.into());
         let json = match reply {
             Ok(reply) if asks => json!({ "ok": reply.turn.text }),
             Ok(reply) => json!({ "ok": reply }),
             Err(error) => json!({ "err": error }),
         };
         let value = Value::from_json(result, &json);
-        value.map(Some).map_err(|error| trap(&error.to_string()))
+        Ok(ProviderAnswer {
+            outcome: value.map(Some).map_err(|error| trap(&error.to_string())),
+            notes: Some(notes.into()),
+            cost: Some(tries.cost),
+        })
     }
 }
 
 impl Provider for ModelInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
-    }
-
-    fn last_cost(&mut self) -> Option<CallCost> {
-        self.cost.take()
-    }
-
-    fn notes(&mut self) -> Option<Json> {
-        self.notes.take()
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        Box::pin(async move {
+            let answer = self.answer(call).await;
+            answer.unwrap_or_else(|failure| Err(failure).into())
+        })
     }
 }

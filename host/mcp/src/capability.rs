@@ -4,10 +4,10 @@ use crate::accepted::ServerTools;
 use crate::connection::{CallError, Connector};
 use crate::result::ToolResult;
 use manes_engine::interface::Interface;
-use manes_engine::pictures::PICTURES;
+use manes_engine::pictures::{PICTURES, Picture};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
-    ProviderIdentity,
+    BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, ProviderIdentity,
 };
 use manes_format::ids::Digest;
 use manes_format::value::Value;
@@ -60,7 +60,6 @@ impl ProviderFactory for McpCapability {
             accepted: self.accepted.clone(),
             bytes_max: usize::try_from(guest.journal.subject().call_kib << 10)
                 .unwrap_or(usize::MAX),
-            notes: None,
         });
         Box::pin(ready(Ok(instance)))
     }
@@ -77,11 +76,10 @@ struct McpInstance {
     accepted: Arc<ServerTools>,
     /// The largest outcome that the agent takes.
     bytes_max: usize,
-    notes: Option<Json>,
 }
 
 impl McpInstance {
-    async fn answer(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+    async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let function = self
             .interfaces
@@ -89,8 +87,8 @@ impl McpInstance {
             .and_then(|interface| interface.functions.get(&call.function.name));
         let result = function.and_then(|function| function.signature.result.clone());
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
-        let json = match call.args.as_slice() {
-            [] => self.list(),
+        let (json, pictures) = match call.args.as_slice() {
+            [] => (self.list(), Vec::new()),
             [
                 Value::String(tool),
                 Value::String(arguments),
@@ -99,7 +97,11 @@ impl McpInstance {
             _ => return Err(trap("the arguments have other types")),
         };
         let value = Value::from_json(&result, &json);
-        value.map(Some).map_err(|error| trap(&error.to_string()))
+        let outcome = value.map(Some).map_err(|error| trap(&error.to_string()));
+        Ok(ProviderAnswer {
+            notes: (!pictures.is_empty()).then(|| json!({ PICTURES: pictures })),
+            ..outcome.into()
+        })
     }
 
     fn list(&self) -> Json {
@@ -114,12 +116,12 @@ impl McpInstance {
     }
 
     async fn call_tool(
-        &mut self,
+        &self,
         tool: &str,
         arguments: &str,
         key: &str,
-    ) -> Result<Json, ProviderFailure> {
-        let unavailable = |why: String| Ok(json!({ "err": { "unavailable": why } }));
+    ) -> Result<(Json, Vec<Picture>), ProviderFailure> {
+        let unavailable = |why: String| Ok((json!({ "err": { "unavailable": why } }), Vec::new()));
         let current = match self.connector.tools().await {
             Ok(current) => current,
             Err(why) => return unavailable(why),
@@ -143,32 +145,28 @@ impl McpInstance {
         }
     }
 
-    /// The result of a tool as `result<output, error>`, without the credentials of the server.
-    fn output(&mut self, result: CallToolResult) -> Json {
+    /// The result of a tool as `result<output, error>`, without the credentials of the server, and its pictures.
+    fn output(&self, result: CallToolResult) -> (Json, Vec<Picture>) {
         let is_error = result.is_error == Some(true);
         let ToolResult {
             text,
             data,
             pictures,
         } = ToolResult::new(result, self.bytes_max);
-        self.notes = (!pictures.is_empty()).then(|| json!({ PICTURES: pictures }));
         let cleaned = |text: String| self.connector.address.cleaned(&text);
-        match is_error {
+        let output = match is_error {
             true => json!({ "err": { "failed": cleaned(text) } }),
             false => json!({ "ok": { "text": cleaned(text), "data": data.map(cleaned) } }),
-        }
+        };
+        (output, pictures)
     }
 }
 
 impl Provider for McpInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
-    }
-
-    fn notes(&mut self) -> Option<Json> {
-        self.notes.take()
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        Box::pin(async move {
+            let answer = self.answer(call).await;
+            answer.unwrap_or_else(|failure| Err(failure).into())
+        })
     }
 }

@@ -8,8 +8,8 @@ use manes_engine::abort::AbortReason;
 use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::journal::{AttemptContext, MemoryChange};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderCall,
-    ProviderFailure,
+    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    ProviderCall, ProviderFailure,
 };
 use manes_engine::time::rfc3339;
 use manes_format::value::Value;
@@ -363,11 +363,8 @@ fn limited(entries: impl Iterator<Item = (usize, Json)>) -> Json {
 }
 
 impl Provider for MemoryInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.answer(call))
     }
 
     fn check(&mut self) -> BoxFuture<'_, Result<(), ProviderFailure>> {

@@ -9,11 +9,10 @@ use manes_api::FlowView;
 use manes_engine::event::EventContent;
 use manes_engine::interface::parse_wit;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderCall,
-    ProviderFactory, ProviderFailure,
+    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    ProviderCall, ProviderFactory, ProviderFailure,
 };
 use manes_engine::providers::toolbox;
-use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_runtime::host::{Host, PreparedManifest, Submission};
@@ -129,11 +128,10 @@ impl Instance {
 }
 
 impl Provider for Instance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(async move { self.1.answer(call.function, &self.answer(&call).await?) })
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(
+            async move { self.1.answer(call.function, &self.answer(&call).await?) },
+        )
     }
 }
 

@@ -8,7 +8,9 @@ use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord, Journal, JournalAnswer, RootEvent};
 use crate::limits::{LimitKey, Limits};
 use crate::prior_calls::{HAS_WRITTEN, PriorCalls};
-use crate::provider::{BASE, ProviderCall, ProviderFailure, ProviderSet, WASI, is_capability};
+use crate::provider::{
+    BASE, ProviderAnswer, ProviderCall, ProviderFailure, ProviderSet, WASI, is_capability,
+};
 use crate::quota::QuotaShare;
 use crate::scope::CallScope;
 use manes_format::cbor::CborReader;
@@ -544,7 +546,11 @@ impl CallPath {
         let since = self.journal.system().clock.monotonic_ns();
         let effects = self.journal.subject().effects.get();
         let performing = self.providers.call(&call.provider, provider_call);
-        let result = if has_own_deadline {
+        let ProviderAnswer {
+            outcome: result,
+            notes,
+            cost,
+        } = if has_own_deadline {
             self.journal.without_deadline(performing).await
         } else {
             performing.await
@@ -553,7 +559,7 @@ impl CallPath {
             // The attempt makes this call again when it continues.
             return Err(AbortReason::Parked);
         }
-        call.notes = self.providers.notes(&call.provider);
+        call.notes = notes;
         if let Some(notes) = &call.notes {
             self.journal.subject().pictures.add(notes);
         }
@@ -564,7 +570,7 @@ impl CallPath {
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));
         }
-        self.settle(&mut call, since);
+        self.settle(&mut call, cost, since);
         drop(extra);
         if let (Some(intent), Err(ProviderFailure::Unknown(why))) = (intent, &result) {
             let why = format!("{}: {why}", classification.facts);

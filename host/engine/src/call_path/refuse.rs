@@ -6,7 +6,7 @@ use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
-use crate::spending::ExtraReservation;
+use crate::spending::{CallCost, ExtraReservation};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::Classification;
@@ -109,11 +109,10 @@ impl CallPath {
     }
 
     /// Replaces the reserved amounts by the real ones. The call began at `since` on the monotonic clock.
-    pub(super) fn settle(&mut self, call: &mut CallRecord<'_>, since: u64) {
+    pub(super) fn settle(&self, call: &mut CallRecord<'_>, cost: Option<CallCost>, since: u64) {
         let Some(charge) = &mut call.charge else {
             return;
         };
-        let cost = self.providers().last_cost(&call.provider);
         let journal = self.journal();
         let elapsed_ns = journal.system().clock.monotonic_ns().saturating_sub(since);
         journal

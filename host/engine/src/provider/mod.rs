@@ -22,6 +22,7 @@ pub use set::{HostProviders, ProviderSet};
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::interface::Interface;
 use crate::spending::{Allowance, CallCost, CostRange};
+use futures_util::FutureExt as _;
 pub use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
@@ -90,25 +91,12 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
 
 /// Serves one guest during one attempt.
 pub trait Provider: Send + Debug {
-    /// Performs a call. Returns `None` for a function without a result.
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>>;
+    /// Performs a call.
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer>;
 
     /// Checks right before a write of the guest whether the attempt can still succeed.
     fn check(&mut self) -> BoxFuture<'_, Result<(), ProviderFailure>> {
         Box::pin(ready(Ok(())))
-    }
-
-    /// Removes and returns the notes about the last call, for its record. The guest does not get them.
-    fn notes(&mut self) -> Option<serde_json::Value> {
-        None
-    }
-
-    /// The real cost of the last call. `None` if it is not known; the host then counts the highest cost.
-    fn last_cost(&mut self) -> Option<CallCost> {
-        Some(CallCost::NOTHING)
     }
 
     /// Registers the handles in an outcome that came from the record. Only the base world needs
@@ -133,6 +121,37 @@ pub struct ProviderCall<'a> {
     pub allowance: Allowance,
     /// The arguments.
     pub args: Vec<Value>,
+}
+
+/// Everything that a provider has to say about one call.
+#[derive(Debug)]
+pub struct ProviderAnswer {
+    /// The outcome for the guest. It is `None` for a function without a result.
+    pub outcome: Result<Option<Value>, ProviderFailure>,
+    /// Notes for the record of the call. The guest does not get them.
+    pub notes: Option<serde_json::Value>,
+    /// The real cost. If it is not known, the reserved cost counts.
+    pub cost: Option<CallCost>,
+}
+
+impl ProviderAnswer {
+    /// The answer of a call that costs nothing and has no notes.
+    pub fn free<'a>(
+        outcome: impl Future<Output = Result<Option<Value>, ProviderFailure>> + Send + 'a,
+    ) -> BoxFuture<'a, Self> {
+        Box::pin(outcome.map(Self::from))
+    }
+}
+
+/// An outcome that has cost nothing.
+impl From<Result<Option<Value>, ProviderFailure>> for ProviderAnswer {
+    fn from(outcome: Result<Option<Value>, ProviderFailure>) -> Self {
+        Self {
+            outcome,
+            notes: None,
+            cost: Some(CallCost::NOTHING),
+        }
+    }
 }
 
 /// The version of a provider.

@@ -4,12 +4,12 @@
 //! without a handle goes to the provider of its interface.
 
 use super::{
-    BASE, Capabilities, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
-    SendableSecrets, WASI,
+    BASE, Capabilities, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, SendableSecrets, WASI,
 };
 use crate::abort::AbortReason;
 use crate::quota::Quotas;
-use crate::spending::{CallCost, CostRange};
+use crate::spending::CostRange;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::MEMORY;
@@ -96,16 +96,6 @@ impl ProviderSet {
         })
     }
 
-    /// The real cost of the last call of a provider, if it is known.
-    pub fn last_cost(&mut self, provider: &str) -> Option<CallCost> {
-        self.instances.get_mut(provider)?.last_cost()
-    }
-
-    /// The notes of a provider about its last call.
-    pub fn notes(&mut self, provider: &str) -> Option<serde_json::Value> {
-        self.instances.get_mut(provider)?.notes()
-    }
-
     /// The digest of the component behind a provider. `None` if the provider is native code.
     #[must_use]
     pub fn component(&self, provider: &str) -> Option<Digest> {
@@ -182,16 +172,11 @@ impl ProviderSet {
     }
 
     /// Performs a call.
-    ///
-    /// # Errors
-    /// Returns [`ProviderFailure`]: the reason that ended the attempt, or a failure of the provider.
-    pub async fn call(
-        &mut self,
-        provider: &str,
-        call: ProviderCall<'_>,
-    ) -> Result<Option<Value>, ProviderFailure> {
-        let instance = self.instance(provider, call.agent_call).await?;
-        instance.call(call).await
+    pub async fn call(&mut self, provider: &str, call: ProviderCall<'_>) -> ProviderAnswer {
+        match self.instance(provider, call.agent_call).await {
+            Ok(instance) => instance.call(call).await,
+            Err(failure) => Err(failure).into(),
+        }
     }
 
     /// Checks right before a write whether the attempt can still succeed.

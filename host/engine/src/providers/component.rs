@@ -11,7 +11,7 @@ use crate::interface::Interface;
 use crate::limits::{LimitKey, Limits};
 use crate::provider::{
     Capabilities, ComponentConfig, GrantedFolders, GuestContext, GuestEnvironment, Provider,
-    ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity, ProviderSet,
+    ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity, ProviderSet,
 };
 use crate::scope::CallScope;
 use crate::store_data::StoreData;
@@ -212,11 +212,8 @@ impl CapabilityInstance {
 }
 
 impl Provider for CapabilityInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.perform(call))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.perform(call))
     }
 }
 

@@ -3,11 +3,11 @@
 
 use crate::interface::Interface;
 use crate::provider::{
-    Capabilities, GuestContext, HostProviders, Provider, ProviderCall, ProviderFactory,
-    ProviderFailure, ProviderIdentity,
+    Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
+    ProviderFactory, ProviderFailure, ProviderIdentity,
 };
 use crate::script::StubScript;
-use crate::spending::{CallCost, CostRange};
+use crate::spending::CostRange;
 use futures_util::future::BoxFuture;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
@@ -128,30 +128,29 @@ struct StubbedInstance {
 }
 
 impl StubbedInstance {
-    async fn answer(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+    async fn answer(&mut self, call: ProviderCall<'_>) -> ProviderAnswer {
         let attempt = self.guest.journal.subject();
-        let answer = self.script.answer(attempt, &self.name, &call);
-        if let Some(answer) = answer {
-            return answer.map_err(ProviderFailure::Ended);
+        if let Some(outcome) = self.script.answer(attempt, &self.name, &call) {
+            return outcome.map_err(ProviderFailure::Ended).into();
         }
+        match self.real(call.agent_call).await {
+            Ok(real) => real.call(call).await,
+            Err(failure) => Err(failure).into(),
+        }
+    }
+
+    async fn real(&mut self, agent_call: u64) -> Result<&mut Box<dyn Provider>, ProviderFailure> {
         let missing = || ProviderFailure::Trap(format!("the test has no provider {}", self.name));
         if self.real.is_none() {
             let factory = self.factory.as_ref().ok_or_else(missing)?;
-            let real = factory.instantiate(&self.guest, call.agent_call).await?;
-            self.real = Some(real);
+            self.real = Some(factory.instantiate(&self.guest, agent_call).await?);
         }
-        match &mut self.real {
-            Some(real) => real.call(call).await,
-            None => Err(missing()),
-        }
+        self.real.as_mut().ok_or_else(missing)
     }
 }
 
 impl Provider for StubbedInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         Box::pin(self.answer(call))
     }
 
@@ -160,15 +159,6 @@ impl Provider for StubbedInstance {
             Some(real) => real.check(),
             None => Box::pin(std::future::ready(Ok(()))),
         }
-    }
-
-    fn last_cost(&mut self) -> Option<CallCost> {
-        let real = self.real.as_mut();
-        real.map_or(Some(CallCost::NOTHING), |real| real.last_cost())
-    }
-
-    fn notes(&mut self) -> Option<serde_json::Value> {
-        self.real.as_mut()?.notes()
     }
 
     fn register_handles(&mut self, function: &FunctionId, outcome: &Value) {

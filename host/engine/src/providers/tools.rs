@@ -7,7 +7,8 @@ use crate::abort::AbortReason;
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
 use crate::json_text::inexact_number;
 use crate::provider::{
-    GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity,
+    GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
+    ProviderIdentity,
 };
 use crate::tool_schema;
 use futures_util::future::BoxFuture;
@@ -104,7 +105,6 @@ impl ProviderFactory for ToolCapability {
             servers: self.servers.clone(),
             instances: BTreeMap::new(),
             tools: BTreeMap::new(),
-            notes: None,
         });
         Box::pin(ready(Ok(instance)))
     }
@@ -129,7 +129,6 @@ struct ToolInstance {
     instances: BTreeMap<String, Box<dyn Provider>>,
     /// The tools of servers that were already asked.
     tools: BTreeMap<String, Vec<Value>>,
-    notes: Option<Json>,
 }
 
 /// A tool in the answer of a server.
@@ -139,9 +138,13 @@ fn tool_name(tool: &Value) -> &str {
         .unwrap_or_default()
 }
 
-fn error(case: &str, message: String) -> Value {
+fn error(case: &str, message: String) -> ProviderAnswer {
     let message = Some(Box::new(Value::String(message)));
-    Value::err(Some(Value::Variant(case.to_owned(), message)))
+    Ok(Some(Value::err(Some(Value::Variant(
+        case.to_owned(),
+        message,
+    )))))
+    .into()
 }
 
 /// The reason of a failure, if it lies in the code of a tool: a trap, an exit, or a limit that it has reached.
@@ -158,16 +161,17 @@ fn defect(failure: &ProviderFailure) -> Option<&str> {
 }
 
 impl ToolInstance {
-    async fn answer(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+    async fn answer(&mut self, call: ProviderCall<'_>) -> ProviderAnswer {
         match call.args.as_slice() {
-            [] => self.available(call).await.map(Some),
+            [] => self.available(call).await.map(Some).into(),
             [Value::String(name), Value::String(arguments)] => {
-                let (name, arguments) = (name.clone(), arguments.clone());
-                self.call_tool(call, &name, &arguments).await.map(Some)
+                let answer = self.call_tool(&call, name, arguments).await;
+                answer.unwrap_or_else(|failure| Err(failure).into())
             }
             _ => Err(ProviderFailure::Trap(
                 "the arguments have other types".to_owned(),
-            )),
+            ))
+            .into(),
         }
     }
 
@@ -212,7 +216,7 @@ impl ToolInstance {
             return Ok(tools.clone());
         }
         let answer = self.serve(server, call, "list-tools", Vec::new()).await?;
-        let tools = match answer {
+        let tools = match answer.outcome? {
             Some(Value::List(tools)) => tools,
             _ => Vec::new(),
         };
@@ -222,10 +226,10 @@ impl ToolInstance {
 
     async fn call_tool(
         &mut self,
-        call: ProviderCall<'_>,
+        call: &ProviderCall<'_>,
         name: &str,
         arguments: &str,
-    ) -> Result<Value, ProviderFailure> {
+    ) -> Result<ProviderAnswer, ProviderFailure> {
         let (server, tool) = name.split_once('/').unwrap_or(("", name));
         if !self.servers.contains_key(server) {
             let known: Vec<&str> = self.servers.keys().map(String::as_str).collect();
@@ -233,7 +237,7 @@ impl ToolInstance {
             let message = format!("no server {server:?} has tools; servers: {known}");
             return Ok(error("unavailable", message));
         }
-        let tools = self.tools(server, &call).await?;
+        let tools = self.tools(server, call).await?;
         let Some(description) = tools.iter().find(|known| tool_name(known) == tool) else {
             let known: Vec<&str> = tools.iter().map(tool_name).collect();
             let message = format!("{server} has no tool {tool}; tools: {}", known.join(", "));
@@ -251,28 +255,26 @@ impl ToolInstance {
         let is_component =
             |server: &Arc<dyn ProviderFactory>| server.identity().component.is_some();
         let is_component = self.servers.get(server).is_some_and(is_component);
-        let outcome = match self.serve(server, &call, "call-tool", args.into()).await {
+        let served = self.serve(server, call, "call-tool", args.into()).await;
+        let mut answer = served.unwrap_or_else(|failure| Err(failure).into());
+        match &answer.outcome {
             // After an effect, an error would be wrong: the model might call the tool again.
-            Err(ref failure)
+            Err(failure)
                 if is_component
                     && self.guest.journal.subject().effects.get() == effects
                     && let Some(why) = defect(failure) =>
             {
                 // An instance cannot be entered after a trap.
                 self.instances.remove(server);
-                return Ok(error(
-                    "failed",
-                    format!("the tool {name} has crashed: {why}"),
-                ));
+                let crashed = error("failed", format!("the tool {name} has crashed: {why}"));
+                answer.outcome = crashed.outcome;
             }
-            outcome => outcome?,
-        };
-        self.notes = self
-            .instances
-            .get_mut(server)
-            .and_then(|server| server.notes());
-        let nothing = || ProviderFailure::Trap(format!("{server} returned nothing"));
-        outcome.ok_or_else(nothing)
+            Ok(None) => {
+                answer.outcome = Err(ProviderFailure::Trap(format!("{server} returned nothing")));
+            }
+            Ok(Some(_)) | Err(_) => {}
+        }
+        Ok(answer)
     }
 
     /// Calls a function of a server.
@@ -282,7 +284,7 @@ impl ToolInstance {
         call: &ProviderCall<'_>,
         function: &str,
         args: Vec<Value>,
-    ) -> Result<Option<Value>, ProviderFailure> {
+    ) -> Result<ProviderAnswer, ProviderFailure> {
         let missing = || ProviderFailure::Trap(format!("there is no server {server}"));
         if !self.instances.contains_key(server) {
             let factory = self.servers.get(server).ok_or_else(missing)?;
@@ -300,20 +302,13 @@ impl ToolInstance {
             allowance: call.allowance,
             args,
         };
-        instance.call(served).await
+        Ok(instance.call(served).await)
     }
 }
 
 impl Provider for ToolInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         Box::pin(self.answer(call))
-    }
-
-    fn notes(&mut self) -> Option<Json> {
-        self.notes.take()
     }
 }
 

@@ -15,7 +15,8 @@ use crate::guest::enable_interruption;
 use crate::interface::Interface;
 use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, HTTP_FIELDS_BYTES_MAX, RANDOM_BYTES_MAX};
 use crate::provider::{
-    GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity, WASI,
+    GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
+    ProviderIdentity, WASI,
 };
 use crate::quota::{QuotaShare, Quotas};
 use futures_util::future::BoxFuture;
@@ -224,11 +225,8 @@ impl WasiInstance {
 }
 
 impl Provider for WasiInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(async move {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(async move {
             // The bridge only passes on the guest's arguments. Its trap is the guest's fault.
             self.perform(call).await.map_err(|failure| match failure {
                 ProviderFailure::Trap(message) => {

@@ -7,8 +7,8 @@ use manes_engine::abort::AbortReason;
 use manes_engine::interface::WitError;
 use manes_engine::journal::Journal;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderCall,
-    ProviderFailure,
+    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    ProviderCall, ProviderFailure,
 };
 use manes_format::value::Value;
 use manes_policy::classifier::PEERS;
@@ -95,10 +95,7 @@ impl PeerInstance {
 }
 
 impl Provider for PeerInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.answer(call))
     }
 }

@@ -6,7 +6,8 @@
 use crate::manifest::Manifest;
 use manes_engine::interface::WitError;
 use manes_engine::provider::{
-    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderCall, ProviderFailure,
+    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
+    ProviderFailure,
 };
 use manes_engine::providers::toolbox;
 use manes_format::value::Value;
@@ -73,10 +74,7 @@ fn tool(group: &String) -> Json {
 }
 
 impl Provider for PeopleInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(ready(self.answer(&call)))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(ready(self.answer(&call)))
     }
 }

@@ -8,8 +8,8 @@ use manes_engine::abort::AbortReason;
 use manes_engine::interface::WitError;
 use manes_engine::journal::Journal;
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderCall,
-    ProviderFailure,
+    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    ProviderCall, ProviderFailure,
 };
 use manes_engine::tasks::TaskWait;
 use manes_format::ids::{EventKey, hex};
@@ -152,10 +152,7 @@ impl ProofInstance {
 }
 
 impl Provider for ProofInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.answer(call))
     }
 }

@@ -3,8 +3,8 @@
 use crate::manifest::ScheduleSection;
 use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderCall,
-    ProviderFailure,
+    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    ProviderCall, ProviderFailure,
 };
 use manes_format::value::Value;
 use manes_memory::{Memory, MemoryError};
@@ -178,10 +178,7 @@ impl ScheduleInstance {
 }
 
 impl Provider for ScheduleInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.answer(call))
     }
 }

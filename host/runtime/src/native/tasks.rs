@@ -11,8 +11,8 @@ use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::journal::{AttemptContext, Journal};
 use manes_engine::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderCall,
-    ProviderFailure,
+    BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
+    ProviderCall, ProviderFailure,
 };
 use manes_engine::tasks::{TaskOutcome, TaskWait};
 use manes_format::ids::{Digest, EventKey};
@@ -301,11 +301,8 @@ impl TaskInstance {
 }
 
 impl Provider for TaskInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
-        Box::pin(self.answer(call))
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.answer(call))
     }
 }
 

@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use manes_engine::interface::{Interface, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
-    ProviderIdentity,
+    BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, ProviderIdentity,
 };
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
@@ -67,10 +67,7 @@ impl ProviderFactory for Speaker {
 }
 
 impl Provider for Speaker {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         let mut text = String::new();
         let mut word = 0;
         while text.len() < TEXT_BYTES {
@@ -78,7 +75,7 @@ impl Provider for Speaker {
             let _ = write!(text, "{}-{word} ", call.number);
             word += 1;
         }
-        Box::pin(ready(Ok(Some(Value::String(text)))))
+        ProviderAnswer::free(ready(Ok(Some(Value::String(text)))))
     }
 }
 

@@ -3,8 +3,8 @@
 use anyhow::Result;
 use manes_engine::interface::{Interface, parse_wit};
 use manes_engine::provider::{
-    BoxFuture, GuestContext, Provider, ProviderCall, ProviderFactory, ProviderFailure,
-    ProviderIdentity,
+    BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, ProviderIdentity,
 };
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
@@ -68,14 +68,11 @@ impl ProviderFactory for Shout {
 struct ShoutInstance;
 
 impl Provider for ShoutInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         let answer = match call.args.as_slice() {
             [Value::String(text)] => Ok(Some(Value::String(text.to_uppercase()))),
             _ => Err(ProviderFailure::Trap("one text is expected".to_owned())),
         };
-        Box::pin(ready(answer))
+        ProviderAnswer::free(ready(answer))
     }
 }

@@ -18,8 +18,8 @@ use crate::interface::Interface;
 use crate::journal::Journal;
 use crate::limits::RANDOM_BYTES_MAX;
 use crate::provider::{
-    BASE, GuestContext, GuestEnvironment, Provider, ProviderCall, ProviderFactory, ProviderFailure,
-    ProviderIdentity,
+    BASE, GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, ProviderIdentity,
 };
 use futures_util::future::BoxFuture;
 use manes_format::value::{Handle, Origin, Value};
@@ -110,13 +110,10 @@ enum BaseResource {
 type CallResult = Result<Option<Value>, AbortReason>;
 
 impl Provider for BaseInstance {
-    fn call<'a>(
-        &'a mut self,
-        call: ProviderCall<'a>,
-    ) -> BoxFuture<'a, Result<Option<Value>, ProviderFailure>> {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         let answer = self.answer(call.function, call.number, &call.args);
         self.journal.count_cut_log(self.streams.take_cut());
-        Box::pin(ready(answer.map_err(ProviderFailure::Ended)))
+        ProviderAnswer::free(ready(answer.map_err(ProviderFailure::Ended)))
     }
 
     /// Registers the handles in a recorded outcome. A later live call may use them, and the base
