@@ -5,24 +5,20 @@ use super::approval::named;
 use super::refuse::EqualCalls;
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
-use crate::journal::{CallEnd, CallRecord, Journal, JournalAnswer, RootEvent};
+use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent};
 use crate::limits::{LimitKey, Limits};
-use crate::prior_calls::{HAS_WRITTEN, PriorCalls};
-use crate::provider::{
-    BASE, ProviderAnswer, ProviderCall, ProviderFailure, ProviderSet, WASI, is_capability,
-};
+use crate::prior_calls::PriorCalls;
+use crate::provider::{BASE, ProviderFailure, ProviderSet, is_capability};
 use crate::quota::QuotaShare;
 use crate::scope::CallScope;
 use manes_format::cbor::CborReader;
 use manes_format::ids::Digest;
-use manes_format::value::{Handle, Shape, Value};
+use manes_format::value::{Shape, Value};
 use manes_policy::classifier::{CallClassifier, CallFacts, Classification, Effect};
 use manes_policy::cursor::{CallText, Divergence, RecordedCall, RecordedOutcome, encode_args};
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
-use manes_policy::grants::{
-    Decision, EffectClaims, Evidence, Grants, denial_message, denied_value,
-};
+use manes_policy::grants::{Decision, EffectClaims, Evidence, Grants};
 use manes_policy::idempotency::WriteCounter;
 use serde_json::{Value as Json, json};
 use std::borrow::Cow;
@@ -31,9 +27,6 @@ use std::sync::Arc;
 /// Describes a call that was announced and has no recorded outcome.
 pub(super) const UNKNOWN: &str = "its outcome is unknown";
 
-/// Marks the numbers of calls that are not in the record. They occur only in a what-if replay.
-const UNRECORDED: u64 = 1 << 63;
-
 /// The call path of one guest. Every imported function of the guest ends in [`CallPath::call`].
 #[derive(Debug)]
 pub struct CallPath {
@@ -41,8 +34,8 @@ pub struct CallPath {
     pub handles: HandleTable,
     /// The component that makes the calls.
     pub scope: CallScope,
-    journal: Journal,
-    providers: ProviderSet,
+    pub(super) journal: Journal,
+    pub(super) providers: ProviderSet,
     grants: Arc<Grants>,
     /// The grants of the active deployment, if the attempt runs under an older one. A call then
     /// needs both.
@@ -54,7 +47,7 @@ pub struct CallPath {
     /// Counts equal writes. The count is part of the idempotency key.
     occurrences: WriteCounter,
     /// The number of the last call.
-    number: u64,
+    pub(super) number: u64,
     /// The number of read and write calls so far.
     outward: u64,
     /// The number of local calls so far.
@@ -112,11 +105,6 @@ impl CallPath {
     /// The limits of this guest.
     pub(super) const fn limits(&self) -> &Limits {
         &self.limits
-    }
-
-    /// The providers of this guest.
-    pub(super) const fn providers(&mut self) -> &mut ProviderSet {
-        &mut self.providers
     }
 
     /// The section of the manifest that has the grants and limits of this guest.
@@ -441,7 +429,7 @@ impl CallPath {
         }
     }
 
-    fn check_size(&self, what: &str, bytes: usize) -> Result<(), AbortReason> {
+    pub(super) fn check_size(&self, what: &str, bytes: usize) -> Result<(), AbortReason> {
         let max = self.limits.call_kib;
         if bytes as u64 > max << 10 {
             let what = format!("the {what} of one call ({max} KiB)");
@@ -467,134 +455,7 @@ impl CallPath {
         Ok(())
     }
 
-    /// Makes a call, unless it is denied or an earlier attempt has a result for it, such as `before`.
-    async fn perform(
-        &mut self,
-        function: &InterfaceFunction,
-        mut call: CallRecord<'_>,
-        (classification, decision): (&Classification, &Decision),
-        before: Option<Vec<u8>>,
-        mut args: Vec<Value>,
-    ) -> Result<Option<Value>, AbortReason> {
-        if let Decision::Deny { .. } = decision {
-            return self.deny(function, &call, decision);
-        }
-        if let Err(ended) = Self::check_owners(&function.id, &call.provider, &args) {
-            self.journal.outcome(&call, None, &CallEnd::Ended(&ended))?;
-            return Err(ended);
-        }
-        let key = self.is_keyed(&call).then(|| self.key(&call, &args));
-        if let Some(result) = before {
-            return self.answer_as_before(function, call, &result);
-        }
-        self.check_follows(&call, classification, key, &args)?;
-        if needs_intent(classification) {
-            call.key = key;
-            // If `call.earlier` is set, the decision to repeat the call was already made.
-            if call.earlier.is_none()
-                && let Some(outcome) =
-                    self.reuse_earlier_write(function, &mut call, classification, &args)?
-            {
-                return Ok(outcome);
-            }
-        }
-        if !self.journal.is_replaying()
-            && let Err(refusal) = self.check_loop(&call, classification)
-        {
-            return self.refuse(function, call, refusal);
-        }
-        let mut approval = None;
-        if let (Some(groups), Some(key)) = (decision.approvers(), key) {
-            let about = (classification, groups);
-            match self.approval(function, &call, about, key, &mut args).await {
-                Ok(approved) => approval = Some(approved),
-                Err(refusal) => return self.refuse(function, call, refusal),
-            }
-        }
-        let extra = match self.check_budgets(&mut call, classification, &args).await {
-            Ok(extra) => extra,
-            Err(refusal) => return self.refuse(function, call, refusal),
-        };
-        if needs_intent(classification) && !self.journal.is_replaying() {
-            let checked = self.providers.check().await;
-            checked.map_err(|failure| blame(failure, &call.provider))?;
-        }
-        // Intent before effect: the call is not performed before its intent is durable.
-        let intent = match needs_intent(classification) {
-            true => Some(self.journal.intent(&call).await?),
-            // The network gets the data only when this record is durable.
-            false if writes_request_body(&call) => Some(self.journal.sending(&call)?),
-            false => None,
-        };
-        // Calls outside the record get a separate range of numbers. Their handles cannot be
-        // confused with recorded ones.
-        let number = if self.journal.is_replaying() {
-            self.number | UNRECORDED
-        } else {
-            self.number
-        };
-        let has_own_deadline = self.providers.has_own_deadline(&call.provider, &args);
-        let provider_call = ProviderCall {
-            function: &function.id,
-            number,
-            agent_call: call.parent.unwrap_or(self.number),
-            key,
-            effect: classification.effect,
-            allowance: extra.allowance,
-            args,
-        };
-        let since = self.journal.system().clock.monotonic_ns();
-        let effects = self.journal.subject().effects.get();
-        let performing = self.providers.call(&call.provider, provider_call);
-        let ProviderAnswer {
-            outcome: result,
-            notes,
-            cost,
-        } = if has_own_deadline {
-            self.journal.without_deadline(performing).await
-        } else {
-            performing.await
-        };
-        if let Err(ProviderFailure::Ended(AbortReason::Parked)) = &result {
-            // The attempt makes this call again when it continues.
-            return Err(AbortReason::Parked);
-        }
-        call.notes = notes;
-        if let Some(notes) = &call.notes {
-            self.journal.subject().pictures.add(notes);
-        }
-        let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
-        if has_failed && self.journal.subject().effects.get() > effects {
-            call.notes = Some(json!({ HAS_WRITTEN: true }));
-        }
-        if let Some(approval) = &approval {
-            call.notes = Some(approval.add_to(call.notes.take()));
-        }
-        self.settle(&mut call, cost, since);
-        drop(extra);
-        if let (Some(intent), Err(ProviderFailure::Unknown(why))) = (intent, &result) {
-            let why = format!("{}: {why}", classification.facts);
-            self.journal.record_unknown_outcome(intent, &why).await?;
-            return Err(AbortReason::Interrupted(why));
-        }
-        let result = result
-            .map_err(|failure| blame(failure, &call.provider))
-            .and_then(|mut outcome| {
-                if let Some(approval) = &approval {
-                    approval.explain(&mut outcome);
-                }
-                let bytes = outcome.as_ref().map_or(0, |value| value.to_bytes().len());
-                self.check_size("outcome", bytes).map(|()| outcome)
-            });
-        let end = match &result {
-            Ok(outcome) => CallEnd::Returned(outcome.as_ref()),
-            Err(ended) => CallEnd::Ended(ended),
-        };
-        self.journal.outcome(&call, intent, &end)?;
-        result
-    }
-
-    fn key(&mut self, call: &CallRecord<'_>, args: &[Value]) -> Digest {
+    pub(super) fn key(&mut self, call: &CallRecord<'_>, args: &[Value]) -> Digest {
         let activation = self.journal.subject().activation;
         // A capability's writes belong to the agent's call that it serves. The same write for
         // another call gets another key.
@@ -615,7 +476,7 @@ impl CallPath {
 
     /// True if the call gets an idempotency key. Writes have keys. Calls of a capability have keys
     /// too, because the capability may write.
-    fn is_keyed(&self, call: &CallRecord<'_>) -> bool {
+    pub(super) fn is_keyed(&self, call: &CallRecord<'_>) -> bool {
         call.effect == Effect::Write || is_capability(&call.provider)
     }
 
@@ -625,66 +486,6 @@ impl CallPath {
             *parent = call;
             *served = serving;
             self.occurrences = WriteCounter::default();
-        }
-    }
-
-    fn deny(
-        &self,
-        function: &InterfaceFunction,
-        call: &CallRecord<'_>,
-        decision: &Decision,
-    ) -> Result<Option<Value>, AbortReason> {
-        let mut message = denial_message(&function.id, decision);
-        // The denial is logged under the agent's name. For a capability, the message must name the
-        // capability's own section.
-        if let (
-            CallScope::Capability { .. },
-            Decision::Deny {
-                allow_with: Some(_),
-                ..
-            },
-        ) = (&self.scope, decision)
-            && let Some((reason, line)) = message.rsplit_once("; allow with: ")
-        {
-            message = format!("{reason}; allow in {} with: {line}", self.section());
-        }
-        tracing::debug!(agent = self.journal.subject().agent, function = %function.id, "{message}");
-        match denied_value(function.signature.result.as_ref(), &message) {
-            Some(value) => {
-                self.journal
-                    .outcome(call, None, &CallEnd::Denied(&value, &message))?;
-                Ok(Some(value))
-            }
-            None => {
-                let ended = AbortReason::Denied(message);
-                self.journal.outcome(call, None, &CallEnd::Ended(&ended))?;
-                Err(ended)
-            }
-        }
-    }
-
-    /// Checks that `provider` owns every handle in `args`. wasmtime does not check which store a
-    /// host resource belongs to.
-    fn check_owners(
-        function: &FunctionId,
-        provider: &str,
-        args: &[Value],
-    ) -> Result<(), AbortReason> {
-        let mut foreign: Option<&Handle> = None;
-        for arg in args {
-            arg.handles(&mut |handle| {
-                if !ProviderSet::may_pass(function, provider, &handle.provider) {
-                    foreign = Some(handle);
-                }
-            });
-        }
-        match foreign {
-            None => Ok(()),
-            Some(handle) => Err(AbortReason::Guest(format!(
-                "handle {handle} of provider {} was passed to provider {provider}, which does not own \
-                 it",
-                handle.provider
-            ))),
         }
     }
 
@@ -718,28 +519,7 @@ pub(super) fn decode(shape: &Shape, bytes: &[u8]) -> Result<Value, AbortReason> 
     })
 }
 
-/// True if the call needs an intent, which is true for writes. The reads that belong to an HTTP
-/// request are covered by its `handle` call, which is a write.
-const fn needs_intent(classification: &Classification) -> bool {
-    matches!(classification.effect, Effect::Write)
-}
-
-/// True if the call writes data into the body of an HTTP request. The record of the request itself
-/// does not hold this data.
-fn writes_request_body(call: &CallRecord<'_>) -> bool {
-    let name = call.function.name.as_str();
-    call.provider == WASI
-        && call.effect == Effect::Local
-        && name.starts_with("[method]output-stream.")
-        && {
-            let operation = name
-                .trim_start_matches("[method]output-stream.")
-                .trim_start_matches("blocking-");
-            operation.starts_with("write")
-        }
-}
-
-fn blame(failure: ProviderFailure, provider: &str) -> AbortReason {
+pub(super) fn blame(failure: ProviderFailure, provider: &str) -> AbortReason {
     match failure {
         ProviderFailure::Ended(ended) => ended,
         ProviderFailure::Trap(message) | ProviderFailure::Unknown(message) => {

@@ -10,6 +10,7 @@ mod call;
 mod follow;
 mod handles;
 mod meter;
+mod perform;
 mod refuse;
 mod repeat;
 

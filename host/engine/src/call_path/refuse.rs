@@ -58,7 +58,7 @@ impl CallPath {
         let Some(target) = target.filter(|_| !self.journal().is_replaying()) else {
             return Ok(ExtraReservation::default());
         };
-        let cost = self.providers().cost(&call.provider, call.function, args);
+        let cost = self.providers.cost(&call.provider, call.function, args);
         let journal = self.journal().clone();
         let attempt = journal.subject();
         let now = journal.system().clock.now_ns();
