@@ -76,6 +76,8 @@ impl ToolResult {
 
     /// Returns the text that stands for data in Base64, and keeps the data if it is a picture.
     fn note(&mut self, label: &str, data: &str) -> String {
+        // Some encoders break Base64 into lines.
+        let data: &str = &data.replace(['\r', '\n'], "");
         // Providers refuse a picture whose content has another type than its label.
         let by_content = PICTURE_TYPES
             .iter()

@@ -14,7 +14,7 @@ use wasip2::http::types::{
     ErrorCode, Fields, IncomingBody, IncomingResponse, Method, OutgoingBody, OutgoingRequest,
     Scheme,
 };
-use wasip2::io::streams::{OutputStream, StreamError};
+use wasip2::io::streams::StreamError;
 
 /// Bytes of an answer that one call reads at most.
 const READ_BYTES: u64 = 1 << 20;
@@ -28,16 +28,8 @@ impl Guest for HttpClient {
             .body()
             .map_err(|()| invalid("the request has no body"))?;
         let answer = outgoing_handler::handle(outgoing, None).map_err(|error| failed(&error))?;
-        let written = match request.body.as_slice() {
-            [] => Ok(()),
-            bytes => {
-                let stream = body.write();
-                write(
-                    &stream.map_err(|()| invalid("the request has no body"))?,
-                    bytes,
-                )
-            }
-        };
+        let mut unsent = request.body.as_slice();
+        let written = write(&body, &mut unsent);
         let finished = OutgoingBody::finish(body, None);
         match written {
             Ok(()) => finished.map_err(|error| failed(&error))?,
@@ -50,7 +42,13 @@ impl Guest for HttpClient {
             .get()
             .and_then(Result::ok)
             .ok_or_else(|| unavailable("the server sent no answer"))?;
-        read(&response.map_err(|error| failed(&error))?)
+        let response = response.map_err(|error| failed(&error))?;
+        if !unsent.is_empty() && response.status() < 300 {
+            return Err(unavailable(
+                "the server answered before it had the whole body",
+            ));
+        }
+        read(&response)
     }
 }
 
@@ -125,7 +123,12 @@ fn parsed_method(method: &str) -> Method {
     }
 }
 
-fn write(stream: &OutputStream, mut bytes: &[u8]) -> Result<(), StreamError> {
+/// Writes `bytes`, and leaves in them what the connection has not taken.
+fn write(body: &OutgoingBody, bytes: &mut &[u8]) -> Result<(), StreamError> {
+    if bytes.is_empty() {
+        return Ok(());
+    }
+    let stream = body.write().map_err(|()| StreamError::Closed)?;
     while !bytes.is_empty() {
         let allowed = usize::try_from(stream.check_write()?).unwrap_or(usize::MAX);
         if allowed == 0 {
@@ -134,7 +137,7 @@ fn write(stream: &OutputStream, mut bytes: &[u8]) -> Result<(), StreamError> {
         }
         let (piece, rest) = bytes.split_at_checked(allowed).unwrap_or((bytes, &[]));
         stream.write(piece)?;
-        bytes = rest;
+        *bytes = rest;
     }
     stream.blocking_flush()
 }

@@ -143,13 +143,13 @@ impl ProviderAnswer {
     }
 }
 
-/// An outcome that has cost nothing.
+/// An outcome that has cost nothing, or a failure whose cost is not known.
 impl From<Result<Option<Value>, ProviderFailure>> for ProviderAnswer {
     fn from(outcome: Result<Option<Value>, ProviderFailure>) -> Self {
         Self {
+            cost: outcome.is_ok().then_some(CallCost::NOTHING),
             outcome,
             notes: None,
-            cost: Some(CallCost::NOTHING),
         }
     }
 }

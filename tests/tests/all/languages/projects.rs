@@ -312,7 +312,7 @@ fn requests_need_the_grant_of_the_component_and_replay_without_the_server() {
     assert!(replayed.starts_with("identical"), "{replayed}");
 }
 
-/// The connection stops taking a body when it has all of it, when it has failed, or when the server answers early.
+/// The connection closes the stream of a body as soon as it has all of it, or the server has hung up.
 #[test]
 fn the_answer_decides_whether_a_request_with_a_body_has_failed() {
     let Some(project) = Project::new("js", &["hello"]) else {
@@ -320,14 +320,27 @@ fn the_answer_decides_whether_a_request_with_a_body_has_failed() {
     };
     let server = Mock::new(|request| Reply::json(200, request.text.len()));
     let url = format!("http://{}/notes", server.address);
-    let post = format!("send('{url}', {{ method: 'POST', body: 'note' }}).text()");
-    let posts = format!("Array.from({{ length: 200 }}, () => {post}).join('')");
+    let hasty = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let early = format!("http://{}/notes", hasty.local_addr().expect("an address"));
+    let post =
+        |url: &str, body: &str| format!("send('{url}', {{ method: 'POST', body: {body} }}).text()");
+    let (short, long) = (post(&url, "'note'"), post(&early, "'x'.repeat(8e6)"));
+    let posts = format!(
+        "Array.from({{ length: 200 }}, () => {short}).join('') + (() => {{ try {{ return {long}; }} catch (error) {{ return error.code; }} }})()"
+    );
     let source = FETCHER.replace("send('URL').text()", &posts);
     std::fs::write(project.path("main.js"), source).expect("written");
     let manifest = std::fs::read_to_string(project.path("manes.toml")).expect("a manifest");
-    let grant = format!("{manifest}\nhttp = [\"POST {url}\"]\n");
+    let grant = format!("{manifest}\nhttp = [\"POST {url}\", \"POST {early}\"]\n");
     std::fs::write(project.path("manes.toml"), grant).expect("written");
+    let answering = std::thread::spawn(move || {
+        let (mut client, _) = hasty.accept().expect("a request");
+        client.read_exact(&mut [0; 64]).expect("a request");
+        client.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+    });
     let ran = project.greet("Ada").ok();
-    assert!(ran.stdout.contains(&"4".repeat(200)), "{}", ran.stdout);
+    let expected = "4".repeat(200) + "unavailable";
+    assert!(ran.stdout.contains(&expected), "{}", ran.stdout);
     assert_eq!(server.requests().len(), 200);
+    answering.join().expect("no panic").expect("an answer");
 }

@@ -58,7 +58,7 @@ fn a_model_gets_the_whole_result_without_binary_data() {
 #[test]
 fn a_picture_reaches_a_model_that_takes_it_also_after_an_approval() {
     // The picture is larger than an agent's calls may be.
-    let data = "QUJD".repeat(400_000);
+    let data = "QUJD".repeat(400_000) + "\n";
     let result = json!({ "content": [{ "type": "image", "mimeType": "image/png", "data": data }] })
         .to_string();
     let tools = Mock::tools(&["look", "send"], move |call| {
