@@ -139,7 +139,7 @@ pub struct ActivationView {
     pub question: Option<QuestionView>,
     /// Message of the attempt's end.
     pub message: String,
-    /// Next step after the attempt: `again`, `dead`, `asks`, or empty.
+    /// Next step after the attempt: `retry`, `dead-letter`, `question`, or empty.
     #[serde(default)]
     pub next_step: String,
     /// Time of the next attempt, RFC 3339, if there is one.

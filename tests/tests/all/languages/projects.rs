@@ -324,7 +324,7 @@ fn the_answer_decides_whether_a_request_with_a_body_has_failed() {
     let early = format!("http://{}/notes", hasty.local_addr().expect("an address"));
     let post =
         |url: &str, body: &str| format!("send('{url}', {{ method: 'POST', body: {body} }}).text()");
-    let (short, long) = (post(&url, "'note'"), post(&early, "'x'.repeat(8e6)"));
+    let (short, long) = (post(&url, "'note'"), post(&early, "new Uint8Array(8e6)"));
     let posts = format!(
         "Array.from({{ length: 200 }}, () => {short}).join('') + (() => {{ try {{ return {long}; }} catch (error) {{ return error.code; }} }})()"
     );
