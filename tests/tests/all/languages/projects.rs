@@ -331,7 +331,9 @@ fn the_answer_decides_whether_a_request_with_a_body_has_failed() {
     let source = FETCHER.replace("send('URL').text()", &posts);
     std::fs::write(project.path("main.js"), source).expect("written");
     let manifest = std::fs::read_to_string(project.path("manes.toml")).expect("a manifest");
-    let grant = format!("{manifest}\nhttp = [\"POST {url}\", \"POST {early}\"]\n");
+    let grant = format!(
+        "{manifest}\nhttp = [\"POST {url}\", \"POST {early}\"]\nlimits = {{ deadline_ms = 120000 }}\n"
+    );
     std::fs::write(project.path("manes.toml"), grant).expect("written");
     let answering = std::thread::spawn(move || {
         let (mut client, _) = hasty.accept().expect("a request");
