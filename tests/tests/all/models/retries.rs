@@ -95,7 +95,8 @@ fn a_role_with_a_memory_sends_each_mail_once_although_no_summary_succeeds_at_fir
     let ran = Cmd::manes(&desk)
         .args(["run", "greet", &people.to_string()])
         .json();
-    assert_eq!((tools.calls().len(), &ran["status"]), (64, &json!("done")));
+    assert_eq!((tools.calls().len(), &ran["activations"]), (64, &json!(65)));
+    assert_eq!(ran["status"], "done");
     assert!(
         model
             .requests()
