@@ -186,11 +186,12 @@ bench-languages *ARGS: build setup-languages
     python3 tests/languages/load.py --home target/languages --table "$@"
 
 # The other frameworks are installed in target/compare.
-# Run the same work with other agent frameworks: `./justw compare`, or `./justw compare --rounds 1`.
+# Run the same work with other agent frameworks: `./justw compare`, `./justw compare --only conversations` or `./justw compare --rows time,thread`.
 [positional-arguments]
 compare *ARGS: build fixtures
     python3 -m venv target/compare
     target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
+    MANES_HOME=target/languages target/release/manes setup python
     target/compare/bin/python tests/compare/compare.py "$@"
 
 # The other frameworks are installed in target/compare-teams.

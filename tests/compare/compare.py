@@ -1,8 +1,9 @@
 """Runs the same work with several frameworks, in turns, and prints a table.
 
-    compare.py [--rounds N] [--json FILE]
+    compare.py [--only conversations|pipelines] [--rounds N] [--json FILE] [OPTIONS OF conversations/run.py]
 
-Run it as `./justw compare`, which installs the frameworks first.
+Run it as `./justw compare`, which installs the frameworks first. The waiting conversations come first, and `--rows`
+runs only the named rows of them. `--rounds` and `--json` are for the pipelines.
 """
 
 import argparse
@@ -62,10 +63,22 @@ def shown(values):
 
 
 def main():
-    parser = argparse.ArgumentParser()
+    parser = argparse.ArgumentParser(epilog="Other options go to conversations/run.py.", allow_abbrev=False)
+    parser.add_argument("--only", choices=["conversations", "pipelines"])
+    parser.add_argument("--rows", help="measure only these rows of the conversations")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--json")
-    arguments = parser.parse_args()
+    arguments, others = parser.parse_known_args()
+    if arguments.rows is not None:
+        others += ["--rows", arguments.rows]
+    conversations = [sys.executable, os.path.join(HERE, "conversations", "run.py"), *others]
+    if arguments.only == "pipelines":
+        if others:
+            parser.error("the pipelines do not take %s" % " ".join(others))
+    elif arguments.only or arguments.rows:
+        os.execv(sys.executable, conversations)
+    elif status := subprocess.call(conversations):
+        sys.exit(status)
     names = [MANES, *FRAMEWORKS]
     runs = {model_ms: {name: [] for name in names} for model_ms in (0, 20)}
     for turn in range(arguments.rounds):
