@@ -16,8 +16,9 @@ const RUNTIME: &str = "manes_sdk::bindings::rt";
 const HEADER: &str = "// Written by `manes build` from the folder `wit`. Changes are lost.\n\
                       #![allow(warnings, clippy::all, clippy::pedantic, clippy::restriction, reason = \"generated code\")]\n";
 
-/// The package that others may use.
 const AGENT: &str = "agent.wit";
+/// The packages that others may use.
+const USED: [&str; 3] = [AGENT, "llm/llm.wit", "tools/tools.wit"];
 
 /// One module of bindings in the SDK.
 struct SdkModule {
@@ -32,7 +33,7 @@ struct SdkModule {
     with: &'static [(&'static str, &'static str)],
 }
 
-const SDK_MODULES: [SdkModule; 9] = [
+const SDK_MODULES: [SdkModule; 10] = [
     SdkModule {
         name: "agent",
         wit: AGENT,
@@ -109,6 +110,39 @@ const SDK_MODULES: [SdkModule; 9] = [
         export_macro: Some("export_toolbox"),
         with: &[],
     },
+    SdkModule {
+        name: "calls",
+        wit: "calls/calls.wit",
+        world: "calls-user",
+        export_macro: None,
+        // A started call has the same types as a call that waits.
+        with: &[
+            (
+                "manes:llm/chat@0.1.0",
+                "crate::bindings::llm::manes::llm::chat",
+            ),
+            (
+                "manes:tools/tool-types@0.1.0",
+                "crate::bindings::tools_user::manes::tools::tool_types",
+            ),
+            (
+                "manes:tools/tools@0.1.0",
+                "crate::bindings::tools_user::manes::tools::tools",
+            ),
+            (
+                "manes:calls/http-calls@0.1.0/request",
+                "crate::bindings::http::manes::http::client::Request",
+            ),
+            (
+                "manes:calls/http-calls@0.1.0/response",
+                "crate::bindings::http::manes::http::client::Response",
+            ),
+            (
+                "manes:calls/http-calls@0.1.0/error",
+                "crate::bindings::http::manes::http::client::Error",
+            ),
+        ],
+    },
 ];
 
 /// The modules `bindings::NAME` of the SDK, by name. `wit` is the folder with the contract.
@@ -118,10 +152,10 @@ const SDK_MODULES: [SdkModule; 9] = [
 pub fn of_sdk(wit: &Path) -> Result<BTreeMap<&'static str, String>> {
     let generated = SDK_MODULES.iter().map(|module| {
         let mut resolve = Resolve::default();
-        let (mut package, _) = resolve.push_path(wit.join(AGENT))?;
-        if module.wit != AGENT {
-            (package, _) = resolve.push_path(wit.join(module.wit))?;
+        for used in USED.iter().take_while(|used| **used != module.wit) {
+            resolve.push_path(wit.join(used))?;
         }
+        let (package, _) = resolve.push_path(wit.join(module.wit))?;
         let world = resolve.select_world(&[package], Some(module.world))?;
         let with = |(interface, path): &(&str, &str)| {
             let path = WithOption::Path((*path).to_owned());

@@ -17,6 +17,8 @@ pub use wit_bindgen::rt;
 #[rustfmt::skip]
 pub mod agent;
 #[rustfmt::skip]
+pub mod calls;
+#[rustfmt::skip]
 pub mod flow;
 #[rustfmt::skip]
 pub mod http;

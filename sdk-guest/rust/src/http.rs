@@ -24,6 +24,7 @@
 //! assert_eq!(testing::json(&drafts[0]), "rain");
 //! ```
 
+use crate::calls::Pending;
 use crate::{Failure, reject, retry};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -55,6 +56,17 @@ pub fn send(request: &Request) -> Result<Response, Error> {
 /// See [`send`].
 pub fn get(url: &str) -> Result<Response, Error> {
     send(&Request::new("GET", url))
+}
+
+/// Starts [`send`], and does not wait for the answer. See [`calls`](crate::calls).
+pub fn start(request: &Request) -> Pending<Result<Response, Error>> {
+    #[cfg(target_arch = "wasm32")]
+    {
+        use crate::bindings::calls::manes::calls::http_calls;
+        Pending::started(http_calls::start(request), http_calls::finish)
+    }
+    #[cfg(not(target_arch = "wasm32"))]
+    Pending::ended(send(request))
 }
 
 impl Request {

@@ -50,6 +50,7 @@
 //! | emit events at set times | [`schedules::set`] |
 //! | send HTTP requests | [`http::send`], [`http::get`] |
 //! | call tools, provide tools | [`tools::call`], [`toolbox!`] |
+//! | run calls at the same time | [`tools::start`], [`models::start`], [`http::start`], [`calls::first`] |
 //! | provide a capability | [`capability!`] |
 //! | call a capability, with mocks in tests | [`imports!`] |
 //! | test one agent, or several, without a host | [`testing::run`], [`testing::Bus`] |
@@ -66,6 +67,7 @@
 extern crate self as manes_sdk;
 
 mod agent;
+pub mod calls;
 mod capability;
 pub mod context;
 mod draft;

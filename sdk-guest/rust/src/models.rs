@@ -21,6 +21,7 @@
 //! assert_eq!(testing::json(&drafts[0]), "A day in Oslo");
 //! ```
 
+use crate::calls::Pending;
 use crate::{Failure, reject, retry, tools};
 
 pub use crate::bindings::llm::manes::llm::chat::{
@@ -48,6 +49,36 @@ const TURNS_MAX: usize = 50;
 /// See [`Error`]. It converts into a [`Failure`], so `?` ends the handler.
 pub fn ask(model: &str, prompt: &str) -> Result<String, Error> {
     chat::ask(model, prompt)
+}
+
+/// Starts [`ask`], and does not wait for the answer. See [`calls`](crate::calls).
+pub fn start_ask(model: &str, prompt: &str) -> Pending<Result<String, Error>> {
+    #[cfg(target_arch = "wasm32")]
+    {
+        use crate::bindings::calls::manes::calls::model_calls;
+        let id = model_calls::start(&Request {
+            model: model.to_owned(),
+            messages: vec![Message::User(prompt.to_owned())],
+            tools: Vec::new(),
+            schema: None,
+            max_tokens: None,
+            temperature: None,
+        });
+        Pending::started(id, |id| Ok(model_calls::finish(id)?.whole()?.text))
+    }
+    #[cfg(not(target_arch = "wasm32"))]
+    Pending::ended(ask(model, prompt))
+}
+
+/// Starts [`chat::complete`], and does not wait for the answer. See [`calls`](crate::calls).
+pub fn start(request: &Request) -> Pending<Result<Reply, Error>> {
+    #[cfg(target_arch = "wasm32")]
+    {
+        use crate::bindings::calls::manes::calls::model_calls;
+        Pending::started(model_calls::start(request), model_calls::finish)
+    }
+    #[cfg(not(target_arch = "wasm32"))]
+    Pending::ended(chat::complete(request))
 }
 
 impl From<Error> for Failure {
@@ -189,8 +220,8 @@ impl Conversation {
         &self.request.messages
     }
 
-    /// Adds a text, and returns the answer. The tools that the model wants to call are called before. If a tool
-    /// fails or is denied, the model gets the reason and can continue.
+    /// Adds a text, and returns the answer. The tools that the model wants to call are called before, and those
+    /// of one turn at the same time. If a tool fails or is denied, the model gets the reason and can continue.
     ///
     /// # Errors
     /// The model did not answer, its answer is incomplete, or it called tools again and again.
@@ -202,8 +233,9 @@ impl Conversation {
             if turn.calls.is_empty() {
                 return Ok(turn.text);
             }
-            for call in turn.calls {
-                let text = match tools::call(&call.name, &call.arguments) {
+            let outputs = call_tools(&turn.calls);
+            for (call, output) in turn.calls.into_iter().zip(outputs) {
+                let text = match output {
                     Ok(output) => output.text,
                     Err(error) => error.explanation(),
                 };
@@ -215,6 +247,16 @@ impl Conversation {
             "the model still calls tools after {TURNS_MAX} answers"
         )))
     }
+}
+
+/// Calls the tools of one turn at the same time. The results have the order of the calls.
+fn call_tools(calls: &[ToolCall]) -> Vec<Result<tools::Output, tools::Error>> {
+    if let [call] = calls {
+        return vec![tools::call(&call.name, &call.arguments)];
+    }
+    let start = |call: &ToolCall| tools::start(&call.name, &call.arguments);
+    let started: Vec<_> = calls.iter().map(start).collect();
+    started.into_iter().map(Pending::finish).collect()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! An agent calls the tools of all servers with [`available`] and [`call`]. The line `tools = ["files/*"]` in its
 //! section grants them. A component provides tools with [`toolbox!`](crate::toolbox).
 
+use crate::calls::Pending;
 use crate::models::RETRY_MS;
 use crate::{Failure, reject, retry};
 
@@ -30,6 +31,17 @@ pub fn available() -> Vec<Tool> {
 /// See [`Error`]. It converts into a [`Failure`], so `?` ends the handler.
 pub fn call(name: &str, arguments: &str) -> Result<Output, Error> {
     host::call(name, arguments)
+}
+
+/// Starts [`call`], and does not wait for its result. See [`calls`](crate::calls).
+pub fn start(name: &str, arguments: &str) -> Pending<Result<Output, Error>> {
+    #[cfg(target_arch = "wasm32")]
+    {
+        use crate::bindings::calls::manes::calls::tool_calls;
+        Pending::started(tool_calls::start(name, arguments), tool_calls::finish)
+    }
+    #[cfg(not(target_arch = "wasm32"))]
+    Pending::ended(call(name, arguments))
 }
 
 impl From<Error> for Failure {
