@@ -1,6 +1,7 @@
 //! All limits, each with its unit and its reason. A manifest can lower or raise the limits in
 //! [`Limits`]. The constants are fixed by the format or by the host.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Fuel that one CPU core of the 2020s uses in about one second. Measured: the table capability
@@ -39,38 +40,37 @@ pub const DELAY_MS_MAX: u64 = 30 * 24 * 3600 * 1000;
 
 /// The limits of one attempt. All values are whole numbers, so that the record of a deployment is
 /// exact.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// Linear memory of one instance, MiB. Growth beyond the limit ends the attempt.
+    /// Linear memory of one instance in MiB. An attempt that needs more ends.
     pub memory_mib: u64,
-    /// Fuel of one attempt. The default allows about five seconds of computing.
+    /// Fuel of one attempt. About 3,500,000,000 units are one second of computing.
     pub fuel: u64,
-    /// Wall-clock time of one attempt in ms, including waiting. Only time in which the ledger
-    /// cannot write, for example because the disk is full, does not count.
+    /// Wall-clock time of one attempt in ms, including waiting. Time in which the ledger cannot write, for example
+    /// because the disk is full, does not count.
     pub deadline_ms: u64,
-    /// Resource handles that are open at the same time.
+    /// Number of resource handles that are open at the same time.
     pub handles_max: u64,
-    /// Encoded size of the arguments or the outcome of one call, KiB.
+    /// Encoded size of the arguments or of the outcome of one call in KiB.
     pub call_kib: u64,
-    /// Calls of one attempt, without local calls.
+    /// Number of calls, without local calls.
     pub calls_max: u64,
-    /// Local calls of one attempt, such as reading a clock or writing a log line. Each call is a
-    /// record.
+    /// Number of local calls, such as reading a clock or writing a log line. Each of them is recorded.
     pub local_calls_max: u64,
-    /// Size of all records of one attempt, including their bodies, MiB.
+    /// Size of all records of one attempt in MiB, including their content.
     pub recorded_mib: u64,
-    /// Events that one attempt emits.
+    /// Number of events that one attempt may emit.
     pub drafts_max: u64,
-    /// Text that one attempt logs, KiB. The host cuts off the rest.
+    /// Size of the logged text in KiB. Further text is dropped.
     pub log_kib: u64,
-    /// Events in one flow, including the root event. An attempt ends if it would emit more.
+    /// Number of events in one flow, including the first one. An attempt that would exceed this number ends.
     pub flow_events_max: u64,
-    /// Equal calls of a tool or model with equal results. Further ones get an error, and twice as many end
+    /// Number of equal calls of a tool or model with equal results. Further ones get an error, and twice as many end
     /// the attempt.
     pub repeats_max: u64,
-    /// Events that may wait for the agent. If the queue is full, the host refuses new events from
-    /// outside that only this agent would receive.
+    /// Number of events that may wait for the agent. If the queue is full, submitted events are refused, unless another
+    /// subscriber of the topic has room.
     pub queue_max: u64,
 }
 

@@ -11,6 +11,7 @@ mod native;
 mod place;
 mod recorded;
 mod role;
+mod schema;
 mod services;
 pub mod text;
 mod workflow;
@@ -18,27 +19,29 @@ mod workflow;
 pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
 pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use services::{
-    ExposeSection, McpSection, ScheduleSection, SecretReference, SecretSection, SecretValue,
-    VariableValue,
+    ExposeSection, MCP_CONCURRENCY_DEFAULT, McpSection, ScheduleSection, SecretReference,
+    SecretSection, SecretValue, VariableValue,
 };
 
 pub use model::{ModelPrice, ModelSection};
 pub use native::NativeCapabilities;
 pub use role::{RoleExample, RoleSection};
+pub use schema::SCHEMA;
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection};
 
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
-use manes_engine::provider::{ComponentConfig, SendableSecret};
+use manes_engine::provider::{BASE, ComponentConfig, SendableSecret, WASI};
 use manes_format::next_step::ATTEMPTS_RETRY;
 use manes_policy::budget::{Budget, Budgets};
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{
-    Approvers, CapabilityGrant, DirectoryGrant, FlowRules, Grants, HttpGrant, PEOPLE, PublishGrant,
-    Rule, distinct_directories, variable_names,
+    ANSWER_SECONDS_MAX, Approvers, CapabilityGrant, DirectoryGrant, FlowRules, Grants, HttpGrant,
+    PEOPLE, PublishGrant, Rule, distinct_directories, variable_names,
 };
 use manes_policy::topic::Pattern;
+use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,23 +50,18 @@ use std::sync::Arc;
 use thiserror::Error;
 
 /// Default number of attempts that an agent runs at the same time.
-const CONCURRENCY_DEFAULT: u32 = 4;
+pub const CONCURRENCY_DEFAULT: u32 = 64;
 /// Longest time limit of a model or server, in seconds.
 const SECONDS_MAX: u64 = 86_400;
-/// Longest time for the answer of a person, in seconds.
-const ANSWER_SECONDS_MAX: u64 = 366 * 86_400;
-/// Maximum number of attempts that an agent can run at the same time. Each attempt holds an
-/// instance of the pool.
-pub const CONCURRENCY_MAX: u32 = 64;
+/// Largest `concurrency` of an agent, a model or a server.
+const CONCURRENCY_MAX: u32 = 100_000;
+/// Names that no section can have.
+const RESERVED_NAMES: [&str; 4] = [BASE, WASI, "none", "host"];
 
 /// The component that executes workflows. `manes` writes this file before it reads components.
 pub const WORKFLOW_COMPONENT: &str = ".manes/build/host/workflow.wasm";
 /// The component of roles.
 pub const ROLE_COMPONENT: &str = ".manes/build/host/role.wasm";
-
-/// The JSON schema of a manifest, for editors and other tools. The parser checks some further rules
-/// that the schema does not contain.
-pub const SCHEMA: &str = include_str!("schema.json");
 
 /// Errors of reading a manifest.
 #[derive(Debug, Error)]
@@ -86,39 +84,62 @@ pub enum ManifestError {
     },
 }
 
-/// A manifest.
-#[derive(Debug, Clone, Default, Deserialize)]
+/// The agents and capabilities of a project, and the permissions of each. Everything that is not granted is denied.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schemars(title = "manes.toml")]
 pub struct Manifest {
-    /// The ledger's folder. A command-line option overrides it.
+    /// The ledger's folder, or `nats://HOST:PORT/NAME` for a ledger that several hosts share. `--ledger` and
+    /// `MANES_LEDGER` override it. The default is `.manes/ledger` in the manifest's folder.
+    #[schemars(length(min = 1), extend("examples" = ["/var/lib/manes/hello"]))]
     pub ledger: Option<PathBuf>,
-    /// Topics whose events are results. They need no subscribers.
+    /// Topics whose events are results. `manes run` prints them. They need no subscribers.
+    #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub results: Vec<Pattern>,
-    /// Topics on which CloudEvents from NATS lose their envelope, so that agents get only the data.
+    /// Topics on which [CloudEvents from NATS](cluster.md#cloudevents) lose their envelope, so that agents get only the
+    /// data.
+    #[schemars(extend("examples" = [["shop.>"]]))]
     pub cloudevents: Vec<Pattern>,
-    /// The most that all agents together may use.
+    /// The most that all agents together may use, as [budgets](models.md#budgets).
+    #[schemars(extend("examples" = [["$20 per day"]]))]
     pub budget: Vec<Budget>,
-    /// Rules for flows, by the topic of the event that starts them.
+    /// Rules for flows, by the topic of the event that starts them: the most that agents may do in such a flow. An
+    /// agent also needs its own grants. A missing list limits nothing. Capabilities keep their grants.
+    #[schemars(with = "BTreeMap<String, FlowRules>", transform = schema::by_topic)]
     pub flow: BTreeMap<Pattern, FlowRules>,
-    /// Agents by name.
+    /// Agents by name: components that handle events.
+    #[schemars(transform = schema::named)]
     pub agent: BTreeMap<String, AgentSection>,
-    /// Capabilities by name.
+    /// Capabilities by name: components that implement interfaces for agents and for each other.
+    #[schemars(transform = schema::named)]
     pub capability: BTreeMap<String, CapabilitySection>,
-    /// Language models by name.
+    /// Language models by name. Agents without a model name use `default`. If the manifest has no `[model.default]`, a
+    /// model server on this machine answers, or a built-in script that says so.
+    #[schemars(transform = schema::named)]
     pub model: BTreeMap<String, ModelSection>,
-    /// Servers of the Model Context Protocol by name.
+    /// Servers of the Model Context Protocol by name. Their tools are `NAME/TOOL` for agents. The first list of tools
+    /// is accepted and written into `manes.tools.json`. `manes tools` shows and accepts later changes.
+    #[schemars(transform = schema::named)]
     pub mcp: BTreeMap<String, McpSection>,
-    /// Tools for MCP clients, by name.
+    /// Tools for clients of the Model Context Protocol, by name. `manes mcp` offers them. A call starts a flow, and its
+    /// results are the answer.
+    #[schemars(transform = schema::named)]
     pub expose: BTreeMap<String, ExposeSection>,
-    /// Credentials by name.
+    /// Credentials by name. Other sections refer to them as `secret:NAME`. Agents never see them.
     pub secret: BTreeMap<String, SecretSection>,
-    /// Groups of people who can approve calls, by name.
+    /// Groups of people who approve calls. A grant names a group after `ask`: see [approvals](approvals.md).
+    #[schemars(transform = schema::named)]
     pub people: Approvers,
-    /// Agents that are prompts for a model, by name.
+    /// Agents that are prompts for a model, by name. An event on the topic NAME asks the model, and its answer is an
+    /// event on NAME.done.
+    #[schemars(transform = schema::named)]
     pub role: BTreeMap<String, RoleSection>,
-    /// Workflows by name. Each one is an agent, too.
+    /// Workflows by name: steps that agents, tools and people perform, see [workflows](workflows.md). An event on the
+    /// topic NAME starts one, and its answer is an event on NAME.done.
+    #[schemars(transform = schema::named)]
     pub workflow: BTreeMap<String, WorkflowSection>,
-    /// Events at set times, by name.
+    /// Events at set times, by name. `manes up` submits each of them exactly once, also after a downtime.
+    #[schemars(transform = schema::named)]
     pub schedule: BTreeMap<String, ScheduleSection>,
     /// The manifest's folder. Relative paths start here.
     #[serde(skip)]
@@ -150,73 +171,111 @@ fn shared<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ComponentConfig,
 }
 
 /// `[agent.NAME]`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("anyOf" = [{ "required": ["source"] }, { "required": ["component"] }]))]
 pub struct AgentSection {
-    /// Path of the component file. It is never empty in a valid manifest.
+    /// The component, if it has no `source`: a file, or `oci://` and the address of a package in a registry. `manes
+    /// pull` downloads packages. Relative paths start at the manifest's folder.
     #[serde(default)]
+    #[schemars(extend("examples" = ["target/wasm32-wasip2/release/hello.wasm"]))]
     pub component: PathBuf,
     /// The address in a registry, if `component` is a downloaded file.
     #[serde(skip)]
     pub package: Option<PathBuf>,
-    /// The main source file. Its extension names the language.
+    /// The main source file. Its extension names the language: `.rs`, `.py`, `.js`, `.ts`, `.go`, `.c`, `.cpp` or
+    /// `.zig`. Manes builds the component if a file of the project changed. See [languages](languages/README.md).
     #[serde(default)]
+    #[schemars(extend("examples" = ["main.py"]))]
     pub source: Option<PathBuf>,
-    /// Command that builds the component. It runs in the manifest's folder when sources changed.
+    /// Command that builds the file `component`, for other languages and tools. It runs in the manifest's folder if the
+    /// content of a file in that folder changed. Changes to files in other folders are not detected: build with `manes
+    /// build NAME` after such a change.
     #[serde(default)]
+    #[schemars(extend("examples" = ["cargo build --release --target wasm32-wasip2"]))]
     pub build: Option<String>,
-    /// Topics that the agent subscribes to, with NATS wildcards.
+    /// Topics that the agent subscribes to.
+    #[schemars(length(min = 1), extend("examples" = [["hello.asked"]]))]
     pub subscribe: Vec<Pattern>,
-    /// Events that the agent may emit.
+    /// Events that the agent may emit, by their topics. [Conditions](sandbox.md#conditions) on the data can follow.
     #[serde(default)]
+    #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub publish: Vec<PublishGrant>,
-    /// Requests that the agent may send.
+    /// HTTP requests that are allowed: `METHOD [SCHEME://]HOST[:PORT]/PATH`. The method `*` matches every method. `*.`
+    /// before a host matches all its subdomains. A path matches itself and all paths below it. A path that ends in `/`
+    /// matches only the paths below it. Without a scheme, both http and https are allowed.
+    /// [Conditions](sandbox.md#conditions) can follow.
     #[serde(default)]
+    #[schemars(extend("examples" = [["GET api.example.com/v1/"], [{ "request": "POST api.example.com/v1/", "on-unknown": "ask" }]]))]
     pub http: Vec<HttpGrant>,
-    /// Directories that the agent can access.
+    /// Folders of the host that are accessible, each under its own path. They are opened when the component is loaded,
+    /// and stay the same folders even if they are renamed. If a folder is deleted and created again, `manes swap NAME`
+    /// or a restart opens the new one. A granted folder must not lie inside another granted folder that is writable.
+    /// The same folder can be granted to several agents and capabilities.
     #[serde(default, deserialize_with = "distinct_directories")]
+    #[schemars(extend("examples" = [[{ "host": "data", "guest": "/data", "access": "read" }]]))]
     pub directories: Vec<DirectoryGrant>,
-    /// Environment variables of the host that the agent can read.
+    /// Names of environment variables of the host that can be read. The deployment record does not contain their
+    /// values, but each read is recorded as a call with its result.
     #[serde(default, deserialize_with = "variable_names")]
+    #[schemars(inner(pattern(r"^[^=* \u0000]+$")), extend("examples" = [["API_KEY"]]))]
     pub env: Vec<String>,
-    /// Interfaces of capabilities that the agent may call.
+    /// Interfaces of capabilities that may be called: `namespace:package/interface`. With `@VERSION`, only compatible
+    /// versions are allowed. [Conditions](sandbox.md#conditions) on the arguments can follow.
     #[serde(default)]
+    #[schemars(extend("examples" = [["manes:table/table"], [{ "interface": "my:shop/orders", "on-unknown": "repeat", "effects": { "buy": "write" } }]]))]
     pub capabilities: Vec<CapabilityGrant>,
-    /// Language models that the agent may use.
+    /// Language models that the agent may use, as [rules](models.md#rules).
     #[serde(default)]
+    #[schemars(extend("examples" = [["default"]]))]
     pub models: Vec<Rule>,
-    /// Tools that the agent may call.
+    /// Tools that the agent may call, as [rules](models.md#rules).
     #[serde(default)]
+    #[schemars(extend("examples" = [["files/*", "bank/pay if iban from event and amount <= 1000"]]))]
     pub tools: Vec<Rule>,
-    /// Keys in the memory that the agent may use.
+    /// Keys in the [memory](memory.md) that the agent may use, with `*` as a wildcard.
     #[serde(default)]
+    #[schemars(extend("examples" = [["agent/*", "shared/team/* if access = read"]]))]
     pub memory: Vec<Rule>,
-    /// Credentials that the agent may send in requests, without reading them.
+    /// Credentials that may be in requests, without being readable: see [secrets in
+    /// requests](sandbox.md#secrets-in-requests).
     #[serde(default)]
+    #[schemars(extend("items" = schema::name()), extend("examples" = [["github"]]))]
     pub secrets: Vec<String>,
-    /// The most that the agent may use.
+    /// The most that the agent may use, as [budgets](models.md#budgets).
     #[serde(default)]
+    #[schemars(extend("examples" = [["$0.50 per flow", "3 calls of bank/pay per flow"]]))]
     pub budget: Vec<Budget>,
-    /// Settings that `context.config` returns.
+    /// Settings that `context.config` returns, by key. The component gets each value as text.
     #[serde(default, deserialize_with = "shared")]
+    #[schemars(schema_with = "schema::config", extend("examples" = [{ "greeting": "Hello" }]))]
     pub config: ComponentConfig,
-    /// Limits of one attempt.
+    /// Limits of one attempt. If an attempt reaches a limit, the error message shows the line that raises it.
     #[serde(default)]
+    #[schemars(transform = schema::limits(|_| true))]
+    #[schemars(extend("examples" = [{ "memory_mib": 256, "deadline_ms": 120000 }]))]
     pub limits: Limits,
-    /// Maximum number of attempts at the same time.
-    #[serde(default = "concurrency_default")]
-    pub concurrency: u32,
+    /// Maximum number of attempts at the same time, including those that wait. Without it, attempts that wait do not
+    /// count.
+    #[serde(default)]
+    #[schemars(range(min = 1, max = CONCURRENCY_MAX))]
+    pub concurrency: Option<u32>,
     /// Maximum number of attempts for one event. Some kinds of failure allow fewer.
     #[serde(default = "attempts_default")]
+    #[schemars(range(min = 1, max = ATTEMPTS_RETRY))]
     pub attempts: u64,
-    /// The hosts of a shared ledger that run the agent. `None` if its grants decide.
+    /// The hosts of a shared ledger that run the agent: `leader` or `all`. By default these are all hosts, but many
+    /// grants [keep an agent on the leader](cluster.md#where-agents-run). `all` lifts only one of these rules: requests
+    /// to `localhost` then reach the programs on the machine where the agent runs.
     #[serde(default)]
+    #[schemars(with = "String", extend("enum" = [AgentHosts::Leader, AgentHosts::All]))]
     pub hosts: Option<AgentHosts>,
 }
 
 /// `[capability.NAME]`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("anyOf" = [{ "required": ["source"] }, { "required": ["component"] }]))]
 pub struct CapabilitySection {
     /// Path of the component file. It is never empty in a valid manifest.
     #[serde(default)]
@@ -230,7 +289,7 @@ pub struct CapabilitySection {
     /// Command that builds the component. It runs in the manifest's folder when sources changed.
     #[serde(default)]
     pub build: Option<String>,
-    /// False if the capability is not loaded at the start, but later by a command.
+    /// If false, the capability is not loaded at the start. `manes load NAME` loads it into the running host.
     #[serde(default = "yes")]
     pub load: bool,
     /// Requests that the capability may send.
@@ -251,11 +310,16 @@ pub struct CapabilitySection {
     /// Settings that `context.config` returns.
     #[serde(default, deserialize_with = "shared")]
     pub config: ComponentConfig,
-    /// Limits of the capability while it serves one attempt.
+    /// Limits of the capability while it serves one attempt. The deadline, the size of the records and the number of
+    /// emitted events are limits of the agent.
     #[serde(default, deserialize_with = "capability_limits")]
+    #[schemars(transform = schema::limits(LimitKey::applies_to_capability))]
+    #[schemars(extend("examples" = [{ "memory_mib": 256 }]))]
     pub limits: Limits,
-    /// Tools of the capability that perform a call with the same key only once. They can have wildcards.
+    /// Tools that perform a call with the same key only once, as a list of names with `*`. The host repeats their calls
+    /// after a crash.
     #[serde(default)]
+    #[schemars(extend("examples" = [["pay"]]))]
     pub repeats: Vec<String>,
 }
 
@@ -293,7 +357,7 @@ impl AgentSection {
             budget: Vec::new(),
             config: Arc::new(config.collect()),
             limits: Limits::default(),
-            concurrency: CONCURRENCY_DEFAULT,
+            concurrency: None,
             attempts: ATTEMPTS_RETRY,
             hosts: None,
         })
@@ -304,10 +368,6 @@ impl AgentSection {
 fn add_result(results: &mut Vec<Pattern>, topic: &str) {
     let answer = format!("{topic}.done").parse();
     results.extend(answer.ok().filter(|answer| !results.contains(answer)));
-}
-
-const fn concurrency_default() -> u32 {
-    CONCURRENCY_DEFAULT
 }
 
 const fn attempts_default() -> u64 {
@@ -478,18 +538,19 @@ impl Manifest {
                 .map_err(|error| (path(&[section, name, "limits"]), format!("{name}: {error}")))?;
         }
         for (name, agent) in &self.agent {
-            let wrong = |key: &str, message: String| Err((path(&["agent", name, key]), message));
+            let section = match self.role.contains_key(name) {
+                true => "role",
+                false => "agent",
+            };
+            let wrong = |key: &str, message: String| Err((path(&[section, name, key]), message));
             if agent.subscribe.is_empty() {
                 let message = format!(
                     "agent {name} has no subscriptions; add a topic: subscribe = [\"{name}.asked\"]"
                 );
                 return wrong("subscribe", message);
             }
-            if agent.concurrency == 0 || agent.concurrency > CONCURRENCY_MAX {
-                return wrong(
-                    "concurrency",
-                    format!("agent {name}: concurrency must be from 1 to {CONCURRENCY_MAX}"),
-                );
+            if let Err(message) = check_concurrency(agent.concurrency) {
+                return wrong("concurrency", format!("{section} {name}: {message}"));
             }
             if agent.attempts == 0 || agent.attempts > ATTEMPTS_RETRY {
                 return wrong(
@@ -567,6 +628,8 @@ impl Manifest {
                 let checked = seconds.map_or(Ok(()), check_seconds);
                 checked.map_err(|message| (["model", name, key], message))?;
             }
+            check_concurrency(model.concurrency)
+                .map_err(|message| (["model", name, "concurrency"], message))?;
             model
                 .check()
                 .map_err(|(key, message)| (["model", name, key], message))?;
@@ -584,6 +647,8 @@ impl Manifest {
         for (name, server) in &self.mcp {
             check_seconds(server.timeout_s)
                 .map_err(|message| (["mcp", name, "timeout_s"], message))?;
+            check_concurrency(server.concurrency)
+                .map_err(|message| (["mcp", name, "concurrency"], message))?;
             let at = ["mcp", name, "command"];
             check_name(name).map_err(|message| (at, message))?;
             if server.command.is_empty() == server.url.is_none() {
@@ -866,6 +931,13 @@ fn check_memory_rule(rule: &Rule) -> Result<(), String> {
     Ok(())
 }
 
+fn check_concurrency(concurrency: Option<u32>) -> Result<(), String> {
+    match concurrency {
+        None | Some(1..=CONCURRENCY_MAX) => Ok(()),
+        _ => Err(format!("concurrency must be from 1 to {CONCURRENCY_MAX}")),
+    }
+}
+
 fn check_seconds(seconds: u64) -> Result<(), String> {
     match seconds {
         1..=SECONDS_MAX => Ok(()),
@@ -880,19 +952,12 @@ fn check_seconds(seconds: u64) -> Result<(), String> {
 /// The rule that the name breaks.
 pub fn check_name(name: &str) -> Result<(), String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let reserved = [
-        manes_engine::provider::BASE,
-        manes_engine::provider::WASI,
-        "none",
-        "host",
-    ]
-    .contains(&name);
     if name.is_empty() || name.len() > 64 || !name.chars().all(plain) {
         return Err(format!(
             "the name {name:?} is invalid; use only letters, digits, - and _, at most 64 characters"
         ));
     }
-    if reserved {
+    if RESERVED_NAMES.contains(&name) {
         Err(format!(
             "the name {name} is reserved by the host; choose another name"
         ))
@@ -961,6 +1026,50 @@ mod tests {
                         "{beyond}"
                     );
                 }
+            }
+        }
+    }
+
+    #[test]
+    fn concurrency_is_optional_and_has_a_range() {
+        type Read = fn(&Manifest) -> Option<u32>;
+        let sections: [(&str, Read); 4] = [
+            ("[agent.a]\nsource = \"a.py\"\nsubscribe = [\"a\"]", |m| {
+                m.agent["a"].concurrency
+            }),
+            ("[role.a]\nprompt = \"p\"", |m| m.agent["a"].concurrency),
+            ("[model.a]\nuses = \"script\"", |m| m.model["a"].concurrency),
+            ("[mcp.a]\ncommand = [\"a\"]", |m| m.mcp["a"].concurrency),
+        ];
+        for (section, read) in sections {
+            assert_eq!(read(&parse(section).unwrap()), None, "{section}");
+            let set = |value: u32| parse(&format!("{section}\nconcurrency = {value}"));
+            for value in [1, 100_000] {
+                assert_eq!(read(&set(value).unwrap()), Some(value), "{section}");
+            }
+            for value in [0, 100_001] {
+                let error = set(value).unwrap_err();
+                assert!(error.contains("from 1 to 100000"), "{error}");
+                assert!(
+                    error.contains(&format!("| concurrency = {value}")),
+                    "{error}"
+                );
+            }
+        }
+        let workflow = "[role.a]\nprompt = \"p\"\n[workflow.w]\nsteps = [{ do = \"a\" }]";
+        assert_eq!(parse(workflow).unwrap().agent["w"].concurrency, None);
+    }
+
+    #[test]
+    fn a_missing_concurrency_is_not_a_part_of_a_version() {
+        for line in ["", "concurrency = 2"] {
+            let text =
+                format!("[model.a]\nuses = \"script\"\n{line}\n[mcp.a]\ncommand = [\"a\"]\n{line}");
+            let manifest = parse(&text).unwrap();
+            let model = serde_json::to_string(&manifest.model["a"]).unwrap();
+            let server = serde_json::to_string(&manifest.mcp["a"]).unwrap();
+            for json in [model, server] {
+                assert_eq!(json.contains("concurrency"), !line.is_empty(), "{json}");
             }
         }
     }

@@ -1,6 +1,8 @@
 //! `[model.NAME]`: a language model.
 
 use super::services::{SecretReference, VariableValue};
+use super::{CONCURRENCY_MAX, SECONDS_MAX};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
@@ -36,46 +38,74 @@ const OWN_FIELDS: [&str; 12] = [
 /// Its serialised form is a part of the version that deployments pin. If the form of an unchanged section changed, an
 /// upgrade would close the attempts that wait. So new keys are left out unless they are set, and missing limits have the
 /// numbers that version 0.2.0 wrote for them.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModelSection {
-    /// The model as `PROVIDER/MODEL`, or `script:FILE` for answers from a file.
+    /// The model as `PROVIDER/MODEL`. Providers are `openai`, `anthropic`, `gemini`, `ollama`, `openrouter` and
+    /// [others](providers.md). `script:FILE` answers from a file, and `script` is the built-in script.
+    #[schemars(length(min = 1), extend("examples" = ["anthropic/claude-sonnet-5-5"]))]
     pub uses: String,
-    /// Address of the endpoint. Without it, the provider has a usual address.
+    /// Address of the server, if it is not the usual one of the provider. Use `openai/MODEL` for servers that are
+    /// compatible with OpenAI.
     #[serde(default)]
+    #[schemars(extend("examples" = ["http://localhost:8080/v1"]))]
     pub url: Option<String>,
-    /// The credential. Without it, the usual variable of the provider is read.
+    /// The credential, as `secret:NAME`. Without it, the usual variable of the provider is read, such as
+    /// `ANTHROPIC_API_KEY`. A section with a `url` does not read that variable.
     #[serde(default)]
+    #[schemars(extend("examples" = ["secret:anthropic"]))]
     pub key: Option<SecretReference>,
-    /// Price of the model.
+    /// Price in US dollars for a million tokens: `input`, `output`, `cached` for input that the provider had cached,
+    /// and `cache_write` for input that it writes into its cache. By default, `cached` is the price of `input`, and
+    /// `cache_write` is a quarter more.
     #[serde(default)]
+    #[schemars(extend("examples" = [{ "input": 3, "cached": 0.3, "output": 15 }]))]
     pub price: Option<ModelPrice>,
-    /// Maximum number of tokens in an answer.
-    #[serde(default, serialize_with = "or::<4096, _, _>")]
+    /// Maximum number of tokens in an answer, including its reasoning. A budget or the server can lower the default, as
+    /// far as 4096. They never lower a number that you set.
+    #[serde(serialize_with = "or::<4096, _, _>")]
+    #[schemars(range(min = 1, max = u32::MAX), extend("default" = MAX_TOKENS_DEFAULT))]
     pub max_tokens: Option<u32>,
-    /// Randomness of the answers.
+    /// Randomness of the answers. Without it, the provider decides. Most models that reason refuse it.
     #[serde(default)]
+    #[schemars(range(min = 0))]
     pub temperature: Option<f32>,
     /// Models that answer if this one is not available, in this order.
     #[serde(default)]
+    #[schemars(extend("examples" = [["local"]]))]
     pub fallback: Vec<String>,
-    /// Time for an answer with all retries, in seconds.
-    #[serde(default, serialize_with = "or::<120, _, _>")]
+    /// Time for an answer with all retries, in seconds. Each fallback has its own time, and none of it counts for the
+    /// deadline of the agent. The default is at least twice `stall_s`.
+    #[serde(serialize_with = "or::<120, _, _>")]
+    #[schemars(range(min = 1, max = SECONDS_MAX), extend("default" = TIMEOUT_S_DEFAULT))]
     pub timeout_s: Option<u64>,
-    /// Longest pause in a streamed answer, in seconds.
-    #[serde(default, serialize_with = "or::<30, _, _>")]
+    /// Longest time in which the server sends nothing, in seconds. After it, the fallback answers, or the request is
+    /// repeated.
+    #[serde(serialize_with = "or::<30, _, _>")]
+    #[schemars(range(min = 1, max = SECONDS_MAX), extend("default" = STALL_S_DEFAULT))]
     pub stall_s: Option<u64>,
-    /// How much the model reasons before it answers.
+    /// Maximum number of requests at the same time. Further calls wait in a fair queue. Without it, the host finds the
+    /// limit from the server's answers; Ollama and a server that the host found on this machine get 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = CONCURRENCY_MAX))]
+    pub concurrency: Option<u32>,
+    /// How much the model reasons before it answers. Without it, the provider decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = EFFORTS), extend("examples" = ["low"]))]
     pub reasoning_effort: Option<String>,
-    /// Further headers of each request.
+    /// Further headers of each request. A value can be `secret:NAME`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("default" = {}), extend("examples" = [{ "X-Team": "support" }]))]
     pub headers: BTreeMap<String, VariableValue>,
-    /// Address of the proxy through which requests go.
+    /// Address of a proxy for the requests, or `secret:NAME` for an address with a password. Variables such as
+    /// `HTTPS_PROXY` have no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["http://proxy.example.com:3128"]))]
     pub proxy: Option<VariableValue>,
-    /// Further fields in the body of each request.
+    /// Further fields in the body of each request, in the provider's own form. They cannot replace the model, the
+    /// messages, the tools or the limit of tokens.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
+    #[schemars(extend("default" = {}), extend("examples" = [{ "top_p": 0.9 }]))]
     pub extra_body: Map<String, Json>,
 }
 
@@ -149,17 +179,21 @@ impl ModelSection {
 }
 
 /// Prices in US dollars for a million tokens.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModelPrice {
     /// Tokens of a request.
+    #[schemars(range(min = 0))]
     pub input: f64,
     /// Tokens of a request that the provider had cached. Without it, they cost as much as others.
     #[serde(default)]
+    #[schemars(range(min = 0))]
     pub cached: Option<f64>,
     /// Tokens of a request that the provider writes into its cache. Without it, they cost a quarter more than others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
     pub cache_write: Option<f64>,
     /// Tokens of an answer.
+    #[schemars(range(min = 0))]
     pub output: f64,
 }

@@ -3,7 +3,7 @@
 //! A host that takes over a shared ledger continues with the agents and capabilities of the last leader.
 //! They may differ from the files on its own machine.
 
-use super::{AgentSection, CapabilitySection, Manifest};
+use super::{AgentSection, CONCURRENCY_DEFAULT, CapabilitySection, Manifest};
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
@@ -62,6 +62,7 @@ impl Manifest {
                         package: None,
                         source: None,
                         build: None,
+                        concurrency: own.concurrency.and_then(unless_default),
                         ..own.clone()
                     };
                     same == section && is_file(&own.component, &component)
@@ -116,6 +117,11 @@ fn is_file(path: &Path, component: &Digest) -> bool {
     std::fs::read(path).is_ok_and(|bytes| Digest::of(&bytes) == *component)
 }
 
+/// A record has the same number for a missing `concurrency` and for the default.
+fn unless_default(concurrency: u32) -> Option<u32> {
+    (concurrency != CONCURRENCY_DEFAULT).then_some(concurrency)
+}
+
 fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
     AgentSection {
         component,
@@ -135,7 +141,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         budget: body.grants.budgets.own,
         config: Arc::new(body.config),
         limits: body.limits,
-        concurrency: body.concurrency,
+        concurrency: unless_default(body.concurrency),
         attempts: body.attempts,
         hosts: body.hosts,
     }

@@ -2,39 +2,46 @@
 //!
 //! A role becomes an agent with the component `role`, which is a part of the program.
 
-use super::{AgentSection, Manifest, ROLE_COMPONENT, add_result, concurrency_default};
+use super::{AgentSection, Manifest, ROLE_COMPONENT, add_result};
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::Rule;
 use manes_policy::topic::Pattern;
 use manes_workflow::AnswerShape;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use toml::de::{DeTable, DeValue};
 
 /// `[role.NAME]`.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleSection {
     /// The instructions for the model.
+    #[schemars(extend("examples" = ["Does the order's history support this refund?"]))]
     pub prompt: String,
-    /// The topics that the role answers. Without them, only its own name.
+    /// The topics that the role answers, if its own name is not enough. The model sees the topic. The answers are
+    /// events on TOPIC.done.
     #[serde(default)]
+    #[schemars(extend("examples" = [["bid", "work"]]))]
     pub subscribe: Vec<Pattern>,
-    /// The model.
+    /// The model, from a section `[model.NAME]`.
     #[serde(default = "default_model")]
     pub model: String,
     /// Tools that the model may call.
     #[serde(default)]
     pub tools: Vec<Rule>,
-    /// The form of the answer. Without it, the answer is a text.
+    /// The form of the answer: `text`, `bool` or `number`, a list of one of these, or a table of fields. Without it,
+    /// the answer is a text.
     #[serde(default)]
+    #[schemars(with = "Json", extend("examples" = [{ "ok": "bool", "why": "text" }]))]
     pub answer: Option<AnswerShape>,
-    /// Answers that the model should take as examples.
+    /// Events with good answers, for the model.
     #[serde(default)]
+    #[schemars(extend("examples" = [[{ "event": "The parcel came back.", "answer": { "ok": true, "why": "It was returned." } }]]))]
     pub examples: Vec<RoleExample>,
-    /// True if the role remembers its questions and answers.
+    /// True if the role remembers its questions and answers. The model sees the last ones, and a summary of the others.
     #[serde(default)]
     pub memory: bool,
     /// The most that the role may use.
@@ -43,13 +50,13 @@ pub struct RoleSection {
     /// Limits of one attempt.
     #[serde(default)]
     pub limits: Limits,
-    /// Maximum number of attempts at the same time.
-    #[serde(default = "concurrency_default")]
-    pub concurrency: u32,
+    /// Maximum number of attempts at the same time, including those that wait.
+    #[serde(default)]
+    pub concurrency: Option<u32>,
 }
 
 /// An event with a good answer.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleExample {
     /// Data of the event.

@@ -1,13 +1,15 @@
 //! The sections of a manifest for services outside: `[mcp.NAME]`, `[expose.NAME]`,
 //! `[secret.NAME]` and `[schedule.NAME]`.
 
+use super::{CONCURRENCY_MAX, SECONDS_MAX};
 use croner::Cron;
 use http::HeaderName;
 use http::header::AUTHORIZATION;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use manes_policy::grants::HttpGrant;
+use manes_policy::grants::{HttpGrant, PublishGrant};
 use manes_policy::topic::Topic;
+use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
@@ -19,57 +21,76 @@ use std::str::FromStr;
 
 /// Default time limit of a call, in seconds.
 const TIMEOUT_S_DEFAULT: u64 = 120;
+/// Default number of calls that an MCP server gets at the same time.
+pub const MCP_CONCURRENCY_DEFAULT: u32 = 16;
 
 const fn timeout_s_default() -> u64 {
     TIMEOUT_S_DEFAULT
 }
 
 /// `[mcp.NAME]`: a server of the Model Context Protocol.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("oneOf" = [{ "required": ["command"] }, { "required": ["url"] }]))]
 pub struct McpSection {
-    /// The program and its arguments, for a server that the host starts.
+    /// The program of the server and its arguments. The host starts it in the manifest's folder, with your rights and
+    /// without a sandbox.
     #[serde(default)]
+    #[schemars(extend("examples" = [["uvx", "mcp-server-time"]]))]
     pub command: Vec<String>,
     /// Address of a server that is already running.
     #[serde(default)]
+    #[schemars(extend("examples" = ["https://example.com/mcp"]))]
     pub url: Option<String>,
-    /// The credential for `url`.
+    /// The credential for `url`, as `secret:NAME`.
     #[serde(default)]
     pub key: Option<SecretReference>,
-    /// Variables of the program. It gets no other variables, except `PATH`.
+    /// Variables of the program, as text or as `secret:NAME`. It gets no other variables, except `PATH`.
     #[serde(default)]
+    #[schemars(extend("examples" = [{ "TOKEN": "secret:jira" }]))]
     pub env: BTreeMap<String, VariableValue>,
-    /// Tools that only read. They can have wildcards.
+    /// Tools that change nothing, as a list of names with `*`. All other tools count as writes.
     #[serde(default)]
+    #[schemars(extend("examples" = [["get_*", "search"]]))]
     pub reads: Vec<String>,
-    /// Tools that perform a call with the same key only once.
+    /// Tools that perform a call with the same key only once, as a list of names with `*`. The host repeats their calls
+    /// after a crash.
     #[serde(default)]
+    #[schemars(extend("examples" = [["pay"]]))]
     pub repeats: Vec<String>,
-    /// Time limit of a call in seconds.
+    /// Time limit of a call in seconds. It does not count for the deadline of the agent.
     #[serde(default = "timeout_s_default")]
+    #[schemars(range(min = 1, max = SECONDS_MAX))]
     pub timeout_s: u64,
+    /// Maximum number of calls at the same time. Further calls wait in a fair queue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = CONCURRENCY_MAX), extend("default" = MCP_CONCURRENCY_DEFAULT))]
+    pub concurrency: Option<u32>,
 }
 
 /// `[expose.NAME]`: a tool for MCP clients. A call starts a flow.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExposeSection {
     /// Topic of the event that a call submits.
+    #[schemars(with = "String", extend("examples" = ["desk.asked"]))]
     pub topic: Topic,
     /// The purpose of the tool, for the model of the client.
+    #[schemars(extend("examples" = ["Reads the files of the company and pays bills"]))]
     pub description: String,
     /// JSON schema of the arguments, which become the data of the event. Without it, the tool takes a text.
     #[serde(default)]
+    #[schemars(extend("examples" = [{ "type": "object", "properties": { "name": { "type": "string" } } }]))]
     pub parameters: Option<serde_json::Map<String, serde_json::Value>>,
     /// Time limit of the flow in seconds.
     #[serde(default = "timeout_s_default")]
+    #[schemars(range(min = 1, max = SECONDS_MAX))]
     pub timeout_s: u64,
 }
 
 /// `secret:NAME`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SecretReference(pub String);
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
+pub struct SecretReference(#[schemars(pattern("^secret:.+$"))] pub String);
 
 /// The beginning of a [`SecretReference`].
 const SECRET: &str = "secret:";
@@ -101,7 +122,8 @@ impl Serialize for SecretReference {
 }
 
 /// The value of a variable: text, or a secret.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "String")]
 pub enum VariableValue {
     /// Text that the manifest contains.
     Text(String),
@@ -158,19 +180,23 @@ impl Serialize for VariableValue {
 }
 
 /// `[schedule.NAME]`: an event at set times.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ScheduleSection {
-    /// The times.
+    /// The times, as minute, hour, day, month and weekday. A sixth field in front has seconds.
     #[serde(deserialize_with = "cron")]
+    #[schemars(with = "String", extend("examples" = ["30 8 * * 1-5"]))]
     pub at: Cron,
-    /// The time zone, such as `Europe/Oslo`.
+    /// The time zone.
     #[serde(default = "utc", deserialize_with = "time_zone")]
+    #[schemars(with = "String", extend("default" = "UTC"), extend("examples" = ["Europe/Oslo"]))]
     pub zone: TimeZone,
     /// Topic of the event.
+    #[schemars(with = "PublishGrant")]
     pub topic: Topic,
-    /// Data of the event.
+    /// Data of the event, as JSON.
     #[serde(default = "no_data")]
+    #[schemars(extend("examples" = [{ "kind": "daily" }]))]
     pub data: Json,
 }
 
@@ -222,22 +248,29 @@ impl ScheduleSection {
 }
 
 /// `[secret.NAME]`: where the host finds a credential. One of the fields is set.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("oneOf" = [{ "required": ["env"] }, { "required": ["file"] }, { "required": ["command"] }]))]
 pub struct SecretSection {
-    /// A variable of the host.
+    /// A variable of the host that has the credential.
     #[serde(default)]
+    #[schemars(extend("examples" = ["ANTHROPIC_API_KEY"]))]
     pub env: Option<String>,
     /// A file that contains the credential.
     #[serde(default)]
+    #[schemars(extend("examples" = ["/run/secrets/anthropic"]))]
     pub file: Option<PathBuf>,
     /// A program that prints the credential, with its arguments.
     #[serde(default)]
+    #[schemars(extend("examples" = [["pass", "anthropic"]]))]
     pub command: Vec<String>,
-    /// Addresses to which agents can send the credential, as in `https://api.github.com/`.
+    /// Addresses to which agents can send the credential: see [secrets in requests](sandbox.md#secrets-in-requests).
     #[serde(default)]
+    #[schemars(inner(pattern("^https?://[^ ]+/[^ ]*$")))]
+    #[schemars(extend("examples" = [["https://api.github.com/"]]))]
     pub to: Vec<String>,
-    /// The only header that can have the credential. The default is `authorization`.
+    /// The only header of such a request that can have the credential.
+    #[schemars(extend("default" = AUTHORIZATION.as_str()), extend("examples" = ["x-api-key"]))]
     pub header: Option<String>,
 }
 

@@ -263,7 +263,7 @@ limits = { memory_mib = 256 }
             grants: manifest.agent_grants(section),
             limits: section.limits.clone(),
             config: (*section.config).clone(),
-            concurrency: section.concurrency,
+            concurrency: section.concurrency.unwrap_or(CONCURRENCY_DEFAULT),
             attempts: section.attempts,
             hosts: section.hosts,
             ..empty("agent", name)

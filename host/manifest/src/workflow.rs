@@ -3,12 +3,13 @@
 //! A workflow becomes an agent with the component `workflow`, which is a part of the program. The agent may do what its
 //! steps name, and nothing else.
 
-use super::{AgentSection, CONCURRENCY_MAX, Manifest, WORKFLOW_COMPONENT, add_result};
+use super::{AgentSection, Manifest, WORKFLOW_COMPONENT, add_result};
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::grants::PEOPLE;
 use manes_policy::topic::Topic;
 use manes_workflow::{Recipient, Step, Target, Workflow};
+use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
@@ -16,16 +17,21 @@ use std::collections::BTreeSet;
 pub const WORKFLOW_SETTING: &str = "workflow";
 
 /// `[workflow.NAME]`.
-#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WorkflowSection {
     /// The steps in their order.
+    #[schemars(length(min = 1))]
+    #[schemars(extend("examples" = [[{ "do": "writer" }, { "do": "reviewer", "until": "ok = true", "back": "writer" }]]))]
     pub steps: Vec<Step>,
     /// The step whose answer is the result. Without it, the last one.
     #[serde(default)]
+    #[schemars(extend("examples" = ["writer"]))]
     pub answer: Option<String>,
-    /// The most that the workflow itself may use. Its agents have budgets of their own.
+    /// The most that the workflow itself may use for tools and events, as [budgets](models.md#budgets). It does not
+    /// count for the agents of the steps. A budget at the top of the manifest does.
     #[serde(default)]
+    #[schemars(extend("examples" = [["1000 events per flow", "3 calls of bank/pay per flow"]]))]
     pub budget: Vec<Budget>,
     /// Limits of one attempt.
     #[serde(default)]
@@ -67,7 +73,6 @@ impl WorkflowSection {
                 .map_err(|error| format!("{error}"))?,
             budget: self.budget.clone(),
             limits: self.limits.clone(),
-            concurrency: CONCURRENCY_MAX,
             ..AgentSection::of_program(
                 ("workflow", name),
                 WORKFLOW_COMPONENT,

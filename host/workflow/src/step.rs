@@ -29,60 +29,93 @@ pub struct Workflow {
 
 /// One step.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Step {
-    /// The targets that perform it. With several targets, each of them does.
+    /// Who performs the step: the topic of an agent, a tool as `SERVER/TOOL`, or people as `people/GROUP`. With a list,
+    /// all of them do: agents at the same time, tools and people one after the other.
     #[serde(rename = "do")]
+    #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["writer", ["clerk", "auditor"]])))]
     pub targets: Names,
-    /// The target that reverses its effect if the workflow fails later. It gets the same input.
+    /// A topic or a tool that reverses the step if a later one fails. It gets the same input.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["shop/charge"])))]
     pub undo: Option<String>,
-    /// The name of its answer. Without it, the last word of `do`.
+    /// The name of the answer. Without it, the last word of `do`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["vote"])))]
     pub name: Option<String>,
-    /// Its input: paths into the event and into earlier answers. Without it, the answer before it.
+    /// The input: paths into `event` and the answers of other steps. Without it, the answer before it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["event.order", ["event", "vote"]])))]
     pub with: Option<Names>,
     /// A fixed input instead of `with`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = [{ "language": "German" }])))]
     pub input: Option<Json>,
-    /// The steps after which it begins. Without it, the one before it.
+    /// The steps after which it begins. Without it, the one before it. Steps after the same step run at the same time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["plan", ["left", "right"]])))]
     pub after: Option<Names>,
-    /// The step is skipped unless this is true.
+    /// The step is skipped unless this [condition](sandbox.md#conditions) holds. It fails if the event has no such
+    /// field.
     #[serde(rename = "if", default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["event.amount > 1000"])))]
     pub condition: Option<Test>,
-    /// The answer has to meet this. Otherwise the workflow goes back.
+    /// A condition on the answer. If it does not hold, the workflow goes back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "String", extend("examples" = ["ok = true"])))]
     pub until: Option<Test>,
-    /// The step to which it goes back. Without it, the step is repeated.
+    /// The step to which it goes back. Without it, the same step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["engineer"])))]
     pub back: Option<String>,
-    /// How often the step is done at most; 3 times if absent.
+    /// How often the step is done at most.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(range(min = 1, max = TIMES_MAX)))]
+    #[cfg_attr(feature = "schema", schemars(extend("default" = TIMES)))]
     pub times: Option<u32>,
-    /// The path of a list. The step is done for each item.
+    /// The path of a list. The step is done for each item, at the same time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["planner.searches"])))]
     pub each: Option<String>,
-    /// The agents that perform it, if several subscribe to its topic. Without it, all of them work on one task.
+    /// Which agents do the step, if several agents subscribe to its topic: `all`, `best`, a path to a name, or a table
+    /// with the share of each agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Json"))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["all", "best", "bid.by", { "old": 9, "new": 1 }])))]
     pub to: Option<Recipient>,
-    /// How several answers become one.
+    /// How several answers become one: `all`, the first `N`, `N of CONDITION`, `most PATH`, `min PATH`, `max PATH`,
+    /// `sum PATH`, or `merge`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(extend("default" = "all")))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["2 of ok = true", "min price"])))]
     pub take: Option<Take>,
-    /// The answer is a list of steps, which are done next. They may only use these targets.
+    /// The answer of the step is a list of steps, which are done next. They may only use these targets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = [["search", "shop/buy"]])))]
     pub plan: Option<Names>,
-    /// The time for the step.
+    /// The time for the agents of the step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[cfg_attr(feature = "schema", schemars(pattern("^[0-9]+[smhd]$")))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["30s", "10m", "7d"])))]
     pub within: Option<Period>,
-    /// The step that is done instead if this one fails. It is not done otherwise.
+    /// A later step that is done instead if this one fails. The steps between the two are then left out. It is not done
+    /// otherwise.
     #[serde(rename = "else", default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = ["planner"])))]
     pub otherwise: Option<String>,
 }
 
 /// One text, or a list of texts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum Names {
     /// A single text.

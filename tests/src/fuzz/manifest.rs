@@ -8,7 +8,7 @@ use manes_engine::deploy::DeploymentBody;
 use manes_engine::limits::Limits;
 use manes_format::ids::Digest;
 use manes_policy::grants::Grants;
-use manes_runtime::manifest::{Manifest, SCHEMA, text};
+use manes_runtime::manifest::{CONCURRENCY_DEFAULT, Manifest, SCHEMA, text};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::OnceLock;
@@ -23,7 +23,7 @@ pub(super) fn check(data: &[u8]) {
         Ok(manifest) => manifest,
         Err(error) => return assert!(!error.trim().is_empty(), "the error has no text"),
     };
-    let schema = || serde_json::from_str(SCHEMA).expect("the schema is JSON");
+    let schema = || serde_json::from_str(&SCHEMA).expect("the schema is JSON");
     let validator = VALIDATOR.get_or_init(|| {
         jsonschema::validator_for(&schema()).expect("the schema is a valid JSON schema")
     });
@@ -43,12 +43,18 @@ pub(super) fn check(data: &[u8]) {
 /// original.
 fn check_section(manifest: &Manifest, name: &str) {
     let grants = manifest.grants(name).expect("the section exists");
-    let agent = manifest.agent_of(name);
+    let mut agent = manifest.agent_of(name);
+    if let Some(agent) = &mut agent {
+        // A record does not say whether the manifest had the default, or no number.
+        agent
+            .concurrency
+            .take_if(|number| *number == CONCURRENCY_DEFAULT);
+    }
     let capability = manifest.capability_of(name);
     let body = match (&agent, &capability) {
         (Some(agent), _) => DeploymentBody {
             subscribe: agent.subscribe.clone(),
-            concurrency: agent.concurrency,
+            concurrency: agent.concurrency.unwrap_or(CONCURRENCY_DEFAULT),
             attempts: agent.attempts,
             hosts: agent.hosts,
             ..body("agent", name, &grants, &agent.limits, &agent.config)

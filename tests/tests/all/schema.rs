@@ -1,19 +1,16 @@
 //! The published schema of `manes.toml` accepts and rejects the same manifests as the code.
 //!
-//! Method: the keys of each section are compared with the keys that the parser lists, and the
-//! limits with the code's own table. A list of valid and invalid manifests, and every manifest of
-//! the repository, are checked by both.
+//! Method: a list of valid and invalid manifests, and every manifest of the repository, are checked
+//! by both.
 
 use crate::cli::desk::repository;
 use jsonschema::Validator;
-use manes_engine::limits::{LimitKey, Limits};
 use manes_runtime::manifest::{Manifest, SCHEMA};
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 fn schema() -> Value {
-    serde_json::from_str(SCHEMA).expect("a schema in JSON")
+    serde_json::from_str(&SCHEMA).expect("a schema in JSON")
 }
 
 fn validator() -> Validator {
@@ -43,124 +40,6 @@ const MODEL: &str = "[model.m]\nuses = \"openai/gpt\"\n";
 const MCP: &str = "[mcp.s]\ncommand = [\"server\"]\n";
 const SECRET: &str = "[secret.t]\nenv = \"TOKEN\"\n";
 
-/// The keys that the parser lists in its error about an unknown key.
-fn expected(text: &str) -> BTreeSet<String> {
-    let error = check_with_parser(text).expect_err("an unknown key");
-    let (_, known) = error
-        .split_once("expected ")
-        .unwrap_or_else(|| panic!("{error}"));
-    known
-        .split('`')
-        .skip(1)
-        .step_by(2)
-        .map(str::to_owned)
-        .collect()
-}
-
-fn properties(schema: &Value, pointer: &str) -> BTreeSet<String> {
-    let section = schema
-        .pointer(pointer)
-        .unwrap_or_else(|| panic!("no {pointer} in the schema"));
-    section["properties"]
-        .as_object()
-        .expect("properties")
-        .keys()
-        .cloned()
-        .collect()
-}
-
-#[test]
-fn every_section_has_the_same_keys_as_the_parser() {
-    let schema = schema();
-    for (text, pointer) in [
-        ("unknown = 1\n".to_owned(), ""),
-        (format!("{AGENT}unknown = 1\n"), "/$defs/agent"),
-        (format!("{CAPABILITY}unknown = 1\n"), "/$defs/capability"),
-        (format!("{MODEL}unknown = 1\n"), "/$defs/model"),
-        (
-            format!("{MODEL}price = {{ unknown = 1 }}\n"),
-            "/$defs/model/properties/price",
-        ),
-        (format!("{MCP}unknown = 1\n"), "/$defs/mcp"),
-        (format!("{SECRET}unknown = 1\n"), "/$defs/secret"),
-        ("[people.a]\nunknown = 1\n".to_owned(), "/$defs/people"),
-        (
-            "[schedule.a]\nat = \"* * * * *\"\ntopic = \"a\"\nunknown = 1\n".to_owned(),
-            "/$defs/schedule",
-        ),
-        ("[flow.a]\nunknown = 1\n".to_owned(), "/$defs/flow"),
-        (
-            "[expose.a]\ntopic = \"a\"\ndescription = \"\"\nunknown = 1\n".to_owned(),
-            "/$defs/expose",
-        ),
-        (
-            format!("{AGENT}limits = {{ unknown = 1 }}\n"),
-            "/$defs/agent/properties/limits",
-        ),
-        (
-            format!("{AGENT}http = [{{ unknown = 1 }}]\n"),
-            "/$defs/http/items/anyOf/1",
-        ),
-        (
-            format!("{AGENT}directories = [{{ unknown = 1 }}]\n"),
-            "/$defs/directories/items",
-        ),
-        (
-            format!("{AGENT}capabilities = [{{ unknown = 1 }}]\n"),
-            "/$defs/capabilities/items/anyOf/1",
-        ),
-    ] {
-        let mut known = expected(&text);
-        // The parser repeats the unknown key when it proposes the nearest known one.
-        known.remove("unknown");
-        assert_eq!(properties(&schema, pointer), known, "{pointer}: {text}");
-    }
-    let capability_limits: BTreeSet<String> = LimitKey::ALL
-        .into_iter()
-        .filter(|limit| limit.applies_to_capability())
-        .map(|limit| limit.key().to_owned())
-        .collect();
-    assert_eq!(
-        properties(&schema, "/$defs/capability/properties/limits"),
-        capability_limits
-    );
-}
-
-#[test]
-fn limits_and_defaults_match_the_code() {
-    let schema = schema();
-    let resolved = |value: &Value| match value["$ref"].as_str() {
-        Some(path) => schema.pointer(&path[1..]).expect("a definition").clone(),
-        None => value.clone(),
-    };
-    for limit in LimitKey::ALL {
-        let property =
-            resolved(&schema["$defs"]["agent"]["properties"]["limits"]["properties"][limit.key()]);
-        assert_eq!(property["minimum"], 1, "{limit:?}");
-        assert_eq!(property["maximum"], limit.max(), "{limit:?}");
-        assert_eq!(
-            property["default"],
-            limit.of(&Limits::default()),
-            "{limit:?}"
-        );
-    }
-    let manifest = check_with_parser(&format!("{AGENT}{CAPABILITY}")).expect("a minimal manifest");
-    let agent = &manifest.agent["a"];
-    let capability = &manifest.capability["c"];
-    let default =
-        |section: &str, key: &str| schema["$defs"][section]["properties"][key]["default"].clone();
-    assert_eq!(default("agent", "concurrency"), agent.concurrency);
-    assert_eq!(default("agent", "attempts"), agent.attempts);
-    assert_eq!(default("capability", "load"), capability.load);
-    for (key, empty) in [
-        ("http", agent.http.is_empty()),
-        ("env", agent.env.is_empty()),
-    ] {
-        assert_eq!(schema["$defs"][key]["default"], serde_json::json!([]));
-        assert!(empty, "{key}");
-    }
-}
-
 #[test]
 fn schema_and_parser_accept_valid_manifests() {
     let validator = validator();
@@ -174,7 +53,7 @@ fn schema_and_parser_accept_valid_manifests() {
         "config = { any = \"text\" }",
         "limits = { fuel = 1, memory_mib = 1024 }",
         "build = \"make\"",
-        "concurrency = 64",
+        "concurrency = 100000",
         "attempts = 1",
         "hosts = \"all\"",
         "publish = [\"a.b if total <= 5\", \">\"]",
@@ -194,6 +73,7 @@ fn schema_and_parser_accept_valid_manifests() {
     for text in [
         String::new(),
         "ledger = \"state\"\n".to_owned(),
+        format!("{MODEL}concurrency = 1\n{MCP}concurrency = 100000\n"),
         "results = [\"a.>\"]\n".to_owned(),
         format!("{CAPABILITY}load = false\nrepeats = [\"pay\"]\n"),
         format!(
@@ -242,7 +122,7 @@ fn schema_and_parser_reject_invalid_manifests() {
         "limits = { memory_mib = 1025 }",
         "limits = { log_kib = \"1\" }",
         "concurrency = 0",
-        "concurrency = 65",
+        "concurrency = 100001",
         "attempts = 6",
         "hosts = \"none\"",
         "load = true",
@@ -267,6 +147,9 @@ fn schema_and_parser_reject_invalid_manifests() {
         "ledger = 7\n".to_owned(),
         format!("{MODEL}key = \"sk-123\"\n"),
         format!("{MODEL}stall_s = 0\n"),
+        format!("{MODEL}concurrency = 0\n"),
+        format!("{MCP}concurrency = 100001\n"),
+        "[role.r]\nprompt = \"p\"\nconcurrency = 0\n".to_owned(),
         "[model.m]\n".to_owned(),
         "[mcp.s]\n".to_owned(),
         format!("{MCP}url = \"https://a.example/mcp\"\n"),
@@ -332,14 +215,10 @@ fn every_key_is_described_and_every_example_of_the_schema_holds() {
     let schema = schema();
     let validator = validator();
     for (section, text) in [("agent", AGENT), ("capability", CAPABILITY)] {
-        for (key, value) in schema["$defs"][section]["properties"]
+        for (key, value) in schema["properties"][section]["additionalProperties"]["properties"]
             .as_object()
             .expect("properties")
         {
-            let value = match value["$ref"].as_str() {
-                Some(path) => schema.pointer(&path[1..]).expect("a definition"),
-                None => value,
-            };
             assert!(
                 value["description"].is_string(),
                 "{section}.{key} is not described"

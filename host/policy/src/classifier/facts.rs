@@ -17,6 +17,7 @@ const EXCERPT_CHARS_MAX: usize = 200;
 /// The effect of a call on the world outside the attempt. Effects are ordered: of two claims, the
 /// greater one counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Effect {
     /// No effect outside the attempt: clock, random numbers, log, own memory.

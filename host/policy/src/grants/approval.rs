@@ -6,16 +6,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Default time for answers: 7 days.
 const TIMEOUT_S_DEFAULT: u64 = 7 * 86_400;
+/// Longest time for the answer of a person, in seconds.
+pub const ANSWER_SECONDS_MAX: u64 = 366 * 86_400;
 
 /// `[people.NAME]`: a group of people who can approve calls.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct ApproverGroup {
-    /// The public key of each person. Without keys, every client of the host can answer.
+    /// The public key of each person, as `manes key person` prints it. Without keys, all users of the host can answer.
+    #[cfg_attr(feature = "schema", schemars(schema_with = "super::schema::keys"))]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = [{ "ada": "8a88e3dd7409f195fd52db2d3cba5d72ca6709bf1d94121bf3748801b40f6f5c" }])))]
     pub keys: BTreeMap<String, PublicKey>,
     /// Number of people who have to approve a call.
+    #[cfg_attr(feature = "schema", schemars(range(min = 1)))]
     pub needs: usize,
-    /// Time for the answers in seconds. Then the call is refused.
+    /// Time for the answers in seconds. After that, the call is refused.
+    #[cfg_attr(feature = "schema", schemars(range(min = 1, max = ANSWER_SECONDS_MAX)))]
     pub timeout_s: u64,
 }
 

@@ -23,6 +23,7 @@ use super::effects::names_function;
 
 /// The handling of a write with an unknown outcome: the records contain its intent and no outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OnUnknown {
     /// Repeat the write with the same key. This is for idempotent writes.
@@ -238,11 +239,18 @@ fn native_grant_hint(text: &str) -> Option<&'static str> {
 
 /// The table form of a grant.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-struct CapabilityGrantTable {
+pub(super) struct CapabilityGrantTable {
+    #[cfg_attr(feature = "schema", schemars(pattern(super::schema::INTERFACE)))]
     interface: String,
+    /// Minimum effect of a function, by name or `*` for all functions. It can only raise the effect that the component
+    /// declares.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     effects: BTreeMap<String, Effect>,
+    /// Handling of a write with an unknown outcome: it is retried, it fails, or it waits for `manes answer`. Default
+    /// for HTTP requests: idempotent methods are retried, other methods fail. Default for capabilities: the write
+    /// fails.
     #[serde(default)]
     on_unknown: OnUnknown,
 }

@@ -7,6 +7,7 @@ use thiserror::Error;
 
 /// The allowed access to a directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum DirectoryAccess {
     /// Reading only.
@@ -17,6 +18,7 @@ pub enum DirectoryAccess {
 
 /// The permission for one directory and all content below it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(try_from = "DirectoryGrantTable", into = "DirectoryGrantTable")]
 pub struct DirectoryGrant {
     host: String,
@@ -45,13 +47,23 @@ pub enum DirectoryGrantError {
 
 /// A grant in the form of the manifest.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(
     deny_unknown_fields,
     expecting = "a table as in { host = \"data\", guest = \"/data\", access = \"read\" }"
 )]
 struct DirectoryGrantTable {
+    /// The folder on the host. Symbolic links are not followed in a relative path or below the manifest's folder. The
+    /// ledger, `MANES_HOME` and folders that contain one of them cannot be granted.
+    #[cfg_attr(feature = "schema", schemars(length(min = 1)))]
     host: String,
+    /// The path of the folder for the agent or capability.
+    #[cfg_attr(feature = "schema", schemars(pattern("^/")))]
     guest: String,
+    /// The kind of access. A folder that contains the manifest or a component can only be granted with `read`. If the
+    /// manifest has a `build` command, this also applies to `.cargo`, `.manes/sdk`, `node_modules`, `src`, `target` and
+    /// `venv` in its folder, because the command runs with your rights and may execute files from these folders. If the
+    /// command reads other folders, grant these only with `read`.
     access: DirectoryAccess,
 }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 /// `[flow."TOPIC"]`: the most that agents may do in flows that begin with an event on this topic. A missing
 /// list limits nothing. An agent also needs its own grants.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Default)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct FlowRules {
     /// Events that the agents may emit.

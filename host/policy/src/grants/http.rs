@@ -350,9 +350,14 @@ impl<'de> Deserialize<'de> for HttpGrant {
 
 /// The table form of a grant.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-struct HttpGrantTable {
+pub(super) struct HttpGrantTable {
+    #[cfg_attr(feature = "schema", schemars(pattern(super::schema::REQUEST)))]
     request: String,
+    /// Handling of a write with an unknown outcome: it is retried, it fails, or it waits for `manes answer`. Default
+    /// for HTTP requests: idempotent methods are retried, other methods fail. Default for capabilities: the write
+    /// fails.
     on_unknown: Option<OnUnknown>,
 }
 

@@ -31,9 +31,13 @@ mod http;
 mod minimal;
 mod publish;
 mod rule;
+#[cfg(feature = "schema")]
+mod schema;
 mod set;
 
-pub use approval::{ApproverGroup, Approvers, Verdict, Vote, answer_time_s, may_answer, verdict};
+pub use approval::{
+    ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, may_answer, verdict,
+};
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
 pub use conditions::{ConditionError, Conditions};
 pub use decision::Decision;

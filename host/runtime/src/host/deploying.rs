@@ -443,7 +443,9 @@ impl Host {
             config: section.config.clone(),
             providers,
             capabilities,
-            concurrency: section.concurrency,
+            concurrency: section
+                .concurrency
+                .unwrap_or(manes_manifest::CONCURRENCY_DEFAULT),
             attempts: section.attempts,
             hosts: section.hosts,
             leaf,

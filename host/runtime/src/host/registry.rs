@@ -120,7 +120,9 @@ impl DeploymentSettings {
             subscribe: section.subscribe.clone(),
             limits: section.limits.clone(),
             config: (*section.config).clone(),
-            concurrency: section.concurrency,
+            concurrency: section
+                .concurrency
+                .unwrap_or(manes_manifest::CONCURRENCY_DEFAULT),
             attempts: section.attempts,
             hosts: section.hosts,
             repeats: Vec::new(),

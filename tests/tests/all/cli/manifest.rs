@@ -85,7 +85,10 @@ fn an_invalid_manifest_key_is_refused_by_name() {
             agent(&path, "limits = { fuel = 0 }\n"),
             vec!["line 4, column 1", "fuel"],
         ),
-        (agent(&path, "concurrency = 65\n"), vec!["one", "64"]),
+        (
+            agent(&path, "concurrency = 100001\n"),
+            vec!["one", "100000"],
+        ),
         (agent(&path, "publish = [\"a b\"]\n"), vec!["line 4", "a b"]),
         (
             agent(

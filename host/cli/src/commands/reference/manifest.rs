@@ -11,9 +11,9 @@ use std::fmt::Write as _;
 
 const HEAD: &str = "# The manifest, `manes.toml`
 
-`./justw docs` generates this page from the [schema](../host/manifest/src/schema.json), which
-`manes schema` prints. A test compares the schema with the code. `manes new` copies it into a
-project as `.manes/sdk/manes.schema.json`. An editor that supports TOML schemas finds it through the
+`./justw docs` generates this page from the JSON schema that `manes schema` prints. The schema is
+derived from the types that read the manifest. `manes new` copies it into a project as
+`.manes/sdk/manes.schema.json`. An editor that supports TOML schemas finds it through the
 first line of the manifest: `#:schema .manes/sdk/manes.schema.json`.
 
 Everything that the manifest does not grant is denied. An unknown key, a wrong type, or a grant that
@@ -23,14 +23,13 @@ manifest's own folder, not in the current one.
 
 /// Generates the page.
 pub(super) fn page() -> anyhow::Result<String> {
-    let schema: Value = serde_json::from_str(SCHEMA).context("the schema")?;
+    let schema: Value = serde_json::from_str(&SCHEMA).context("the schema")?;
     let mut out = HEAD.to_owned();
     let top = &schema["properties"];
     let _ = write!(
         out,
         "\n## Top-level keys\n\n{}",
         keys(
-            &schema,
             &serde_json::json!({
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
                 "budget": top["budget"]
@@ -52,17 +51,20 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("expose", "`[expose.NAME]`"),
         ("secret", "`[secret.NAME]`"),
     ] {
-        let section = &schema["$defs"][name];
+        let section = match name {
+            "step" => &top["workflow"]["additionalProperties"]["properties"]["steps"]["items"],
+            _ => &top[name]["additionalProperties"],
+        };
         let about = top[name]["description"].as_str().unwrap_or_default();
         let required = names(&section["required"]);
         let _ = write!(
             out,
             "\n## {title}\n\n{about}\n\n{}",
-            keys(&schema, &section["properties"], &required)
+            keys(&section["properties"], &required)
         );
         let limits = &section["properties"]["limits"];
         // The limits of roles and workflows are those of agents.
-        if !limits["properties"].is_object() {
+        if !matches!(name, "agent" | "capability") {
             continue;
         }
         let about = limits["description"].as_str().unwrap_or_default();
@@ -70,12 +72,13 @@ pub(super) fn page() -> anyhow::Result<String> {
             out,
             "\n### `limits` of {}\n\n{about}\n\n{}",
             article(name),
-            numbers(&schema, limits)
+            numbers(limits)
         );
     }
+    let agent = &top["agent"]["additionalProperties"]["properties"];
     out.push_str("\n## Tables instead of text\n");
     for (key, item) in [("http", "request"), ("capabilities", "interface")] {
-        let table = &schema["$defs"][key]["items"]["anyOf"][1];
+        let table = &agent[key]["items"]["anyOf"][1];
         let _ = write!(
             out,
             "\n\
@@ -83,18 +86,14 @@ pub(super) fn page() -> anyhow::Result<String> {
              short form:\n\
              \n\
              {}",
-            keys(&schema, &table["properties"], &names(&table["required"]))
+            keys(&table["properties"], &names(&table["required"]))
         );
     }
-    let directory = &schema["$defs"]["directories"]["items"];
+    let directory = &agent["directories"]["items"];
     let _ = write!(
         out,
         "\nAn element of `directories` is a table:\n\n{}",
-        keys(
-            &schema,
-            &directory["properties"],
-            &names(&directory["required"])
-        )
+        keys(&directory["properties"], &names(&directory["required"]))
     );
     Ok(out)
 }
@@ -115,23 +114,14 @@ fn names(list: &Value) -> Vec<&str> {
         .collect()
 }
 
-/// Resolves a reference to a definition of the schema.
-fn resolved<'a>(schema: &'a Value, value: &'a Value) -> &'a Value {
-    let path = value["$ref"]
-        .as_str()
-        .and_then(|path| path.strip_prefix('#'));
-    path.and_then(|path| schema.pointer(path)).unwrap_or(value)
-}
-
 fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 
 /// A table of keys with their meaning and default.
-fn keys(schema: &Value, properties: &Value, required: &[&str]) -> String {
+fn keys(properties: &Value, required: &[&str]) -> String {
     let mut out = String::from("| key | meaning | default |\n|---|---|---|\n");
     for (key, value) in fields(properties) {
-        let value = resolved(schema, value);
         let mut meaning = value["description"].as_str().unwrap_or_default().to_owned();
         for example in value["examples"].as_array().into_iter().flatten() {
             let _ = write!(meaning, "<br>`{key} = {}`", toml(example));
@@ -160,10 +150,9 @@ fn keys(schema: &Value, properties: &Value, required: &[&str]) -> String {
     out
 }
 
-fn numbers(schema: &Value, limits: &Value) -> String {
+fn numbers(limits: &Value) -> String {
     let mut out = String::from("| key | meaning | default | maximum |\n|---|---|---|---|\n");
     for (key, value) in fields(&limits["properties"]) {
-        let value = resolved(schema, value);
         let about = value["description"].as_str().unwrap_or_default();
         let _ = writeln!(
             out,

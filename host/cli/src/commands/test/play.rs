@@ -84,7 +84,7 @@ impl CaseRunner {
             TempDir::new().context("failed to create a folder for the agents' directories")?;
         let mut manifest = self.staged(case, scratch.path())?;
         let agents = manifest.agent.values_mut();
-        agents.for_each(|section| section.concurrency = 1);
+        agents.for_each(|section| section.concurrency = Some(1));
         let wire = StubNetwork::new(case)?;
         let time = humantime::parse_rfc3339_weak(&case.time).ok();
         let time = time.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
