@@ -21,7 +21,7 @@ pub const Error = error{
 };
 
 /// The error of the host, with its reason.
-const Refusal = union(enum) { Denied: []const u8, Invalid: []const u8, Unavailable: []const u8 };
+pub const Refusal = union(enum) { Denied: []const u8, Invalid: []const u8, Unavailable: []const u8 };
 
 pub const Request = struct {
     method: []const u8 = "GET",

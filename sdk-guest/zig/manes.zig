@@ -24,6 +24,7 @@
 //! | write to the log, read settings | `log`, `config`, `attempt` |
 //! | time and random numbers | `io`, `random` |
 //! | language models, tools, HTTP requests | `models`, `tools`, `http` |
+//! | run calls at the same time | `calls` |
 //! | remember something | `memory` |
 //! | ask other agents, count their votes | `tasks` |
 //! | emit events at set times | `schedules` |
@@ -43,6 +44,7 @@ pub const memory = @import("memory.zig");
 pub const tasks = @import("tasks.zig");
 pub const schedules = @import("schedules.zig");
 pub const http = @import("http.zig");
+pub const calls = @import("calls.zig");
 pub const testing = @import("testing.zig");
 
 /// Memory for the results of this SDK, and for your code. An agent can leave everything allocated: the host discards

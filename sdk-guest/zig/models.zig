@@ -28,7 +28,7 @@ pub const Error = error{
 };
 
 /// The error of the host, with its reason.
-const Refusal = union(enum) {
+pub const Refusal = union(enum) {
     Denied: []const u8,
     Budget: []const u8,
     Invalid: []const u8,

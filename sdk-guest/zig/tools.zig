@@ -23,7 +23,7 @@ pub const Error = error{
 };
 
 /// The error of the host, with its reason.
-const Refusal = union(enum) {
+pub const Refusal = union(enum) {
     Failed: []const u8,
     Invalid: []const u8,
     Denied: []const u8,

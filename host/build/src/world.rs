@@ -10,7 +10,7 @@ use wit_parser::{PackageId, Resolve, WorldId};
 pub(crate) const WORLD: &str = "component";
 
 /// The packages that all components can use. A package comes after the packages that it uses.
-const PACKAGES: [(&str, &str); 13] = [
+const PACKAGES: [(&str, &str); 14] = [
     ("agent.wit", include_str!("../../../wit/agent.wit")),
     ("flow.wit", include_str!("../../../wit/flow/flow.wit")),
     ("http.wit", include_str!("../../../wit/http/http.wit")),
@@ -21,6 +21,7 @@ const PACKAGES: [(&str, &str); 13] = [
         include_str!("../../../wit/schedule/schedule.wit"),
     ),
     ("tools.wit", include_str!("../../../wit/tools/tools.wit")),
+    ("calls.wit", include_str!("../../../wit/calls/calls.wit")),
     ("io.wit", include_str!("../../engine/wit/deps/io.wit")),
     (
         "clocks.wit",
@@ -42,7 +43,11 @@ const PACKAGES: [(&str, &str); 13] = [
 ];
 
 /// Interfaces that a compiled module may import. A component gets only the used ones.
-const OPTIONAL: [&str; 10] = [
+const OPTIONAL: [&str; 14] = [
+    "manes:calls/calls@0.1.0",
+    "manes:calls/http-calls@0.1.0",
+    "manes:calls/model-calls@0.1.0",
+    "manes:calls/tool-calls@0.1.0",
     "manes:flow/tasks@0.1.0",
     "manes:http/client@0.1.0",
     "manes:llm/chat@0.1.0",

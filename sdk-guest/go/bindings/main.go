@@ -91,8 +91,8 @@ func run(o options) error {
 // inSDK reports whether the SDK has an interface already.
 func inSDK(id string) bool {
 	packages := []string{
-		"manes:agent/", "manes:flow/", "manes:http/", "manes:llm/", "manes:memory/", "manes:schedule/", "manes:tools/",
-		"wasi:",
+		"manes:agent/", "manes:calls/", "manes:flow/", "manes:http/", "manes:llm/", "manes:memory/", "manes:schedule/",
+		"manes:tools/", "wasi:",
 	}
 	return slices.ContainsFunc(packages, func(name string) bool { return strings.HasPrefix(id, name) })
 }
