@@ -33,11 +33,19 @@ OPTIONAL = {
     "manes.tasks": "manes:flow/tasks@0.1.0",
     "manes.tools": "manes:tools/tools@0.1.0",
 }
+#: The interface of the event loop.
+CALLS = "manes:calls/calls@0.1.0"
+#: The interfaces that start the calls of other ones.
+STARTED = {
+    OPTIONAL["manes.http"]: "manes:calls/http-calls@0.1.0",
+    OPTIONAL["manes.models"]: "manes:calls/model-calls@0.1.0",
+    OPTIONAL["manes.tools"]: "manes:calls/tool-calls@0.1.0",
+}
 
 
 def imports(project: Path, source: str) -> list[str]:
     """Returns the interfaces that a source file uses, directly or in other files of the project."""
-    interfaces = OPTIONAL | {
+    interfaces = OPTIONAL | {"asyncio": CALLS} | {
         _module(name): name for direction, name in interfaces_of(project) if direction == "import"
     }
     used, visited, pending = set(), set(), [project / source]
@@ -46,7 +54,10 @@ def imports(project: Path, source: str) -> list[str]:
         if file in visited or not file.is_file():
             continue
         visited.add(file)
-        for name in _imported_names(file.read_text("utf-8")):
+        text = file.read_text("utf-8")
+        if re.search(r"^[ \t]*async[ \t]+def\b", text, re.MULTILINE):
+            used.add(CALLS)
+        for name in _imported_names(text):
             used |= {
                 interface
                 for module, interface in interfaces.items()
@@ -55,6 +66,11 @@ def imports(project: Path, source: str) -> list[str]:
             for folder in (file.parent, project):
                 path = folder.joinpath(*name.split("."))
                 pending += [path.with_suffix(".py"), path / "__init__.py"]
+    if CALLS in used:
+        used |= {STARTED[interface] for interface in used & STARTED.keys()}
+    elif {OPTIONAL["manes.models"], OPTIONAL["manes.tools"]} <= used:
+        # A conversation starts the tools of a turn together.
+        used.add(STARTED[OPTIONAL["manes.tools"]])
     return sorted(used)
 
 
@@ -82,10 +98,13 @@ def component(project: Path, source: str, kind: str, wit: Path, out: Path) -> No
     if kind == "capability" and not exported:
         kind = "toolbox"
     arguments = [source, exported] if kind == "capability" else [source]
+    has_loop = CALLS in imports(project, source)
+    loop = "from manes._component import loop\n\nloop.install()\n" if has_loop else ""
     (folder / "manes_entry.py").write_text(
         "# The entry module of the component. Written by `manes build`.\n"
         "import sys\n\n"
         "sys.dont_write_bytecode = True\n"
+        f"{loop}"
         f"from manes._component import {kind}\n\n"
         f"globals().update({kind}.export({', '.join(map(repr, arguments))}))\n"
     )

@@ -2,14 +2,15 @@
 
 import inspect
 import json
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Sequence
 from typing import Any, TypeVar
 
-from manes import _data, _event, log
+from manes import _coroutines, _data, _event, log
 from manes._event import Draft, Event
 from manes._failure import Reject
 
-Handler = Callable[..., Draft | Iterable[Draft] | None]
+_Drafts = Draft | Iterable[Draft] | None
+Handler = Callable[..., _Drafts | Awaitable[_Drafts] | AsyncIterable[Draft]]
 _Handler = TypeVar("_Handler", bound=Handler)
 
 
@@ -41,17 +42,13 @@ class Agent:
         of the type ``Event`` gets the whole event. Without types, the first parameter gets the
         JSON value, and the second one gets the event.
 
-        The handler returns one event, several events or None. It can also yield events.
+        The handler returns one event, several events or None. It can also yield events, and it can
+        be an async function.
         """
         if topic in self.handlers:
             raise ValueError(f"the agent {self.name} already has a handler for {topic!r}")
 
         def register(handler: _Handler) -> _Handler:
-            if inspect.iscoroutinefunction(handler):
-                name = handler.__name__
-                raise TypeError(
-                    f"the handler {name} must be a plain function, not an async function"
-                )
             self.handlers[topic] = handler
             return handler
 
@@ -69,7 +66,7 @@ class Agent:
             for parameter, default in zip(parameters, (Any, Event), strict=False)
         ]
         _event.created.clear()
-        result = handler(*arguments)
+        result = _coroutines.complete(lambda: handler(*arguments))
         if result is None:
             if _event.created:
                 # A common mistake: `emit(…)` without `return`.

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from manes import _data
+from manes import _coroutines, _data
 from manes._failure import Failed
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -77,7 +77,7 @@ class Toolbox:
                     given[parameter] = _data.read(kind, arguments[parameter], parameter)
         except _data.Mismatch as error:
             raise Failed(str(error)) from error
-        result = tool.function(**given)
+        result = _coroutines.complete(lambda: tool.function(**given))
         if isinstance(result, str):
             return result, None
         data = _data.write(result)
@@ -87,8 +87,6 @@ class Toolbox:
         name = function.__name__
         if name in self.tools:
             raise ValueError(f"the tool {name} is registered twice")
-        if inspect.iscoroutinefunction(function):
-            raise TypeError(f"the tool {name} must be a plain function, not an async function")
         hints = typing.get_type_hints(function)
         kinds = {each: hints.get(each, Any) for each in inspect.signature(function).parameters}
         description = inspect.getdoc(function) or ""

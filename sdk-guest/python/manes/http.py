@@ -11,7 +11,7 @@ import json
 from dataclasses import dataclass, field
 from typing import Any
 
-from manes import _data
+from manes import _data, _started
 from manes._call import call, interface
 
 _client = interface("manes_http_client_0_1_0")
@@ -63,5 +63,30 @@ def get(url: str, headers: dict[str, str] | None = None) -> Response:
 
 def post(url: str, data: Any, headers: dict[str, str] | None = None) -> Response:
     """Sends a POST request with JSON data. See ``send``."""
+    return send(_post(url, data, headers))
+
+
+async def send_async(request: Request) -> Response:
+    """Like ``send``, but other tasks run in the meantime."""
+    host = _started.http_calls
+    if host is None:
+        return send(request)
+    headers = list(request.headers.items())
+    wit_request = host.Request(request.method, request.url, headers, request.body)
+    response = await _started.result(host, wit_request)
+    return Response(response.status, dict(response.headers), response.body)
+
+
+async def get_async(url: str, headers: dict[str, str] | None = None) -> Response:
+    """Like ``get``, but other tasks run in the meantime."""
+    return await send_async(Request("GET", url, headers or {}))
+
+
+async def post_async(url: str, data: Any, headers: dict[str, str] | None = None) -> Response:
+    """Like ``post``, but other tasks run in the meantime."""
+    return await send_async(_post(url, data, headers))
+
+
+def _post(url: str, data: Any, headers: dict[str, str] | None) -> Request:
     headers = {"content-type": "application/json", **(headers or {})}
-    return send(Request("POST", url, headers, _data.write(data).encode()))
+    return Request("POST", url, headers, _data.write(data).encode())

@@ -11,15 +11,15 @@ A ``Conversation`` keeps the messages, and lets the model call tools.
 
 import base64
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from manes import _failure
+from manes import _failure, _started
 from manes._call import call, interface
 
 if TYPE_CHECKING:
-    from manes.tools import Tool
+    from manes.tools import Output, Tool
 
 _chat = interface("manes_llm_chat_0_1_0")
 
@@ -117,6 +117,13 @@ def ask(model: str, prompt: str) -> str:
     return answer
 
 
+async def ask_async(model: str, prompt: str) -> str:
+    """Like ``ask``, but other tasks run in the meantime."""
+    if _started.model_calls is None:
+        return ask(model, prompt)
+    return _whole(await complete_async(Conversation(model=model, messages=[User(prompt)]))).text
+
+
 @dataclass
 class Conversation:
     """A conversation with a model.
@@ -144,9 +151,9 @@ class Conversation:
     def answer(self, text: str, *attachments: Attachment) -> str:
         """Adds a text, and returns the answer of the model.
 
-        The tools that the model wants to call are called before. If a tool fails or is denied, the
-        model gets the reason and can continue. Raises the same exceptions as ``ask``. An answer that
-        was cut off or filtered raises Malformed.
+        The tools that the model wants to call are called before, and those of one turn at the same
+        time. If a tool fails or is denied, the model gets the reason and can continue. Raises the
+        same exceptions as ``ask``. An answer that was cut off or filtered raises Malformed.
         """
         self.messages += [User(text), *attachments]
         for _ in range(TURNS_MAX):
@@ -154,7 +161,29 @@ class Conversation:
             self.messages.append(turn)
             if not turn.calls:
                 return turn.text
-            self.messages += [ToolResult(each.id, _result(each)) for each in turn.calls]
+            self.messages += _results(turn.calls)
+        raise _failure.Reject(f"the model still calls tools after {TURNS_MAX} answers")
+
+    async def answer_async(self, text: str, *attachments: Attachment) -> str:
+        """Like ``answer``, but other tasks run in the meantime.
+
+        If it is cancelled, the conversation is as it was before.
+        """
+        import asyncio
+
+        count = len(self.messages)
+        self.messages += [User(text), *attachments]
+        try:
+            for _ in range(TURNS_MAX):
+                turn = _whole(await complete_async(self))
+                self.messages.append(turn)
+                if not turn.calls:
+                    return turn.text
+                self.messages += await asyncio.gather(*map(_result_async, turn.calls))
+        except asyncio.CancelledError:
+            # Providers refuse a conversation that has a tool call without a result.
+            del self.messages[count:]
+            raise
         raise _failure.Reject(f"the model still calls tools after {TURNS_MAX} answers")
 
 
@@ -163,8 +192,20 @@ def complete(conversation: Conversation) -> Reply:
 
     Raises the same exceptions as ``ask``.
     """
+    return _reply(call(_chat.complete, _request(conversation)))
+
+
+async def complete_async(conversation: Conversation) -> Reply:
+    """Like ``complete``, but other tasks run in the meantime."""
+    if _started.model_calls is None:
+        return complete(conversation)
+    return _reply(await _started.result(_started.model_calls, _request(conversation)))
+
+
+def _request(conversation: Conversation) -> Any:
+    """Converts a conversation to a request in WIT."""
     system = [System(conversation.instructions)] if conversation.instructions else []
-    request = _chat.Request(
+    return _chat.Request(
         conversation.model,
         [_message(message) for message in system + conversation.messages],
         [
@@ -175,7 +216,10 @@ def complete(conversation: Conversation) -> Reply:
         conversation.max_tokens,
         conversation.temperature,
     )
-    reply = call(_chat.complete, request)
+
+
+def _reply(reply: Any) -> Reply:
+    """Converts a reply from its type in WIT."""
     calls = [ToolCall(each.name, json.loads(each.arguments), each.id) for each in reply.turn.calls]
     usage = Usage(reply.usage.input, reply.usage.cached, reply.usage.output, reply.usage.cost)
     turn = Turn(reply.turn.text, calls, reply.turn.state)
@@ -226,12 +270,31 @@ def _whole(reply: Reply) -> Turn:
     return reply.turn
 
 
-def _result(tool_call: ToolCall) -> str:
-    """Calls a tool, and returns the text for the model."""
+def _results(calls: Sequence[ToolCall]) -> list[ToolResult]:
+    """Calls the tools of a turn at the same time, and returns their results in the same order."""
     # Only an agent that imports `manes.tools` can offer tools to a model.
     from manes import tools
 
+    outputs = tools._start_all([(each.name, each.arguments) for each in calls])
+    return list(map(_result, calls, outputs))
+
+
+def _result(tool_call: ToolCall, output: "Callable[[], Output]") -> ToolResult:
     try:
-        return tools.call(tool_call.name, tool_call.arguments).text
+        return ToolResult(tool_call.id, output().text)
     except tuple(_PROBLEMS) as error:
-        return f"{_PROBLEMS[type(error)]}: {error}"
+        return _problem(tool_call, error)
+
+
+async def _result_async(tool_call: ToolCall) -> ToolResult:
+    from manes import tools
+
+    try:
+        output = await tools.call_async(tool_call.name, tool_call.arguments)
+    except tuple(_PROBLEMS) as error:
+        return _problem(tool_call, error)
+    return ToolResult(tool_call.id, output.text)
+
+
+def _problem(tool_call: ToolCall, error: Exception) -> ToolResult:
+    return ToolResult(tool_call.id, f"{_PROBLEMS[type(error)]}: {error}")

@@ -128,11 +128,6 @@ def test_an_event_that_is_not_returned_leads_to_a_warning():
 
 
 def test_mistakes_of_the_author_are_explained():
-    with pytest.raises(TypeError, match="not an async function"):
-
-        @shop.on("shop.closed")
-        async def close(): ...
-
     with pytest.raises(ValueError, match="already has a handler"):
         shop.on("shop.ordered")
     with pytest.raises(TypeError, match="the type complex has no JSON form"):

@@ -43,3 +43,15 @@ def test_an_exported_interface_gets_the_package_of_its_file(tmp_path: Path):
         "package local:%use@0.1.0;\ninterface api { f: func(); }\nworld provider { export api; }"
     )
     assert manes_build.interfaces_of(tmp_path) == [("export", "local:use/api@0.1.0")]
+
+
+def test_started_calls_are_imported_only_if_they_are_used(tmp_path: Path):
+    def started(text: str) -> list[str]:
+        (tmp_path / "main.py").write_text(text)
+        names = manes_build.imports(tmp_path, "main.py")
+        return [name[12:-6] for name in names if name.startswith("manes:calls/")]
+
+    assert started("from manes import http, models  # async def") == []
+    assert started("from manes import models, tools") == ["tool-calls"]
+    assert started("from asyncio import run") == ["calls"]
+    assert started("from manes import http\nasync def f(): ...") == ["calls", "http-calls"]

@@ -98,11 +98,6 @@ def test_arguments_of_another_type_are_explained():
 
 
 def test_mistakes_of_the_author_are_explained():
-    with pytest.raises(TypeError, match="the tool wait must be a plain function"):
-
-        @bank.local
-        async def wait(): ...
-
     with pytest.raises(ValueError, match="the tool pay is registered twice"):
         bank.local(pay)
     with pytest.raises(TypeError, match="cannot have the type <class 'complex'>"):
