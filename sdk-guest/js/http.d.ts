@@ -31,3 +31,7 @@ export class Response {
 /** Sends a request, and waits for the whole answer. It throws a `CallError` if no answer comes. */
 export function send(request: string | Request): Response;
 export function send(url: string, options: Omit<Request, 'url'>): Response;
+
+/** Starts `send`. Other calls and timers run until the promise has the answer. */
+export function sendAsync(request: string | Request): Promise<Response>;
+export function sendAsync(url: string, options: Omit<Request, 'url'>): Promise<Response>;

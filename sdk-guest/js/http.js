@@ -2,6 +2,7 @@
 
 import * as client from '#http';
 import { call } from './errors.js';
+import { resultOf } from './started.js';
 
 /** The answer of a server. */
 export class Response {
@@ -26,6 +27,15 @@ export class Response {
 
 /** Sends a request, and waits for the whole answer. The address can also be the first argument, as in `fetch`. */
 export function send(request, options = {}) {
+  return new Response(call(client.send, requestOf(request, options)));
+}
+
+/** Starts `send`, and returns a promise of the answer. */
+export async function sendAsync(request, options = {}) {
+  return new Response(await resultOf(client.start(requestOf(request, options)), client.finish));
+}
+
+function requestOf(request, options) {
   const { url, json, ...rest } = typeof request === 'string' ? { ...options, url: request } : request;
   const {
     method = 'GET',
@@ -37,5 +47,5 @@ export function send(request, options = {}) {
     given.push(['content-type', 'application/json']);
   }
   const bytes = typeof body === 'string' ? new TextEncoder().encode(body) : body;
-  return new Response(call(client.send, { method, url, headers: given, body: bytes }));
+  return { method, url, headers: given, body: bytes };
 }

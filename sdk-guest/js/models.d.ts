@@ -13,6 +13,9 @@ import type { Tool } from './tools.js';
  */
 export function ask(model: string, prompt: string): string;
 
+/** Starts `ask`. Other calls and timers run until the promise has the text. */
+export function askAsync(model: string, prompt: string): Promise<string>;
+
 export interface ModelOptions {
   /** The name of a model in the manifest, without it `default`. */
   model?: string;
@@ -45,9 +48,13 @@ export class Conversation {
 
   /**
    * Adds a text, and returns the answer. It first calls the tools that the model asks for. If a
-   * tool fails or is denied, the model gets the reason and can continue.
+   * tool fails or is denied, the model gets the reason and can continue. Tools of the host that
+   * follow each other in a turn run at the same time.
    */
   answer(text: string): string;
+
+  /** Like `answer`, but other calls and timers run in the meantime. Your own tools can be async. */
+  answerAsync(text: string): Promise<string>;
 }
 
 /**
@@ -55,6 +62,9 @@ export class Conversation {
  * and calls the tools.
  */
 export function complete(request: ModelOptions & { messages: Message[] }): Reply;
+
+/** Starts `complete`. Other calls and timers run until the promise has the reply. */
+export function completeAsync(request: ModelOptions & { messages: Message[] }): Promise<Reply>;
 
 export type Message =
   | { tag: 'system'; val: string }

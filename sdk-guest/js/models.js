@@ -2,6 +2,8 @@
 
 import * as chat from '#chat';
 import { call, CallError, Reject } from './errors.js';
+import { resultOf } from './started.js';
+import { useTools, useToolsAsync } from './turn.js';
 
 /** Most answers of a model in one `Conversation.answer`. */
 const TURNS_MAX = 50;
@@ -9,20 +11,32 @@ const TURNS_MAX = 50;
 /** Sends one text to a model, and returns the text of its answer. */
 export const ask = (model, prompt) => call(chat.ask, model.toWellFormed(), prompt.toWellFormed());
 
+/** Starts `ask`, and returns a promise of the text. */
+export async function askAsync(model, prompt) {
+  const id = chat.startAsk(model.toWellFormed(), prompt.toWellFormed());
+  return whole(await resultOf(id, chat.finish)).text;
+}
+
 /** Sends a whole conversation, and returns the next turn. */
-export const complete = ({ model = '', messages, tools = [], schema, maxTokens, temperature }) =>
-  call(chat.complete, {
-    model,
-    messages,
-    tools: tools.map(({ name, description, parameters }) => ({
-      name,
-      description,
-      parameters: typeof parameters === 'string' ? parameters : JSON.stringify(parameters),
-    })),
-    schema: typeof schema === 'object' && schema ? JSON.stringify(schema) : (schema ?? null),
-    maxTokens: maxTokens ?? null,
-    temperature: temperature ?? null,
-  });
+export const complete = (request) => call(chat.complete, requestOf(request));
+
+/** Starts `complete`, and returns a promise of the reply. */
+export async function completeAsync(request) {
+  return resultOf(chat.start(requestOf(request)), chat.finish);
+}
+
+const requestOf = ({ model = '', messages, tools = [], schema, maxTokens, temperature }) => ({
+  model,
+  messages,
+  tools: tools.map(({ name, description, parameters }) => ({
+    name,
+    description,
+    parameters: typeof parameters === 'string' ? parameters : JSON.stringify(parameters),
+  })),
+  schema: typeof schema === 'object' && schema ? JSON.stringify(schema) : (schema ?? null),
+  maxTokens: maxTokens ?? null,
+  temperature: temperature ?? null,
+});
 
 /** Returns the turn of a reply, unless a part of it is missing. */
 function whole({ turn, stop, model, usage }) {
@@ -40,16 +54,6 @@ function whole({ turn, stop, model, usage }) {
   return turn;
 }
 
-/** Parses arguments for a function. An integer that JavaScript would round is refused. */
-function parseExactly(text) {
-  for (const [token] of text.matchAll(/"(?:[^"\\]|\\.)*"|[-+.\deE]+/g)) {
-    if (/^-?\d+$/.test(token) && String(Number(token)) !== token && token !== '-0') {
-      throw new CallError('invalid', `the number ${token} would lose digits; pass it as a text`);
-    }
-  }
-  return JSON.parse(text);
-}
-
 /** Keeps the messages, and calls the tools that the model asks for. */
 export class Conversation {
   constructor(instructions, options = {}) {
@@ -63,27 +67,19 @@ export class Conversation {
       const turn = whole(complete({ ...this.options, messages: this.messages }));
       this.messages.push({ tag: 'assistant', val: turn });
       if (turn.calls.length === 0) return turn.text;
-      for (const { id, name, arguments: given } of turn.calls) {
-        const result = this.#useTool(name, given).toWellFormed();
-        this.messages.push({ tag: 'tool', val: { id, text: result } });
-      }
+      for (const result of useTools(turn.calls, this.options.tools)) this.messages.push(result);
     }
     throw new Reject(`the model still calls tools after ${TURNS_MAX} answers`);
   }
 
-  /** Calls a tool. If it fails or is denied, the model gets the reason and can continue. */
-  #useTool(name, given) {
-    const tool = this.options.tools?.find((candidate) => candidate.name === name);
-    if (!tool) return `unavailable: there is no tool ${name}`;
-    try {
-      const output = tool.call.withText ? tool.call.withText(given) : tool.call(parseExactly(given));
-      return typeof output === 'string'
-        ? output
-        : (output?.text ?? JSON.stringify(output) ?? 'done');
-    } catch (error) {
-      return error instanceof CallError
-        ? `${error.code}: ${error.message}`
-        : `failed: ${error.message}`;
+  async answerAsync(text) {
+    this.messages.push({ tag: 'user', val: text.toWellFormed() });
+    for (let turns = 0; turns < TURNS_MAX; turns += 1) {
+      const turn = whole(await completeAsync({ ...this.options, messages: this.messages }));
+      this.messages.push({ tag: 'assistant', val: turn });
+      if (turn.calls.length === 0) return turn.text;
+      this.messages.push(...(await useToolsAsync(turn.calls, this.options.tools)));
     }
+    throw new Reject(`the model still calls tools after ${TURNS_MAX} answers`);
   }
 }

@@ -28,3 +28,6 @@ export function available(): Array<Tool & { call(given?: object): Output }>;
 
 /** Calls the tool `SERVER/TOOL`. It throws a `CallError` if there is no result. */
 export function call(name: string, given?: object): Output;
+
+/** Starts `call`. Other calls and timers run until the promise has the result. */
+export function callAsync(name: string, given?: object): Promise<Output>;

@@ -47,6 +47,8 @@ const hostImports = {
   setup(build) {
     build.onResolve({ filter: /^[@\w]/ }, async ({ path, pluginData, ...options }) => {
       if (pluginData === hostImports) return undefined; // the call of `build.resolve` below
+      // A component gets the interfaces for started calls only if its code uses their functions.
+      if (path.startsWith('manes:calls/')) return { path, external: true, sideEffects: false };
       if (/^(?!node:)[a-z][a-z0-9-]*:/.test(path)) return { path, external: true };
       const reason = explain(path, options);
       if (!reason) return undefined;

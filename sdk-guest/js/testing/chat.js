@@ -1,6 +1,9 @@
 // `manes:llm/chat` in a test. A mock of `complete` returns only the text and the calls.
 
+import { starting } from './started.js';
 import { mocked } from './state.js';
+
+export { finish } from './started.js';
 
 export const ask = mocked('manes/models', 'ask');
 
@@ -20,3 +23,6 @@ export function complete(request) {
   const usage = { input: 0, cached: 0, output: 0, cost: null };
   return { turn, stop: calls.length > 0 ? 'calls' : 'done', model: 'mock', usage };
 }
+
+export const start = starting(complete);
+export const startAsk = starting((...given) => ({ turn: { text: ask(...given) }, stop: 'done' }));

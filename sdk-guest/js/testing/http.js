@@ -1,6 +1,9 @@
 // `manes:http/client` in a test. Mocks use objects for headers, and text or `json` for the body.
 
+import { starting } from './started.js';
 import { mocked } from './state.js';
+
+export { finish } from './started.js';
 
 const answer = mocked('manes/http', 'send');
 
@@ -19,3 +22,5 @@ export function send({ headers, body, ...request }) {
     body: typeof content === 'string' ? new TextEncoder().encode(content) : content,
   };
 }
+
+export const start = starting(send);

@@ -1,6 +1,9 @@
 // `manes:tools/tools` in a test. Mocks use values where the host uses JSON texts.
 
+import { starting } from './started.js';
 import { mocked } from './state.js';
+
+export { finish } from './started.js';
 
 const list = mocked('manes/tools', 'available');
 const use = mocked('manes/tools', 'call');
@@ -17,3 +20,5 @@ export function call(name, given) {
   if (typeof output === 'string') return { text: output };
   return { text: output.text ?? JSON.stringify(output.data), data: JSON.stringify(output.data) };
 }
+
+export const start = starting(call);
