@@ -81,6 +81,66 @@ pub struct AgentView {
     /// How much its last attempts differ from its baseline, on a running host. More than 1 is unusual.
     #[serde(default)]
     pub deviation: Option<f64>,
+    /// What its calls and events wait for.
+    #[serde(default)]
+    pub waits: Vec<WaitView>,
+    /// The reason why its queued events do not begin, on a running host.
+    #[serde(default)]
+    pub held_back: Option<String>,
+}
+
+/// Calls or events of an agent that wait for the same thing.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct WaitView {
+    /// What they wait for.
+    pub reason: WaitReason,
+    /// The section of the model or MCP server, as in `model.default`.
+    pub endpoint: Option<String>,
+    /// Their number.
+    pub count: u64,
+}
+
+/// What a call or an event waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum WaitReason {
+    /// The answer of an endpoint.
+    Answer,
+    /// Its turn in the queue of an endpoint.
+    Turn,
+    /// The end of calls whose reservations fill a budget.
+    Budget,
+    /// A slot, after another wait.
+    Slot,
+    /// The end of earlier events in its thread.
+    Thread,
+}
+
+impl WaitReason {
+    /// The name in JSON and in metrics.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Answer => "answer",
+            Self::Turn => "turn",
+            Self::Budget => "budget",
+            Self::Slot => "slot",
+            Self::Thread => "thread",
+        }
+    }
+}
+
+impl std::fmt::Display for WaitView {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (count, endpoint) = (self.count, self.endpoint.as_deref().unwrap_or_default());
+        match self.reason {
+            WaitReason::Answer => write!(f, "{count} for an answer of [{endpoint}]"),
+            WaitReason::Turn => write!(f, "{count} in the queue of [{endpoint}]"),
+            WaitReason::Budget => write!(f, "{count} for a budget that other calls have reserved"),
+            WaitReason::Slot => write!(f, "{count} for a slot"),
+            WaitReason::Thread => write!(f, "{count} behind earlier events of their threads"),
+        }
+    }
 }
 
 /// State of a capability, as commands show it.

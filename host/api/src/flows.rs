@@ -68,6 +68,9 @@ pub struct EventView {
     /// Id of the event with which its task began. `None` outside of tasks.
     #[serde(default)]
     pub task: Option<String>,
+    /// The name of its thread. `None` if it has none, or if its data was erased.
+    #[serde(default)]
+    pub thread: Option<String>,
     /// Time since the flow began, in nanoseconds.
     #[serde(default)]
     pub at_ns: u64,

@@ -22,7 +22,8 @@ mod replay;
 
 pub use deployments::{
     AgentView, AgentWithComponent, ApplyReply, BudgetView, CapabilityView, CapabilityWithComponent,
-    DeploymentsView, DriftReply, LoadReply, LoadRequest, UnloadQuery, UnloadReply,
+    DeploymentsView, DriftReply, LoadReply, LoadRequest, UnloadQuery, UnloadReply, WaitReason,
+    WaitView,
 };
 pub use error::{ApiError, ErrorCode};
 pub use events::{FlowOutcome, SubmitReply, SubmitRequest};

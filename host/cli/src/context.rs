@@ -24,6 +24,7 @@ use manes_runtime::workers::Worker;
 use manes_server::verification;
 use manes_system::System;
 use manes_system::disk::RealDisk;
+use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -132,7 +133,19 @@ fn engine(
 ) -> anyhow::Result<WasmEngine> {
     let cache = paths::home()?.join("cache");
     manes_server::private::create_for_code(&cache)?;
-    Ok(make(Some(&cache))?.with_compiler(Compiler::child(paths::own_executable()?, cache)))
+    let wasm = make(Some(&cache))?.with_compiler(Compiler::child(paths::own_executable()?, cache));
+    let Some(text) = std::env::var_os("MANES_MEMORY_MIB").filter(|text| !text.is_empty()) else {
+        return Ok(wasm);
+    };
+    let mib = text
+        .to_str()
+        .and_then(|text| text.parse::<NonZeroU32>().ok());
+    let mib = mib.ok_or_else(|| {
+        usage(format!(
+            "MANES_MEMORY_MIB is {text:?}; write a number of MiB, such as 4096"
+        ))
+    })?;
+    Ok(wasm.with_capacity(|capacity| capacity.with_memory(u64::from(mib.get()) << 20)))
 }
 
 /// Reads the manifest.

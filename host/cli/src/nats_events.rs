@@ -88,7 +88,12 @@ async fn submit(host: &Host, event: IncomingEvent) {
             let content = if is_unpacked {
                 foreign.content
             } else {
-                content
+                let mut extensions = foreign.content.extensions;
+                extensions.retain(|name, _| name == manes_engine::event::THREAD);
+                EventContent {
+                    extensions,
+                    ..content
+                }
             };
             match submit(&foreign.id, content.clone()).await {
                 // The sender has used an id for two different events, and neither may be lost.

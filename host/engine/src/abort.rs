@@ -1,6 +1,6 @@
 //! The reasons that end an attempt before its handler returns, and who is to blame for each.
 
-use crate::limits::COPIED_ARGUMENT_BYTES_MAX;
+use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, LimitKey};
 use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_policy::cursor::Divergence;
@@ -66,6 +66,9 @@ pub enum AbortReason {
     /// The attempt waits for an answer, without an instance. It has no end, and continues from its records.
     #[error("the attempt waits for an answer")]
     Parked,
+    /// The attempt has given up its instance while it waits for calls. It has no end, and continues from its records.
+    #[error("the attempt waits without an instance")]
+    Dropped,
     /// The attempt cannot be resumed after its host stopped.
     #[error("{0}")]
     Interrupted(String),
@@ -100,10 +103,46 @@ impl AbortReason {
             Self::Provider { .. } | Self::Exhausted(_) => EndStatus::Fault,
             Self::Recorded { status, .. } => *status,
             Self::Unknown { .. } | Self::Departed { .. } => EndStatus::Unknown,
-            Self::Ledger(_) | Self::Interrupted(_) | Self::Stopped | Self::Parked => {
-                EndStatus::Interrupted
-            }
+            Self::Ledger(_)
+            | Self::Interrupted(_)
+            | Self::Stopped
+            | Self::Parked
+            | Self::Dropped => EndStatus::Interrupted,
         }
+    }
+
+    /// The end of a started call that its guest has given up. It does not end the attempt.
+    #[must_use]
+    pub fn cancellation() -> Self {
+        Self::Recorded {
+            status: EndStatus::Cancelled,
+            message: "the agent no longer waits for this call".to_owned(),
+        }
+    }
+
+    /// True for [`AbortReason::cancellation`].
+    #[must_use]
+    pub const fn is_cancellation(&self) -> bool {
+        matches!(self.status(), EndStatus::Cancelled)
+    }
+
+    /// Checks the size of the arguments or the outcome of a call. `section` has the limit, `kib`.
+    ///
+    /// # Errors
+    /// The value is too large.
+    pub fn check_call_size(
+        what: &str,
+        bytes: usize,
+        kib: u64,
+        section: impl FnOnce() -> String,
+    ) -> Result<(), Self> {
+        if bytes as u64 <= kib << 10 {
+            return Ok(());
+        }
+        Err(Self::Limit {
+            what: format!("the {what} of one call ({kib} KiB)"),
+            advice: LimitKey::CallKib.advice(&section(), kib, (bytes as u64).div_ceil(1024)),
+        })
     }
 
     /// The text that is recorded as the call's outcome: the name of the status and the message.

@@ -5,6 +5,7 @@
 //! returns an error: every failure is an end with a status, and the status says who is to blame.
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
+use crate::background::BackgroundRunner;
 use crate::bodies::EndBody;
 use crate::call_path::CallPath;
 use crate::deploy::Deployment;
@@ -20,6 +21,7 @@ use crate::scope::CallScope;
 use crate::store_data::{StoreData, limit_fuel_after_record};
 use manes_format::record::EndStatus;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
+use manes_policy::cursor::Divergence;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, Evidence, denial_message};
 use serde_json::Value as Json;
@@ -212,7 +214,14 @@ pub async fn run(
     journal: &Journal,
     prior: PriorCalls,
 ) -> AttemptResult {
-    let run = Box::pin(handle(deployment, event, attempt, journal, prior)).await;
+    let mut calls = BackgroundRunner::new(&journal.subject().background);
+    let mut handling = Box::pin(handle(deployment, event, attempt, journal, prior));
+    let run = calls.beside(handling.as_mut()).await;
+    drop(handling);
+    if let Some(AbortReason::Dropped) = run.ended {
+        journal.subject().shared.slot.release();
+        calls.finish().await;
+    }
     AttemptResult {
         log_cut: journal.log_cut(),
         ..run
@@ -262,36 +271,57 @@ async fn handle(
         );
         deadline.run_until(computing.run(handle)).await
     };
-    let mut run = match returned {
-        Some(Ok(Ok(_))) if let Err(departed) = store.data().call_path.check_end() => {
-            AttemptResult::stopped(departed)
+    let closed = match &returned {
+        Some(Err(error)) if leaves_calls(error) => Some(Ok(())),
+        Some(returned) => {
+            let closing = Box::pin(store.data_mut().call_path.close(returned.is_ok()));
+            deadline.run_until(closing).await
         }
-        Some(Ok(Ok(drafts))) => {
-            let evidence = store.data().call_path.evidence();
-            emit(deployment, drafts, journal, quotas, &evidence)
-        }
-        Some(Ok(Err(WitFailure::Reject(reason)))) => {
-            AttemptResult::end(EndStatus::Rejected, reason)
-        }
-        Some(Ok(Err(WitFailure::Retry(retry)))) => {
-            let after_ms = u64::from(retry.after_ms).min(DELAY_MS_MAX);
-            AttemptResult {
-                after_ms: Some(after_ms),
-                ..AttemptResult::end(EndStatus::Retry, retry.reason)
-            }
-        }
-        Some(Err(error)) => AttemptResult {
-            backtrace: match journal.is_replaying() {
-                true => backtrace(&error),
-                false => Vec::new(),
-            },
-            ..classify(&error, "handle", deployment)
-        },
-        None => deadline.passed(),
+        None => None,
     };
+    let mut run =
+        match closed.and_then(|closed| Some(closed.map_err(wasmtime::Error::new).and(returned?))) {
+            Some(Ok(Ok(_))) if let Err(departed) = store.data().call_path.check_end() => {
+                AttemptResult::stopped(departed)
+            }
+            Some(Ok(Ok(drafts))) => {
+                let evidence = store.data().call_path.evidence();
+                emit(deployment, drafts, journal, quotas, &evidence)
+            }
+            Some(Ok(Err(WitFailure::Reject(reason)))) => {
+                AttemptResult::end(EndStatus::Rejected, reason)
+            }
+            Some(Ok(Err(WitFailure::Retry(retry)))) => {
+                let after_ms = u64::from(retry.after_ms).min(DELAY_MS_MAX);
+                AttemptResult {
+                    after_ms: Some(after_ms),
+                    ..AttemptResult::end(EndStatus::Retry, retry.reason)
+                }
+            }
+            Some(Err(error)) => AttemptResult {
+                backtrace: match journal.is_replaying() {
+                    true => backtrace(&error),
+                    false => Vec::new(),
+                },
+                ..classify(&error, "handle", deployment)
+            },
+            None => deadline.passed(),
+        };
     run.fuel = used(&store, deployment.limits.fuel);
     run.stderr = store.data().call_path.stderr_tail();
     run
+}
+
+/// True if the started calls have no part in this end of the guest: the attempt goes on without it, or a replay has
+/// found another call than the recorded one.
+fn leaves_calls(error: &wasmtime::Error) -> bool {
+    match error.downcast_ref() {
+        Some(AbortReason::Dropped | AbortReason::Parked | AbortReason::Stopped) => true,
+        Some(AbortReason::Diverged(divergence)) => {
+            !matches!(**divergence, Divergence::Extra { .. })
+        }
+        _ => false,
+    }
 }
 
 /// Shortens a message. It may have text of the guest, which could otherwise record any amount of

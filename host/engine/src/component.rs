@@ -7,7 +7,7 @@
 
 use crate::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
 use crate::event::bindings::AgentIndices;
-use crate::interface::{Interface, InterfaceFunction};
+use crate::interface::{Interface, InterfaceFunction, add_started};
 use crate::interpose::{self, shape};
 use crate::store_data::StoreData;
 use manes_format::ids::Digest;
@@ -58,9 +58,13 @@ impl CompiledComponent {
         let engine = wasm.engine();
         let component = engine::compile(wasm, bytes)?;
         let mut names = shape::ResourceNames::default();
-        let imports = interfaces(wasm, &component, &mut names, Direction::Import)?;
+        let mut imports = interfaces(wasm, &component, &mut names, Direction::Import)?;
         let exports = interfaces(wasm, &component, &mut names, Direction::Export)?;
         contract::check(wasm, &imports)?;
+        add_started(&mut imports).map_err(|item| LoadError::Unsupported {
+            item,
+            reason: "the host has no such function with this type; generate the bindings from the host's WIT".into(),
+        })?;
         let mut linker = Linker::<StoreData>::new(engine);
         interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
         let pre = linker.instantiate_pre(&component).map_err(invalid)?;

@@ -76,8 +76,6 @@ pub struct Deployment {
     pub providers: Arc<HostProviders>,
     /// The capabilities that provide the granted interfaces.
     pub capabilities: Capabilities,
-    /// Maximum number of attempts at the same time.
-    pub concurrency: u32,
     /// Maximum number of attempts for one event.
     pub attempts: u64,
     /// The hosts that run the agent. `None` if its grants decide.
@@ -138,7 +136,6 @@ impl Deployment {
             env: Vec::new(),
             providers,
             capabilities: Capabilities::new(),
-            concurrency: body.concurrency,
             attempts: body.attempts,
             hosts: body.hosts,
             leaf,
@@ -165,6 +162,9 @@ pub struct DeploymentBody {
     pub config: BTreeMap<String, String>,
     /// Maximum number of attempts at the same time.
     pub concurrency: u32,
+    /// True if the manifest sets no `concurrency`, so that attempts which wait do not count for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waiting_is_free: bool,
     /// Maximum number of attempts for one event.
     #[serde(default = "attempts_default")]
     pub attempts: u64,
@@ -196,6 +196,12 @@ const fn attempts_default() -> u64 {
 }
 
 impl DeploymentBody {
+    /// The `concurrency` that the manifest has set.
+    #[must_use]
+    pub fn explicit_concurrency(&self) -> Option<u32> {
+        (!self.waiting_is_free).then_some(self.concurrency)
+    }
+
     /// Returns the canonical encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {

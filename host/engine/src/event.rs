@@ -2,7 +2,7 @@
 
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
-use manes_format::ids::{Digest, EventKey, FlowId};
+use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, hash};
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use std::collections::BTreeMap;
 
@@ -21,6 +21,33 @@ const BODY_OVERHEAD_BYTES: usize = 384;
 
 /// The extension attribute with the name of an agent. Only this agent handles the event, if it subscribes to the topic.
 pub const RECIPIENT: &str = "toagent";
+
+/// The extension attribute of CloudEvents with the name of the event's thread.
+pub const THREAD: &str = "partitionkey";
+
+/// The thread of an event. All events that follow from it have the same one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EventThread {
+    /// Envelopes have only this hash, because they cannot be erased.
+    pub id: ThreadId,
+    pub name: String,
+}
+
+impl EventThread {
+    /// The thread that the content of a submitted event names.
+    #[must_use]
+    pub fn named_by(content: &EventContent) -> Option<Self> {
+        let name = content
+            .extensions
+            .get(THREAD)
+            .filter(|name| !name.is_empty())?;
+        let id = hash("thread", &[name.as_bytes()]).first_chunk().copied()?;
+        Some(Self {
+            id: ThreadId(id),
+            name: name.clone(),
+        })
+    }
+}
 
 /// An event with its content.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +70,7 @@ pub struct Event {
     pub content: EventContent,
     /// The first event of the task to which it belongs.
     pub task: Option<EventKey>,
+    pub thread: Option<ThreadId>,
     /// The event of which this one is a copy. The agent gets the original attributes, so that it does the same
     /// again.
     pub original: Option<Box<OriginalEvent>>,
@@ -148,6 +176,28 @@ impl EventContent {
 }
 
 impl Event {
+    /// Puts the event into the thread of its cause, whatever its own attributes say.
+    #[must_use]
+    pub fn in_thread(mut self, thread: Option<&EventThread>) -> Self {
+        if let Some(EventThread { id, name }) = thread {
+            self.thread = Some(*id);
+            self.content
+                .extensions
+                .insert(THREAD.to_owned(), name.clone());
+        }
+        self
+    }
+
+    /// The thread of the event, if it has one.
+    #[must_use]
+    pub fn thread(&self) -> Option<EventThread> {
+        let name = self.content.extensions.get(THREAD)?.clone();
+        Some(EventThread {
+            id: self.thread?,
+            name,
+        })
+    }
+
     /// The body of its record: the CloudEvents attributes and the data, as one canonical map.
     #[must_use]
     pub fn body(&self) -> Vec<u8> {
@@ -206,6 +256,7 @@ impl Event {
             hops: Some(self.hops),
             not_before_ns: self.not_before_ns,
             task: self.task,
+            thread: self.thread,
             agent: self.content.extensions.get(RECIPIENT).cloned(),
             ..Envelope::new(RecordKind::Event, self.time_ns)
         }
@@ -255,6 +306,7 @@ impl Event {
         Some(Self {
             original,
             task: envelope.task,
+            thread: envelope.thread,
             key: envelope.event?,
             flow: envelope.flow?,
             topic: envelope.topic.clone()?,

@@ -13,6 +13,7 @@ mod body;
 mod budgets;
 mod buffer;
 mod call;
+mod fork;
 mod memory;
 mod observer;
 mod pace;
@@ -21,7 +22,7 @@ mod tasks;
 pub use body::unknown;
 pub use call::{
     AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, RecordedPrefix,
-    RootEvent, SharedState,
+    RootEvent, SharedState, StartedMark,
 };
 pub use memory::{MemoryChange, MemoryChanges};
 pub use observer::{CallObserver, ObservedCall};
@@ -40,7 +41,7 @@ use manes_format::record::{CallStatus, Envelope, Record, RecordKind};
 use manes_format::value::{FunctionType, Value};
 use manes_ledger::{BATCH_BYTES_MAX, LedgerError, RecordSink};
 use manes_policy::classifier::{Classification, Effect};
-use manes_policy::cursor::{Divergence, RecordedOutcome, ReplayCursor, Strictness};
+use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
 use manes_system::System;
@@ -106,6 +107,8 @@ struct LiveJournal {
     stuck_ns: u64,
     /// The time at which this attempt began to wait for the ledger, if it waits.
     waits_since: Option<u64>,
+    /// The number of current waits that do not count for the deadline, and the time at which the first one began.
+    excused: Option<(u32, u64)>,
     /// The number of calls, including the calls of capabilities.
     calls: u64,
     recorded_bytes: u64,
@@ -171,7 +174,7 @@ impl Journal {
         );
         let live = LiveJournal {
             start: start.leaf(),
-            pieces: RecordBuffer::new(records, start),
+            pieces: RecordBuffer::new(records, Some(start)),
             has_ended: false,
             history: CallHistory::default(),
             with_outcome: Vec::new(),
@@ -182,6 +185,7 @@ impl Journal {
             unmade: Vec::new(),
             stuck_ns: 0,
             waits_since: None,
+            excused: None,
             earlier,
             calls: 0,
             recorded_bytes: 0,
@@ -196,23 +200,6 @@ impl Journal {
             observer: None,
             until: None,
         }
-    }
-
-    /// Begins with the calls of an attempt in another flow.
-    #[must_use]
-    pub fn forking(self, fork: ForkedCalls) -> Self {
-        self.with(|mode| {
-            if let JournalMode::Live(mut live) =
-                std::mem::replace(mode, JournalMode::Replaying(ReplayCursor::default()))
-            {
-                live.copies_from = 1;
-                live.answer = fork.answer;
-                live.origin = Some(fork.origin);
-                let cursor = ReplayCursor::new(fork.calls, Strictness::Exact);
-                *mode = JournalMode::Recovering(cursor, live);
-            }
-        });
-        self
     }
 
     /// A journal that resumes the attempt of a stopped host.
@@ -244,7 +231,10 @@ impl Journal {
         }
         let live = LiveJournal {
             start: prefix.start,
-            pieces: RecordBuffer::new(records, Record::new(resumed, None, true)),
+            pieces: RecordBuffer::new(
+                records,
+                (!prefix.was_dropped).then(|| Record::new(resumed, None, true)),
+            ),
             has_ended: false,
             history: CallHistory::default(),
             with_outcome: Vec::new(),
@@ -255,6 +245,7 @@ impl Journal {
             unmade: Vec::new(),
             stuck_ns: 0,
             waits_since: None,
+            excused: None,
             earlier,
             calls: prefix.calls,
             recorded_bytes: prefix.recorded_bytes,
@@ -351,7 +342,7 @@ impl Journal {
     ) -> Result<JournalAnswer, AbortReason> {
         let expect = |cursor: &mut ReplayCursor| {
             cursor
-                .answer(call.number, call.function, call.effect, signature, args)
+                .answer(call.number, &call.function, call.effect, signature, args)
                 .map_err(AbortReason::Diverged)
         };
         self.with(|mode| {
@@ -373,76 +364,19 @@ impl Journal {
                 JournalMode::Recovering(..) => {}
             }
             // All recorded calls are answered. The attempt continues live.
+            let mut chosen = None;
             if let JournalMode::Recovering(mut cursor, mut live) =
                 std::mem::replace(mode, JournalMode::Replaying(ReplayCursor::default()))
             {
                 live.history = std::mem::take(cursor.history_mut());
+                chosen = live.answer.take_if(|(number, _)| *number == call.number);
                 *mode = JournalMode::Live(live);
             }
-            Ok(JournalAnswer::MakeAfterRecovery)
-        })
-    }
-
-    /// Records a call that another attempt has made, if this attempt is a fork and has not recorded it yet.
-    ///
-    /// # Errors
-    /// Fails if the attempt exceeds its recording limit.
-    pub fn copy(&self, call: &CallRecord<'_>, made: &RecordedOutcome) -> Result<(), AbortReason> {
-        let origin =
-            |live: &mut LiveJournal| live.origin.filter(|_| call.number >= live.copies_from);
-        let Some(origin) = self.with(|mode| mode.live().and_then(origin)) else {
-            return Ok(());
-        };
-        let (status, mut parts) = match made {
-            RecordedOutcome::Returned(outcome) => {
-                (CallStatus::Reused, vec![("outcome", outcome.clone())])
-            }
-            RecordedOutcome::Denied(outcome) => {
-                let denied = text("as in the original flow");
-                let parts = vec![("denied", denied), ("outcome", outcome.clone())];
-                (CallStatus::Denied, parts)
-            }
-            RecordedOutcome::Ended(_) | RecordedOutcome::Unknown => return Ok(()),
-        };
-        if let Some(notes) = &call.notes {
-            parts.insert(0, ("notes", Item::from_json(notes).to_bytes()));
-        }
-        let envelope = Envelope {
-            origin: Some(origin),
-            status: Some(status.number()),
-            decision: Some(u64::from(status == CallStatus::Denied)),
-            ..self.envelope(RecordKind::Outcome, call, self.start())
-        };
-        // The journal may have read the call, so edits could refer to the call itself.
-        let body = call_body(None, Some(StoredArgs::Whole(call.args)), &parts);
-        self.with(|mode| mode.live().map(|live| live.calls += 1));
-        self.push(envelope, body, true).1
-    }
-
-    /// Records a call that was not made, because a person has chosen its answer.
-    ///
-    /// # Errors
-    /// Fails if the attempt exceeds its recording limit.
-    pub fn chosen(&self, call: &CallRecord<'_>, answer: Option<&Value>) -> Result<(), AbortReason> {
-        let outcome = encoded(answer);
-        if call.effect != Effect::Local {
-            self.with(|mode| {
-                mode.history().map(|history| {
-                    history.add_args(call.function, call.args);
-                    history.add_outcome(&outcome);
-                })
-            });
-        }
-        self.copy(call, &RecordedOutcome::Returned(outcome))
-    }
-
-    /// The answer that a person has chosen for the call with this number, in a fork.
-    #[must_use]
-    pub fn chosen_answer(&self, call: u64) -> Option<Json> {
-        self.with(|mode| {
-            let answer = &mut mode.live()?.answer;
-            let (_, answer) = answer.take_if(|(number, _)| *number == call)?;
-            Some(answer)
+            Ok(
+                chosen.map_or(JournalAnswer::MakeAfterRecovery, |(_, answer)| {
+                    JournalAnswer::Chosen(answer)
+                }),
+            )
         })
     }
 
@@ -543,6 +477,7 @@ impl Journal {
             provider: Some(call.provider.clone()),
             component: call.component,
             earlier: call.earlier,
+            started: call.started.map(|mark| mark.id),
             ..Envelope::new(kind, self.system.clock.now_ns())
         }
     }
@@ -573,24 +508,30 @@ impl Journal {
         has_args: bool,
         parts: &[(&str, Vec<u8>)],
     ) -> Vec<u8> {
-        let whole = has_args.then_some(StoredArgs::Whole(call.args));
+        let whole = has_args.then_some(StoredArgs::Whole(&call.args));
+        let started = call.started.map(|mark| mark.id);
         // A capability's large bodies are not stored, so its calls cannot refer to each other.
-        if call.effect == Effect::Local || call.parent.is_some() {
+        if (call.effect == Effect::Local && started.is_none()) || call.parent.is_some() {
             return call_body(key, whole, parts);
         }
         self.with(|mode| {
             let Some(history) = mode.history() else {
                 return call_body(key, whole, parts);
             };
-            let edits = has_args.then(|| history.edits(call.function, call.args));
+            if let (Effect::Local, Some(id)) = (call.effect, started) {
+                history.take_started(id);
+                return call_body(key, whole, parts);
+            }
+            let counts = has_args && call.started.is_none_or(|mark| !mark.is_again);
+            let edits = counts.then(|| history.edits(&call.function, &call.args));
             let edits = edits.flatten();
             let args = edits.as_deref().map(StoredArgs::Edits).or(whole);
             let body = call_body(key, args, parts);
-            if has_args {
-                history.add_args(call.function, call.args);
+            if counts {
+                history.add_args(&call.function, &call.args);
             }
             if let Some((_, outcome)) = parts.iter().find(|(name, _)| *name == "outcome") {
-                history.add_outcome(outcome);
+                history.add_outcome_of(started, outcome);
             }
             body
         })
@@ -623,19 +564,29 @@ impl Journal {
         })
     }
 
-    /// Records the intent of `call`. Returns its leaf hash when the intent is durable.
+    /// Records the intent of `call`, and returns its leaf hash. A write must wait for [`Journal::make_durable`].
     ///
     /// # Errors
-    /// Fails if the ledger fails, or if the attempt exceeds its recording limit.
-    pub async fn intent(&self, call: &CallRecord<'_>) -> Result<Digest, AbortReason> {
+    /// Fails if the attempt exceeds its recording limit.
+    pub fn intent(&self, call: &CallRecord<'_>) -> Result<Digest, AbortReason> {
         let leaf = self.announce(call, is_kept)?;
-        self.with(|mode| mode.live().map(|live| live.unmade.push(leaf)));
+        if call.effect == Effect::Write {
+            self.with(|mode| mode.live().map(|live| live.unmade.push(leaf)));
+        }
+        Ok(leaf)
+    }
+
+    /// Waits until an intent is durable. From then on, its call may have been made.
+    ///
+    /// # Errors
+    /// Fails if the ledger fails.
+    pub async fn make_durable(&self, intent: Digest) -> Result<(), AbortReason> {
         self.flush().await?;
         self.with(|mode| {
             mode.live()
-                .map(|live| live.unmade.retain(|unmade| *unmade != leaf))
+                .map(|live| live.unmade.retain(|unmade| *unmade != intent))
         });
-        Ok(leaf)
+        Ok(())
     }
 
     /// Records that `call` passes data to the network, with all of this data. The data may leave
@@ -696,9 +647,13 @@ impl Journal {
             end,
             CallEnd::Denied(..) | CallEnd::Ended(AbortReason::Denied(_))
         );
+        // The guest has got no id for a call that ends the attempt before it begins.
+        let has_id =
+            |mark: &StartedMark| mark.is_again || intent.is_some() || status != CallStatus::Ended;
         let envelope = Envelope {
             status: Some(status.number()),
             decision: Some(u64::from(denied)),
+            started: call.started.filter(has_id).map(|mark| mark.id),
             ..self.envelope(
                 RecordKind::Outcome,
                 call,
@@ -713,6 +668,10 @@ impl Journal {
             };
             live.calls += 1;
             live.announced.retain(|(leaf, _)| Some(*leaf) != intent);
+            // These records belong to the call for which the agent waits.
+            if call.started.is_some() || call.parent.is_some() {
+                return false;
+            }
             let more = std::mem::take(&mut live.with_outcome);
             if !has_returned || more.is_empty() {
                 return false;

@@ -5,13 +5,17 @@
 
 pub mod abort;
 pub mod attempt;
+pub mod background;
 pub mod bodies;
 pub mod call_path;
+pub mod capacity;
 pub mod component;
 pub mod deploy;
 pub mod engine;
 pub mod event;
+mod fair_queue;
 pub mod flow_events;
+pub mod gate;
 pub mod guest;
 pub mod interface;
 pub mod interpose;
@@ -27,6 +31,7 @@ pub mod providers;
 pub mod quota;
 pub mod scope;
 pub mod script;
+pub mod slots;
 pub mod spending;
 pub mod store_data;
 pub mod tasks;

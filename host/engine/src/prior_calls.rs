@@ -63,13 +63,27 @@ struct PriorResult {
 pub(crate) fn is_effect(function: &FunctionId, effect: Effect, facts: &CallFacts) -> bool {
     match facts {
         CallFacts::Model { .. } => false,
-        CallFacts::Http { method, .. }
-            if ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method.as_str()) =>
-        {
-            false
-        }
+        CallFacts::Http { method, .. } if is_safe(method) => false,
         _ => effect == Effect::Write || starts_tasks(function),
     }
+}
+
+/// False for the response to a started request that a later attempt should send again: the request only reads, or the server
+/// has refused it. True for all other outcomes.
+pub(crate) fn keeps_response(facts: &CallFacts, outcome: Option<&Value>) -> bool {
+    let (CallFacts::Http { method, .. }, Some(Value::Result(Ok(Some(response))))) =
+        (facts, outcome)
+    else {
+        return true;
+    };
+    match response.field("status") {
+        Some(Value::U16(status)) => !is_safe(method) && !(400..500).contains(status),
+        _ => true,
+    }
+}
+
+fn is_safe(method: &str) -> bool {
+    ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method)
 }
 
 /// True for the function that starts tasks.

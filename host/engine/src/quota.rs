@@ -2,13 +2,16 @@
 //!
 //! An agent may take more as long as it holds no more than the amount that is left for the others.
 //! So the first agent gets at most half of a quota, the next one half of the rest, and a later
-//! agent still finds something. If an agent is refused, it gets an error. The host never waits for
-//! a quota, and its own work does not depend on one.
+//! agent still finds something. If an agent is refused, it gets an error, or its request waits. The
+//! host's own work does not depend on a quota.
 
 use crate::abort::AbortReason;
+use crate::capacity::Capacity;
 use crate::threads::ComputeTurns;
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::Notify;
 
 /// File descriptors that the host reserves for itself: the ledger's files, the control interface,
 /// standard streams.
@@ -27,6 +30,9 @@ const COPIES: usize = 4;
 /// Copies that take less memory than this are not counted.
 const SMALL_BYTES: usize = 1 << 20;
 
+/// The holder of the connections to models and MCP servers. No agent has this name.
+const ENDPOINTS: &str = "";
+
 /// The quotas of a process.
 #[derive(Debug, Clone)]
 pub struct Quotas {
@@ -38,12 +44,14 @@ pub struct Quotas {
     pub copies: Quota,
     /// Turns for attempts that compute for a long time.
     pub turns: ComputeTurns,
+    /// The room for attempts that wait.
+    pub capacity: Capacity,
 }
 
 impl Quotas {
-    /// The quotas for this process. This raises the soft limit of open files as far as possible.
+    /// The quotas for this process, whose pool has `instances`. This raises the soft limit of open files as far as possible.
     #[must_use]
-    pub fn of_process() -> Self {
+    pub fn of_process(instances: u32) -> Self {
         let allowed = raise_descriptor_limit().unwrap_or(DESCRIPTORS_DEFAULT);
         let reserved = DESCRIPTORS_RESERVED.min(allowed / 2);
         Self {
@@ -51,6 +59,7 @@ impl Quotas {
             lookups: Quota::new("name lookups", LOOKUPS_MAX),
             copies: Quota::new("bytes for copied values", COPIED_BYTES_MAX),
             turns: ComputeTurns::new(),
+            capacity: Capacity::of_process(instances),
         }
     }
 }
@@ -70,6 +79,15 @@ impl Quotas {
         (bytes >= SMALL_BYTES)
             .then(|| self.copies.take(agent, bytes as u64))
             .transpose()
+    }
+
+    /// Like [`Quotas::take_copies`], for a value that waits for its guest, without further copies.
+    pub(crate) fn take_held(
+        &self,
+        agent: &str,
+        bytes: usize,
+    ) -> Result<Option<QuotaShare>, AbortReason> {
+        self.take_copies(agent, bytes / COPIES)
     }
 }
 
@@ -104,6 +122,9 @@ struct QuotaState {
     total: u64,
     /// The amount that each agent holds.
     held: Mutex<HashMap<String, u64>>,
+    /// Tell the agents and the endpoints that wait that an amount was released.
+    released: Notify,
+    released_for_endpoints: Notify,
 }
 
 impl Quota {
@@ -114,6 +135,8 @@ impl Quota {
             what,
             total,
             held: Mutex::default(),
+            released: Notify::new(),
+            released_for_endpoints: Notify::new(),
         }))
     }
 
@@ -150,6 +173,40 @@ impl Quota {
         })
     }
 
+    /// Waits until an agent may take one more.
+    pub async fn wait_for_one(&self, agent: &str) -> QuotaShare {
+        loop {
+            let released = self.0.released.notified();
+            if let Ok(share) = self.take(agent, 1) {
+                return share;
+            }
+            released.await;
+        }
+    }
+
+    /// Waits until there is one more for a request to a model or an MCP server. These leave a third of the quota to
+    /// guests, to clients and to idle connections.
+    pub async fn take_for_endpoint(&self) -> QuotaShare {
+        loop {
+            let mut released = pin!(self.0.released_for_endpoints.notified());
+            {
+                let mut held = self.0.held.lock().unwrap_or_else(PoisonError::into_inner);
+                let free = self.0.total.saturating_sub(held.values().sum());
+                // Guests cannot stop all requests by holding files.
+                if free > self.0.total / 3 || !held.contains_key(ENDPOINTS) {
+                    *held.entry(ENDPOINTS.to_owned()).or_default() += 1;
+                    return QuotaShare {
+                        quota: self.clone(),
+                        agent: ENDPOINTS.to_owned(),
+                        amount: 1,
+                    };
+                }
+                released.as_mut().enable();
+            }
+            released.await;
+        }
+    }
+
     /// The error for a refused amount. If one attempt needs more than half of the quota, a retry
     /// cannot get it either.
     fn exhausted(&self, wanted: u64) -> AbortReason {
@@ -177,6 +234,9 @@ impl Quota {
                 held.remove(agent);
             }
         }
+        drop(held);
+        self.0.released.notify_waiters();
+        self.0.released_for_endpoints.notify_one();
     }
 }
 

@@ -1,5 +1,6 @@
 //! The amounts that the agents of a host have used. All attempts share them.
 
+use crate::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
 use manes_policy::budget::{Amounts, Budgets, Charge, Spending, Unit};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -12,38 +13,28 @@ use tokio::sync::Notify;
 #[derive(Debug, Clone, Default)]
 pub struct SharedSpending {
     state: Arc<Mutex<SpendingState>>,
-    /// Tells waiting calls that an extra reservation has ended.
+    /// Tells waiting calls that a reservation has ended.
     released: Arc<Notify>,
 }
 
 #[derive(Debug, Default)]
 struct SpendingState {
     spending: Spending,
-    /// The extra reservations, which `spending` includes.
-    extras: HashMap<u64, CallCharge>,
-    last_extra: u64,
+    /// The part of `spending` that open calls with budgets may give back.
+    reserved: Spending,
+    /// The number of these calls in each flow.
+    reserving: HashMap<FlowId, u64>,
     /// The number of running attempts with budgets in each flow.
     running: HashMap<FlowId, u64>,
 }
 
-impl SpendingState {
-    /// True if only extra reservations stand between a call and its budgets.
-    fn fits_without_extras(&mut self, budgets: &Budgets, call: &CallCharge) -> bool {
-        let (spending, none) = (&mut self.spending, Amounts::default());
-        for extra in self.extras.values() {
-            spending.replace(&extra.charge, extra.amounts, none);
-        }
-        let fits = spending
-            .reserve(budgets, &call.charge, call.amounts)
-            .is_ok();
-        if fits {
-            spending.replace(&call.charge, call.amounts, none);
-        }
-        for extra in self.extras.values() {
-            spending.replace(&extra.charge, none, extra.amounts);
-        }
-        fits
-    }
+/// Counts down the entry of a flow. Returns true if it was the last one.
+fn count_down(counts: &mut HashMap<FlowId, u64>, flow: FlowId) -> bool {
+    let Entry::Occupied(mut count) = counts.entry(flow) else {
+        return false;
+    };
+    *count.get_mut() -= 1;
+    *count.get() == 0 && count.remove() == 0
 }
 
 impl SharedSpending {
@@ -63,8 +54,8 @@ impl SharedSpending {
         RunningSpender(self.clone(), flow)
     }
 
-    /// Reserves the amounts of `call`, and in addition its share of what the budgets have left, up to `most`. Extra reservations
-    /// never refuse another call: it waits until they end.
+    /// Reserves the amounts of `call`, and in addition its share of what the budgets have left, up to `most`. A
+    /// reservation never refuses another call: that call waits until the real cost is known.
     ///
     /// # Errors
     /// Returns the reason if a budget does not allow the call.
@@ -73,17 +64,22 @@ impl SharedSpending {
         budgets: &Budgets,
         call: &CallCharge,
         most: CallCost,
-    ) -> Result<ExtraReservation, String> {
+        slot: &AttemptSlot,
+    ) -> Result<Reservation, String> {
+        let mut note = None;
         loop {
             let released = self.released.notified();
             {
-                let mut state = self.state();
-                match state.spending.reserve(budgets, &call.charge, call.amounts) {
-                    Ok(()) => return Ok(self.reserve_extra(&mut state, budgets, call, most)),
-                    Err(why) if !state.fits_without_extras(budgets, call) => return Err(why),
-                    Err(_) => {}
+                let state = &mut *self.state();
+                let CallCharge { charge, amounts } = call;
+                if state.spending.reserve(budgets, charge, *amounts).is_ok() {
+                    return Ok(self.reserve_extra(state, budgets, call, most));
                 }
+                state
+                    .spending
+                    .check(Some(&state.reserved), budgets, charge, *amounts)?;
             }
+            note.get_or_insert_with(|| slot.note(Wait::Budget));
             released.await;
         }
     }
@@ -94,7 +90,7 @@ impl SharedSpending {
         budgets: &Budgets,
         call: &CallCharge,
         most: CallCost,
-    ) -> ExtraReservation {
+    ) -> Reservation {
         // The attempts of a flow are about to ask too, and should not have to wait for each other.
         let running = state
             .running
@@ -113,20 +109,33 @@ impl SharedSpending {
             tokens: tokens.map(|extra| needed.tokens + extra),
             money: money.map(|extra| needed.cost + extra),
         };
-        let amounts = Amounts {
-            tokens: tokens.unwrap_or_default(),
-            cost: money.unwrap_or_default(),
-            ..Amounts::default()
+        let all = Amounts {
+            tokens: allowance.tokens.unwrap_or(needed.tokens),
+            cost: allowance.money.unwrap_or(needed.cost),
+            ..needed
         };
-        let held = (amounts != Amounts::default()).then(|| {
-            let charge = call.charge.clone();
-            state.spending.replace(&charge, Amounts::default(), amounts);
-            state.last_extra += 1;
-            let id = state.last_extra;
-            state.extras.insert(id, CallCharge { charge, amounts });
-            (self.clone(), id)
-        });
-        ExtraReservation { allowance, held }
+        if all != needed {
+            state.spending.replace(&call.charge, needed, all);
+        }
+        // A call counts as a call whatever it costs.
+        let returnable = (!budgets.is_empty()).then_some(Amounts { calls: 0, ..all });
+        if let Some(returnable) = returnable {
+            state
+                .reserved
+                .replace(&call.charge, Amounts::default(), returnable);
+            *state.reserving.entry(call.charge.flow).or_default() += 1;
+        }
+        let held = HeldAmounts {
+            shared: self.clone(),
+            call: call.clone(),
+            all,
+            returnable,
+            used: Amounts::default(),
+        };
+        Reservation {
+            allowance,
+            held: Some(Box::new(held)),
+        }
     }
 }
 
@@ -136,34 +145,67 @@ pub struct RunningSpender(SharedSpending, FlowId);
 
 impl Drop for RunningSpender {
     fn drop(&mut self) {
-        if let Entry::Occupied(mut running) = self.0.state().running.entry(self.1) {
-            *running.get_mut() -= 1;
-            if *running.get() == 0 {
-                running.remove();
-            }
-        }
+        count_down(&mut self.0.state().running, self.1);
     }
 }
 
-/// The part of a budget that a call may use beyond its recorded reservation, until this value is dropped. It is not in
-/// the ledger, so a crash does not take it from the budget.
+/// The part of the budgets that a call holds, until this value is dropped. Only the amounts that the call needs are in its
+/// intent, so a crash does not take the rest from the budgets.
 #[derive(Debug, Default)]
-pub struct ExtraReservation {
-    /// Both reservations together.
+pub struct Reservation {
+    /// The most that the call may use.
     pub allowance: Allowance,
-    held: Option<(SharedSpending, u64)>,
+    held: Option<Box<HeldAmounts>>,
 }
 
-impl Drop for ExtraReservation {
-    fn drop(&mut self) {
-        let Some((shared, id)) = &self.held else {
-            return;
-        };
-        let mut state = shared.state();
-        if let Some(CallCharge { charge, amounts }) = state.extras.remove(id) {
-            state.spending.replace(&charge, amounts, Amounts::default());
+#[derive(Debug)]
+struct HeldAmounts {
+    shared: SharedSpending,
+    /// The call, with the amounts that it needs.
+    call: CallCharge,
+    all: Amounts,
+    /// The amounts in [`SpendingState::reserved`].
+    returnable: Option<Amounts>,
+    /// The amounts that stay in the budgets.
+    used: Amounts,
+}
+
+impl Reservation {
+    /// Notes that the call may be made from now on. If its cost stays unknown, the amounts that it needs count.
+    pub(crate) fn keep(&mut self) {
+        if let Some(held) = &mut self.held {
+            held.used = held.call.amounts;
         }
-        shared.released.notify_waiters();
+    }
+
+    /// Replaces the reserved amounts by the real ones, and returns these.
+    pub(crate) fn settle(self, cost: Option<CallCost>, time_ms: u64) -> Amounts {
+        self.held.map_or_else(Amounts::default, |mut held| {
+            let needed = held.call.amounts;
+            held.used = Amounts {
+                calls: needed.calls,
+                time_ms,
+                ..cost.map_or(needed, Amounts::from)
+            };
+            held.used
+        })
+    }
+}
+
+impl Drop for HeldAmounts {
+    fn drop(&mut self) {
+        let charge = &self.call.charge;
+        let mut state = self.shared.state();
+        state.spending.replace(charge, self.all, self.used);
+        if let Some(returnable) = self.returnable {
+            state
+                .reserved
+                .replace(charge, returnable, Amounts::default());
+            if count_down(&mut state.reserving, charge.flow) {
+                state.reserved.end_flow(&charge.flow);
+            }
+            self.shared.released.notify_waiters();
+        }
     }
 }
 
@@ -275,7 +317,7 @@ mod tests {
                 .collect();
             let reserve = |_| {
                 spending
-                    .reserve(&budgets, &call, cost(32_000))
+                    .reserve(&budgets, &call, cost(32_000), &AttemptSlot::default())
                     .now_or_never()
             };
             let reserved: Vec<_> = (0..4).map_while(reserve).map(Result::unwrap).collect();

@@ -32,6 +32,8 @@ pub struct CallHistory {
     calls: BTreeMap<String, LastCall>,
     /// The outcomes since the oldest of these calls.
     outcomes: Vec<u8>,
+    /// The outcomes of started calls that the guest has not taken yet, by id.
+    untaken: BTreeMap<u64, Vec<u8>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,11 +161,28 @@ impl CallHistory {
         }
     }
 
+    /// Adds the outcome of a call, which may be the started call with this id. Such an outcome counts from
+    /// [`CallHistory::take_started`] on, so the history does not depend on the time at which it arrives.
+    pub fn add_outcome_of(&mut self, started: Option<u64>, outcome: &[u8]) {
+        match started {
+            Some(id) => drop(self.untaken.insert(id, outcome.to_vec())),
+            None => self.add_outcome(outcome),
+        }
+    }
+
+    /// Notes that the guest takes the outcome of a started call.
+    pub fn take_started(&mut self, id: u64) {
+        if let Some(outcome) = self.untaken.remove(&id) {
+            self.add_outcome(&outcome);
+        }
+    }
+
     /// Forgets everything if the history would grow too large with `more` bytes.
     fn make_room(&mut self, more: usize) {
         let args: usize = self.calls.values().map(|call| call.args.len()).sum();
         if args + self.outcomes.len() + more > HISTORY_BYTES_MAX {
-            *self = Self::default();
+            self.calls.clear();
+            self.outcomes = Vec::new();
         }
     }
 

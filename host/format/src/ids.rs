@@ -120,6 +120,7 @@ id!(/** A SHA-256 of a leaf, block, root, component or body. */ Digest, 32);
 id!(/** The id of an event. It depends on the submitter, or on the activation that emitted the event. */ EventKey, 32);
 id!(/** The id of an activation: one agent handling one event. */ ActivationId, 32);
 id!(/** The id of a flow: a root event and everything that follows from it. It is also the W3C trace id. */ FlowId, 16);
+id!(/** The id of a thread. An agent handles the events of one thread one at a time. */ ThreadId, 16);
 id!(/** An ed25519 public key. */ PublicKey, 32);
 
 impl Digest {

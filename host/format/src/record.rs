@@ -9,7 +9,7 @@
 //! or with unknown keys can still be verified as bytes.
 
 use crate::cbor::{CborError, CborReader, CborWriter};
-use crate::ids::{ActivationId, Digest, EventKey, FlowId, PublicKey};
+use crate::ids::{ActivationId, Digest, EventKey, FlowId, PublicKey, ThreadId};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
@@ -246,7 +246,7 @@ macro_rules! bytes_field {
         }
     )*};
 }
-bytes_field!(ActivationId, Digest, EventKey, FlowId, PublicKey);
+bytes_field!(ActivationId, Digest, EventKey, FlowId, PublicKey, ThreadId);
 
 impl<const N: usize> EnvelopeField for [u8; N] {
     fn put(&self, w: &mut CborWriter) {
@@ -355,6 +355,8 @@ envelope! {
     39 /** Key 39: end of the time for answers or for tasks, nanoseconds since 1970. */ until_ns: u64,
     40 /** Key 40: the flow of the original event, if this event is a copy of it. */ origin: FlowId,
     41 /** Key 41: the first event of the task to which an event belongs. */ task: EventKey,
+    42 /** Key 42: the thread of an event. */ thread: ThreadId,
+    43 /** Key 43: the id of a call that runs beside its guest; in a local call, the id whose result it takes. */ started: u64,
 }
 
 impl Envelope {

@@ -33,6 +33,8 @@ const ERROR_BYTES_MAX: usize = 1 << 20;
 const MESSAGE_CHARS_MAX: usize = 400;
 /// Time to open a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The most connections that stay open for later requests. Each takes a descriptor that no quota counts.
+const IDLE_CONNECTIONS_MAX: usize = 128;
 /// Time to wait for the count of tokens, after the reason for the end of an answer.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -80,6 +82,7 @@ impl Endpoint {
         let mut http = manes_tls::http_client()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
+            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .connect_timeout(CONNECT_TIMEOUT);
         if let Some(proxy) = &credentials.proxy {
             let address = web_address(proxy.reveal())
@@ -160,6 +163,7 @@ impl Endpoint {
                     return Err(EndpointError {
                         reason: self.cleaned(&error.reason),
                         may_have_cost: error.may_have_cost || has_begun,
+                        is_unanswered: error.is_unanswered && !has_begun,
                         ..error
                     });
                 }

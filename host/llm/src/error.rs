@@ -1,5 +1,6 @@
 //! Why a request has failed, and whether the same request may succeed later.
 
+use manes_tls::retry_after;
 use reqwest::header::HeaderMap;
 use serde_json::Value as Json;
 use std::error::Error;
@@ -16,6 +17,8 @@ pub(crate) struct EndpointError {
     pub(crate) retry_after: Option<Duration>,
     /// True if the server may have written a part of an answer, which then costs money.
     pub(crate) may_have_cost: bool,
+    /// True if the server has taken the request, and has sent nothing for too long. It may have a queue of its own.
+    pub(crate) is_unanswered: bool,
 }
 
 impl EndpointError {
@@ -43,15 +46,30 @@ impl EndpointError {
             may_pass: false,
             retry_after: None,
             may_have_cost: false,
+            is_unanswered: false,
         }
     }
 
     /// A pause that is longer than `stall_s`.
     pub(crate) fn silent(pause: Duration) -> Self {
-        Self::interrupted(format!(
+        let reason = format!(
             "the server sent nothing for {} seconds; if the model needs longer to think, raise `stall_s` in its section",
             pause.as_secs()
-        ))
+        );
+        Self {
+            is_unanswered: true,
+            ..Self::interrupted(reason)
+        }
+    }
+
+    /// True if the server has refused the request because this client sends too much.
+    pub(crate) const fn is_rate_limit(&self) -> bool {
+        matches!(self.status, Some(429)) && self.may_pass && !self.may_have_cost
+    }
+
+    /// True if the server has refused the request because it has too much work.
+    pub(crate) const fn is_overload(&self) -> bool {
+        matches!(self.status, Some(503 | 529)) && self.may_pass && !self.may_have_cost
     }
 
     /// The meaning of an HTTP status.
@@ -211,15 +229,6 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 
 fn seconds(number: &str, unit: f64) -> Option<Duration> {
     Duration::try_from_secs_f64(number.trim().parse::<f64>().ok()? * unit).ok()
-}
-
-fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    let number = |name, unit| seconds(header(headers, name)?, unit);
-    let time = |name| httpdate::parse_http_date(header(headers, name)?).ok();
-    number("retry-after-ms", 0.001)
-        .or_else(|| number("retry-after", 1.0))
-        // The clock of the server may differ from ours.
-        .or_else(|| time("retry-after")?.duration_since(time("date")?).ok())
 }
 
 #[cfg(test)]

@@ -12,6 +12,8 @@ use crate::schema;
 use crate::script::{self, Script};
 use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
 use cost::{higher, is_within, left, sum};
+use manes_engine::gate::{Gate, GatePass};
+use manes_engine::provider::BoxFuture;
 use manes_engine::spending::{Allowance, CallCost, CostRange};
 use manes_manifest::{ModelPrice, ModelSection};
 use serde::Serialize;
@@ -28,6 +30,9 @@ const BROKEN_MAX: u32 = 2;
 const FIRST_WAIT: Duration = Duration::from_millis(500);
 /// The longest wait for a model whose fallback could answer instead.
 const WAIT_WITH_FALLBACK_MAX: Duration = Duration::from_secs(60);
+
+/// The most failed requests that the record of one call lists.
+const NOTED_MAX: usize = 32;
 
 /// The source of the answers of a model.
 #[derive(Debug)]
@@ -50,6 +55,7 @@ pub(crate) struct Model {
     pub(crate) price: Option<ModelPrice>,
     pub(crate) source: ModelSource,
     pub(crate) breaker: Breaker,
+    pub(crate) gate: Gate,
 }
 
 /// The models of a manifest, by name.
@@ -72,6 +78,10 @@ pub(crate) struct ModelCall<'a> {
     /// Between 0 and 1. It spreads the retries of many hosts.
     pub(crate) jitter: f64,
     pub(crate) allowance: Allowance,
+    /// The turn at the gate of the first model, which the call path has waited for.
+    pub(crate) pass: Option<GatePass>,
+    /// Waits for a turn at the gate of a fallback.
+    pub(crate) enter: &'a (dyn Fn(Gate) -> BoxFuture<'a, GatePass> + Sync),
     /// True if the agent can see in its result that an answer is incomplete.
     pub(crate) takes_parts: bool,
     /// The requests that have failed.
@@ -82,6 +92,8 @@ pub(crate) struct ModelCall<'a> {
 
 /// One model's share of a call.
 struct Share {
+    pass: GatePass,
+    /// The time in which the call waits for its turn moves the deadline.
     deadline: Instant,
     /// The cost that stays for the fallbacks. `None` if no fallback is left.
     kept: Option<CallCost>,
@@ -93,6 +105,39 @@ enum NoReply {
     Failed(EndpointError),
     /// It has answered, and the answer cannot be used.
     Unusable(ChatError),
+}
+
+impl ModelCall<'_> {
+    /// Notes a request that has failed, and the time until the next one.
+    fn note(&mut self, model: &Model, error: &EndpointError, wait: Duration) {
+        if self.failed.len() >= NOTED_MAX {
+            self.failed.pop();
+        }
+        self.failed.push(FailedTry {
+            model: model.label.clone(),
+            reason: error.reason.clone(),
+            wait_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX),
+        });
+    }
+}
+
+impl Share {
+    /// Waits for the next turn, if the load of the server is the reason of the error. Such a request is no try. `count` is the
+    /// number of requests so far. Returns false if the error counts as a failure.
+    async fn outwait(&mut self, error: &EndpointError, count: u32) -> bool {
+        let is_long = error
+            .retry_after
+            .is_some_and(|wait| wait > WAIT_WITH_FALLBACK_MAX);
+        let prefers_fallback =
+            self.kept.is_some() && (count >= TRIES_MAX || is_long || error.may_have_cost);
+        if prefers_fallback {
+            false
+        } else if error.is_rate_limit() || (error.is_overload() && self.pass.has_company()) {
+            self.pass.refused(error.retry_after).await
+        } else {
+            error.is_unanswered && count < TRIES_MAX && self.pass.starved().await
+        }
+    }
 }
 
 impl ModelSet {
@@ -135,11 +180,19 @@ impl ModelSet {
         for (place, model) in chain.iter().enumerate() {
             let later = chain.iter().skip(place + 1);
             let later = later.map(|model| model.most(request, model.limit(request).least));
-            let share = Share {
+            let pass = match call.pass.take() {
+                Some(pass) => pass,
+                None => (call.enter)(model.gate.clone()).await,
+            };
+            let mut share = Share {
+                pass,
                 deadline: Instant::now() + Duration::from_secs(model.section.timeout_s()),
                 kept: later.reduce(sum),
             };
-            match model.reply(request, schema.as_ref(), &share, call).await {
+            match model
+                .reply(request, schema.as_ref(), &mut share, call)
+                .await
+            {
                 Ok(reply) => return Ok(reply),
                 Err(NoReply::Unusable(error)) => return Err(error),
                 Err(NoReply::Failed(error)) => {
@@ -163,7 +216,7 @@ impl Model {
         &self,
         request: &Request,
         schema: Option<&Json>,
-        share: &Share,
+        share: &mut Share,
         call: &mut ModelCall<'_>,
     ) -> Result<Reply, NoReply> {
         let mut current = request.clone();
@@ -267,12 +320,11 @@ impl Model {
         &self,
         request: &Request,
         is_correction: bool,
-        share: &Share,
+        share: &mut Share,
         call: &mut ModelCall<'_>,
     ) -> Result<(EndpointAnswer, TokenLimit), EndpointError> {
-        let (mut number, mut broken) = (0, 0);
+        let (mut number, mut broken, mut refusals) = (0, 0, 0);
         loop {
-            number += 1;
             let settings = RequestSettings {
                 limit: self.next_limit(request, share, call)?,
                 temperature: request.temperature.or(self.section.temperature),
@@ -288,6 +340,7 @@ impl Model {
             let error = match timeout_at(share.deadline, sending).await {
                 Ok(Ok(answer)) => {
                     self.breaker.succeeded();
+                    share.pass.answered();
                     return Ok((answer, settings.limit));
                 }
                 Ok(Err(error)) => error,
@@ -297,15 +350,23 @@ impl Model {
                     self.name
                 )),
             };
-            if error.may_pass {
-                self.breaker.failed(&error.reason);
-            }
             if error.may_have_cost {
-                broken += 1;
                 call.cost = sum(
                     call.cost,
                     self.most_after(request, settings.limit, since.elapsed()),
                 );
+            }
+            let refused_at = Instant::now();
+            refusals += 1;
+            if share.outwait(&error, refusals).await {
+                share.deadline += since.elapsed();
+                call.note(self, &error, refused_at.elapsed());
+                continue;
+            }
+            number += 1;
+            broken += u32::from(error.may_have_cost);
+            if error.may_pass {
+                self.breaker.failed(&error.reason);
             }
             let wait = error.retry_after.unwrap_or_else(|| {
                 (FIRST_WAIT * 2_u32.pow(number - 1))
@@ -315,15 +376,12 @@ impl Model {
                 share.kept.is_some() && (broken > 0 || wait > WAIT_WITH_FALLBACK_MAX);
             let repeats = error.may_pass
                 && !prefers_fallback
+                // The gate has waited as long as it makes sense.
+                && !error.is_rate_limit()
                 && number < TRIES_MAX
                 && broken < BROKEN_MAX
                 && wait < share.deadline.saturating_duration_since(Instant::now());
-            let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-            call.failed.push(FailedTry {
-                model: self.label.clone(),
-                reason: error.reason.clone(),
-                wait_ms: if repeats { wait_ms } else { 0 },
-            });
+            call.note(self, &error, if repeats { wait } else { Duration::ZERO });
             let (model, advice) = (&self.name, error.with_advice());
             if error.may_pass || share.kept.is_none() {
                 tracing::warn!(model, "{}", advice.escape_debug());

@@ -3,6 +3,7 @@
 use crate::model::{ModelCall, ModelSet};
 use crate::types::{Attachment, Message, Request};
 use manes_api::TextChunk;
+use manes_engine::gate::Gate;
 use manes_engine::interface::Interface;
 use manes_engine::pictures::Picture;
 use manes_engine::provider::{
@@ -27,7 +28,7 @@ pub(crate) const NAME: &str = "llm";
 /// The models of one manifest, as a capability of agents.
 #[derive(Debug)]
 pub(crate) struct ModelCapability {
-    pub(crate) interfaces: BTreeMap<String, Interface>,
+    pub(crate) interfaces: Arc<BTreeMap<String, Interface>>,
     /// Functions without a claim are writes: each request costs money.
     pub(crate) effects: EffectClaims,
     pub(crate) models: Arc<ModelSet>,
@@ -78,15 +79,25 @@ impl ProviderFactory for ModelCapability {
         true
     }
 
+    fn gate(&self, args: &[Value]) -> Option<Gate> {
+        let first = args.first()?;
+        let name = first.field("model").unwrap_or(first).as_str()?;
+        let model = self
+            .models
+            .0
+            .get(if name.is_empty() { DEFAULT_MODEL } else { name })?;
+        Some(model.gate.clone())
+    }
+
     fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
         let request = request(args);
         request.map_or(CostRange::NOTHING, |request| self.models.cost(&request))
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct ModelInstance {
-    interfaces: BTreeMap<String, Interface>,
+    interfaces: Arc<BTreeMap<String, Interface>>,
     models: Arc<ModelSet>,
     chunks: broadcast::Sender<TextChunk>,
     guest: GuestContext,
@@ -119,6 +130,7 @@ impl ModelInstance {
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
         let asks = call.function.name == "ask";
         let mut request = request(&call.args).map_err(|why| trap(&why))?;
+        drop(call.args);
         let journal = &self.guest.journal;
         let subject = journal.subject();
         for message in &mut request.messages {
@@ -138,7 +150,16 @@ impl ModelInstance {
             });
         };
         let [random, ..] = journal.system().salt();
+        let descriptors = &self.guest.host.quotas.descriptors;
+        let enter = |gate: Gate| -> BoxFuture<'_, _> {
+            Box::pin(async move {
+                gate.enter(&subject.agent, &subject.shared.slot, descriptors)
+                    .await
+            })
+        };
         let mut tries = ModelCall {
+            pass: call.pass,
+            enter: &enter,
             on_text: &on_text,
             jitter: f64::from(random) / 255.0,
             allowance: call.allowance,
@@ -183,5 +204,9 @@ impl Provider for ModelInstance {
             let answer = self.answer(call).await;
             answer.unwrap_or_else(|failure| Err(failure).into())
         })
+    }
+
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        Some(Box::new(self.clone()))
     }
 }

@@ -8,6 +8,7 @@ use crate::provider::ModelCapability;
 use crate::script::Script;
 use crate::service::Service;
 use manes_api::TextChunk;
+use manes_engine::gate::Gate;
 use manes_engine::interface::parse_wit;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_format::ids::{Digest, hash};
@@ -20,6 +21,7 @@ use manes_policy::grants::EffectClaims;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use tokio::sync::broadcast;
 
 /// The contract.
@@ -30,6 +32,9 @@ const SCRIPT: &str = "script:";
 const BUILT_IN: &str = "script";
 /// Number of pieces of text that a slow listener may miss.
 const CHUNKS_MAX: usize = 1024;
+
+/// The requests at once for a server that runs on one machine. It refuses none, and answers each more slowly.
+const LOCAL_CONCURRENCY: u32 = 4;
 
 /// Creates the models of each manifest that a host applies.
 #[derive(Debug)]
@@ -90,7 +95,15 @@ impl ModelFactory {
             let section_json = serde_json::to_string(&section).unwrap_or_default();
             identity.push(format!("{name}\n{section_json}\n{content}"));
             let breaker = Breaker::default();
+            let is_local =
+                !manifest.model.contains_key(&name) || section.uses.starts_with("ollama/");
+            let is_local = is_local && matches!(source, ModelSource::Endpoint(_));
+            let most = section
+                .concurrency
+                .or(is_local.then_some(LOCAL_CONCURRENCY));
+            let patience = Duration::from_secs(section.timeout_s());
             let model = Model {
+                gate: Gate::new(&format!("model.{name}"), most.unwrap_or(u32::MAX), patience),
                 name: name.clone(),
                 price,
                 label,
@@ -116,7 +129,7 @@ impl ModelFactory {
         let mut interfaces = parse_wit(WIT).map_err(|error| error.to_string())?;
         interfaces.retain(|name, _| unversioned(name) == MODELS);
         let capability = Arc::new(ModelCapability {
-            interfaces,
+            interfaces: Arc::new(interfaces),
             effects: EffectClaims::default(),
             models: Arc::new(models),
             version,

@@ -49,8 +49,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
 
-/// Default number of attempts that an agent runs at the same time.
-pub const CONCURRENCY_DEFAULT: u32 = 64;
+/// The attempts of an agent without `concurrency` that run at the same time. Attempts that wait do not count.
+pub const CONCURRENCY_DEFAULT: u32 = 4;
 /// Longest time limit of a model or server, in seconds.
 const SECONDS_MAX: u64 = 86_400;
 /// Largest `concurrency` of an agent, a model or a server.

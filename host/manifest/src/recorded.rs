@@ -3,7 +3,7 @@
 //! A host that takes over a shared ledger continues with the agents and capabilities of the last leader.
 //! They may differ from the files on its own machine.
 
-use super::{AgentSection, CONCURRENCY_DEFAULT, CapabilitySection, Manifest};
+use super::{AgentSection, CapabilitySection, Manifest};
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
@@ -62,7 +62,6 @@ impl Manifest {
                         package: None,
                         source: None,
                         build: None,
-                        concurrency: own.concurrency.and_then(unless_default),
                         ..own.clone()
                     };
                     same == section && is_file(&own.component, &component)
@@ -117,12 +116,8 @@ fn is_file(path: &Path, component: &Digest) -> bool {
     std::fs::read(path).is_ok_and(|bytes| Digest::of(&bytes) == *component)
 }
 
-/// A record has the same number for a missing `concurrency` and for the default.
-fn unless_default(concurrency: u32) -> Option<u32> {
-    (concurrency != CONCURRENCY_DEFAULT).then_some(concurrency)
-}
-
 fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
+    let concurrency = body.explicit_concurrency();
     AgentSection {
         component,
         package: None,
@@ -141,7 +136,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         budget: body.grants.budgets.own,
         config: Arc::new(body.config),
         limits: body.limits,
-        concurrency: unless_default(body.concurrency),
+        concurrency: concurrency,
         attempts: body.attempts,
         hosts: body.hosts,
     }

@@ -1,6 +1,6 @@
 //! Writes sections of a manifest from deployment records.
 
-use super::{ATTEMPTS_RETRY, CONCURRENCY_DEFAULT, ComponentFiles, built_component};
+use super::{ATTEMPTS_RETRY, ComponentFiles, built_component};
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::limits::{LimitKey, Limits};
 use manes_policy::grants::{FlowRules, Grants};
@@ -58,11 +58,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     text += &unless(config.is_empty(), "config", config);
     text += &unless(limits.is_empty(), "limits", &limits);
     if role == "agent" {
-        text += &unless(
-            *concurrency == CONCURRENCY_DEFAULT,
-            "concurrency",
-            concurrency,
-        );
+        text += &unless(body.waiting_is_free, "concurrency", concurrency);
         text += &unless(*attempts == ATTEMPTS_RETRY, "attempts", attempts);
         text += &unless(hosts.is_none(), "hosts", hosts);
     }
@@ -249,6 +245,7 @@ limits = { memory_mib = 256 }
             limits: Limits::default(),
             config: BTreeMap::new(),
             concurrency: 0,
+            waiting_is_free: false,
             attempts: 0,
             hosts: None,
             repeats: Vec::new(),
@@ -263,7 +260,8 @@ limits = { memory_mib = 256 }
             grants: manifest.agent_grants(section),
             limits: section.limits.clone(),
             config: (*section.config).clone(),
-            concurrency: section.concurrency.unwrap_or(CONCURRENCY_DEFAULT),
+            concurrency: section.concurrency.unwrap_or_default(),
+            waiting_is_free: section.concurrency.is_none(),
             attempts: section.attempts,
             hosts: section.hosts,
             ..empty("agent", name)

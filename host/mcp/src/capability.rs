@@ -3,6 +3,7 @@
 use crate::accepted::ServerTools;
 use crate::connection::{CallError, Connector};
 use crate::result::ToolResult;
+use manes_engine::gate::{Gate, GatePass};
 use manes_engine::interface::Interface;
 use manes_engine::pictures::{PICTURES, Picture};
 use manes_engine::provider::{
@@ -23,7 +24,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct McpCapability {
     pub(crate) connector: Arc<Connector>,
-    pub(crate) interfaces: BTreeMap<String, Interface>,
+    pub(crate) interfaces: Arc<BTreeMap<String, Interface>>,
     pub(crate) effects: EffectClaims,
     pub(crate) version: Digest,
     pub(crate) accepted: Arc<ServerTools>,
@@ -67,15 +68,27 @@ impl ProviderFactory for McpCapability {
     fn has_own_deadline(&self, _args: &[Value]) -> bool {
         true
     }
+
+    fn gate(&self, _args: &[Value]) -> Option<Gate> {
+        Some(self.connector.gate.clone())
+    }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct McpInstance {
     connector: Arc<Connector>,
-    interfaces: BTreeMap<String, Interface>,
+    interfaces: Arc<BTreeMap<String, Interface>>,
     accepted: Arc<ServerTools>,
     /// The largest outcome that the agent takes.
     bytes_max: usize,
+}
+
+/// Waits for the next turn after a rate limit. Returns false for other errors, and if the limit lasts too long.
+async fn outwait(pass: &mut Option<GatePass>, error: &CallError) -> bool {
+    match (pass, error) {
+        (Some(pass), CallError::Limited(_, wait)) => pass.refused(*wait).await,
+        _ => false,
+    }
 }
 
 impl McpInstance {
@@ -85,7 +98,7 @@ impl McpInstance {
             .interfaces
             .get(&call.function.interface)
             .and_then(|interface| interface.functions.get(&call.function.name));
-        let result = function.and_then(|function| function.signature.result.clone());
+        let result = function.and_then(|function| function.signature.result.as_ref());
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
         let (json, pictures) = match call.args.as_slice() {
             [] => (self.list(), Vec::new()),
@@ -93,10 +106,10 @@ impl McpInstance {
                 Value::String(tool),
                 Value::String(arguments),
                 Value::String(key),
-            ] => self.call_tool(tool, arguments, key).await?,
+            ] => self.call_tool(tool, arguments, key, call.pass).await?,
             _ => return Err(trap("the arguments have other types")),
         };
-        let value = Value::from_json(&result, &json);
+        let value = Value::from_json(result, &json);
         let outcome = value.map(Some).map_err(|error| trap(&error.to_string()));
         Ok(ProviderAnswer {
             notes: (!pictures.is_empty()).then(|| json!({ PICTURES: pictures })),
@@ -120,11 +133,15 @@ impl McpInstance {
         tool: &str,
         arguments: &str,
         key: &str,
+        mut pass: Option<GatePass>,
     ) -> Result<(Json, Vec<Picture>), ProviderFailure> {
         let unavailable = |why: String| Ok((json!({ "err": { "unavailable": why } }), Vec::new()));
-        let current = match self.connector.tools().await {
-            Ok(current) => current,
-            Err(why) => return unavailable(why),
+        let current = loop {
+            match self.connector.list().await {
+                Ok(current) => break current,
+                Err(error) if outwait(&mut pass, &error).await => {}
+                Err(error) => return unavailable(error.into_text()),
+            }
         };
         let section = &self.connector.address.section;
         if self.accepted.get(tool) != current.get(tool) {
@@ -134,14 +151,23 @@ impl McpInstance {
                  `manes tools` shows the difference"
             ));
         }
-        match self.connector.call(tool, arguments, key).await {
-            Ok(result) => Ok(self.output(result)),
+        let called = loop {
+            match self.connector.call(tool, arguments, key).await {
+                Err(error) if outwait(&mut pass, &error).await => {}
+                called => break called,
+            }
+        };
+        match called {
+            Ok(result) => {
+                pass.iter().for_each(GatePass::answered);
+                Ok(self.output(result))
+            }
             Err(CallError::Unanswered(why))
                 if !section.reads.iter().any(|read| matches_text(read, tool)) =>
             {
                 Err(ProviderFailure::Unknown(why))
             }
-            Err(CallError::Refused(why) | CallError::Unanswered(why)) => unavailable(why),
+            Err(error) => unavailable(error.into_text()),
         }
     }
 
@@ -168,5 +194,9 @@ impl Provider for McpInstance {
             let answer = self.answer(call).await;
             answer.unwrap_or_else(|failure| Err(failure).into())
         })
+    }
+
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        Some(Box::new(self.clone()))
     }
 }

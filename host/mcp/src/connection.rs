@@ -3,9 +3,10 @@
 mod program;
 
 use crate::accepted::{AcceptedTool, ServerTools};
-use crate::http::{HttpClient, HttpError};
+use crate::http::{HttpClient, HttpError, RATE_LIMIT};
 use crate::lines::lines;
-use manes_manifest::{Manifest, McpSection, SecretValue};
+use manes_engine::gate::Gate;
+use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue};
 use program::{CLOSE_TIMEOUT, Program};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,
@@ -29,6 +30,8 @@ use tokio_util::io::StreamReader;
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a server lists its tools again.
 const TOOLS_AGE_MAX: Duration = Duration::from_secs(60);
+/// The least time for which calls wait behind a rate limit. Most limits count the requests of a minute.
+const PATIENCE_MIN: Duration = Duration::from_secs(120);
 /// The key of a call in its metadata. It is the same if the host repeats the call.
 const KEY: &str = "manes/key";
 
@@ -213,7 +216,13 @@ impl Connection {
     /// Describes a failed request in plain words, and tells whether it can have reached the tool.
     async fn failure(&self, error: ServiceError) -> CallError {
         let error = match error {
-            ServiceError::McpError(error) => return CallError::Refused(error.message.into_owned()),
+            ServiceError::McpError(error) => {
+                let why = error.message.into_owned();
+                return match error.data.as_ref().and_then(|data| data.get(RATE_LIMIT)) {
+                    Some(ms) => CallError::Limited(why, ms.as_u64().map(Duration::from_millis)),
+                    None => CallError::Refused(why),
+                };
+            }
             ServiceError::TransportSend(error) => error.error,
             ServiceError::TransportClosed => "the connection was closed".into(),
             error => return CallError::Unanswered(error.to_string()),
@@ -250,18 +259,38 @@ pub(crate) enum CallError {
     Refused(String),
     /// The call was sent, and may have taken effect.
     Unanswered(String),
+    /// The server refused the call because of its rate limit, and may have said for how long.
+    Limited(String, Option<Duration>),
+}
+
+impl CallError {
+    pub(crate) fn into_text(self) -> String {
+        let (Self::Refused(why) | Self::Unanswered(why) | Self::Limited(why, _)) = self;
+        why
+    }
+
+    fn with_text(mut self, change: impl FnOnce(&str) -> String) -> Self {
+        let (Self::Refused(why) | Self::Unanswered(why) | Self::Limited(why, _)) = &mut self;
+        *why = change(why);
+        self
+    }
 }
 
 /// Connects to a server when it is needed, and again after it has ended.
 #[derive(Debug)]
 pub(crate) struct Connector {
     pub(crate) address: ServerAddress,
+    pub(crate) gate: Gate,
     open: Mutex<Option<Arc<Connection>>>,
 }
 
 impl Connector {
     pub(crate) fn new(address: ServerAddress) -> Self {
+        let ServerAddress { name, section, .. } = &address;
+        let most = section.concurrency.unwrap_or(MCP_CONCURRENCY_DEFAULT);
+        let patience = Duration::from_secs(section.timeout_s).max(PATIENCE_MIN);
         Self {
+            gate: Gate::new(&format!("mcp.{name}"), most, patience),
             address,
             open: Mutex::default(),
         }
@@ -289,7 +318,12 @@ impl Connector {
 
     /// The tools that the server has now. A list counts for a minute.
     pub(crate) async fn tools(&self) -> Result<Arc<ServerTools>, String> {
-        let connection = self.connection().await?;
+        self.list().await.map_err(CallError::into_text)
+    }
+
+    /// Like [`Connector::tools`], with the kind of the error.
+    pub(crate) async fn list(&self) -> Result<Arc<ServerTools>, CallError> {
+        let connection = self.connection().await.map_err(CallError::Refused)?;
         let mut last = connection.tools.lock().await;
         if let Some((_, tools)) = last.as_ref().filter(|(at, _)| at.elapsed() < TOOLS_AGE_MAX) {
             return Ok(tools.clone());
@@ -297,13 +331,13 @@ impl Connector {
         let tools = timeout(START_TIMEOUT, connection.service.list_all_tools()).await;
         let name = &self.address.name;
         let failed = |why: String| format!("cannot list the tools of the MCP server {name}: {why}");
-        let tools = tools.map_err(|_| failed("it does not answer".to_owned()))?;
+        let tools =
+            tools.map_err(|_| CallError::Refused(failed("it does not answer".to_owned())))?;
         let tools = match tools {
             Ok(tools) => tools,
             Err(error) => {
-                let (CallError::Refused(why) | CallError::Unanswered(why)) =
-                    connection.failure(error).await;
-                return Err(failed(self.address.cleaned(&why)));
+                let failure = connection.failure(error).await;
+                return Err(failure.with_text(|why| failed(self.address.cleaned(why))));
             }
         };
         let tool = |tool: rmcp::model::Tool| {
@@ -349,10 +383,7 @@ impl Connector {
             Err(error) => connection.failure(error).await,
         };
         let cleaned = |why: &str| format!("the MCP server {name}: {}", self.address.cleaned(why));
-        Err(match failure {
-            CallError::Refused(why) => CallError::Refused(cleaned(&why)),
-            CallError::Unanswered(why) => CallError::Unanswered(cleaned(&why)),
-        })
+        Err(failure.with_text(cleaned))
     }
 
     /// Ends the server.

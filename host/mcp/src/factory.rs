@@ -55,7 +55,7 @@ impl McpFactory {
         let identity = serde_json::to_vec(&(section, &*accepted)).unwrap_or_default();
         let capability = Arc::new(McpCapability {
             connector,
-            interfaces: toolbox().map_err(|error| error.to_string())?,
+            interfaces: Arc::new(toolbox().map_err(|error| error.to_string())?),
             effects: effects.with_idempotent(section.repeats.clone()),
             version: Digest(hash("mcp", &[name.as_bytes(), &identity])),
             accepted,

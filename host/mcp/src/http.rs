@@ -19,6 +19,8 @@ use tokio_util::io::StreamReader;
 pub(crate) type HttpError = StreamableHttpError<reqwest::Error>;
 type Headers = HashMap<HeaderName, HeaderValue>;
 
+/// Marks the error for status 429 in its data. The value is the time to wait in milliseconds, or null.
+pub(crate) const RATE_LIMIT: &str = "manes/rate-limit";
 /// The largest body that is not a stream.
 const BODY_BYTES_MAX: usize = 64 << 20;
 /// The words with which servers refuse a session that they no longer know.
@@ -109,6 +111,7 @@ async fn read(
         .and_then(|kind| kind.to_str().ok());
     let is_stream =
         kind.is_some_and(|kind| kind.to_ascii_lowercase().starts_with("text/event-stream"));
+    let wait = manes_tls::retry_after(response.headers());
     let mut lines = lines(StreamReader::new(
         response.bytes_stream().map_err(std::io::Error::other),
     ));
@@ -142,9 +145,15 @@ async fn read(
         // The specification demands 404 after a restart, but many servers answer with 400. `rmcp` begins a new session.
         404 if has_session => return Err(HttpError::SessionExpired),
         400 if has_session && is_about_session => return Err(HttpError::SessionExpired),
+        429 => {
+            let message = format!("the server answered with HTTP {status} {reason}");
+            let data =
+                json!({ RATE_LIMIT: wait.and_then(|wait| u64::try_from(wait.as_millis()).ok()) });
+            json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message.trim_end(), "data": data } })
+        }
         _ if is_own => answer,
         // The request has not reached the tool. A gateway can send the other statuses after the tool has acted.
-        300..=407 | 413 | 415 | 422 | 429 => {
+        300..=407 | 413 | 415 | 422 => {
             let message = format!("the server answered with HTTP {status} {reason}");
             json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message.trim_end() } })
         }

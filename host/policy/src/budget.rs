@@ -428,6 +428,22 @@ impl Spending {
         charge: &Charge,
         amounts: Amounts,
     ) -> Result<(), String> {
+        self.check(None, budgets, charge, amounts)?;
+        self.replace(charge, Amounts::default(), amounts);
+        Ok(())
+    }
+
+    /// Checks whether the budgets have room for `amounts`, if the amounts in `without` do not count.
+    ///
+    /// # Errors
+    /// As for [`Spending::reserve`].
+    pub fn check(
+        &self,
+        without: Option<&Self>,
+        budgets: &Budgets,
+        charge: &Charge,
+        amounts: Amounts,
+    ) -> Result<(), String> {
         let own = budgets
             .own
             .iter()
@@ -438,7 +454,8 @@ impl Spending {
             .filter(|(budget, _)| budget.covers(&charge.target))
         {
             let wanted = amounts.of(budget.unit);
-            let used = self.used(budget, charge, agent);
+            let uncounted = without.map_or(0, |without| without.used(budget, charge, agent));
+            let used = self.used(budget, charge, agent).saturating_sub(uncounted);
             // The time of a call is not known in advance.
             let is_within = match budget.unit {
                 Unit::Minutes => charge.target.is_empty() || used < budget.amount,
@@ -463,7 +480,6 @@ impl Spending {
                 ));
             }
         }
-        self.replace(charge, Amounts::default(), amounts);
         Ok(())
     }
 

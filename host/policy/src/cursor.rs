@@ -47,6 +47,8 @@ pub struct RecordedCall {
     /// The idempotency key of a write. It covers the facts of handles, which the encoded arguments
     /// do not contain.
     pub key: Option<Digest>,
+    /// The id of the call, if it ran beside its guest. In a local call, the id whose result it has taken.
+    pub started: Option<u64>,
 }
 
 /// A call in the form for reports.
@@ -406,12 +408,15 @@ impl RecordedCall {
     /// Adds the data of this call that later calls may repeat.
     pub fn add_to(&self, history: &mut CallHistory) {
         if self.effect == Effect::Local {
+            if let Some(id) = self.started {
+                history.take_started(id);
+            }
             return;
         }
         history.add_args(&self.function, &self.args);
         if let RecordedOutcome::Returned(outcome) | RecordedOutcome::Denied(outcome) = &self.outcome
         {
-            history.add_outcome(outcome);
+            history.add_outcome_of(self.started, outcome);
         }
     }
 

@@ -1,4 +1,4 @@
-//! The packages whose interfaces every host implements itself: WASI 0.2 and `manes:agent`.
+//! The packages whose interfaces every host implements itself: WASI 0.2, `manes:agent` and `manes:calls`.
 //!
 //! This is their only list. Code that treats these packages differently matches on [`HostPackage`],
 //! so that a new package does not compile until every such place handles it. All other interfaces
@@ -11,6 +11,8 @@ use crate::function::unversioned;
 pub enum HostPackage {
     /// `manes:agent`: log and settings.
     Agent,
+    /// `manes:calls`: calls that run beside their guest.
+    Calls,
     /// `wasi:cli`: environment, standard streams, exit.
     Cli,
     /// `wasi:clocks`: clocks and timers.
@@ -40,8 +42,9 @@ pub enum HostAccess {
 
 impl HostPackage {
     /// All packages.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Agent,
+        Self::Calls,
         Self::Cli,
         Self::Clocks,
         Self::Filesystem,
@@ -64,6 +67,7 @@ impl HostPackage {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Agent => "manes:agent",
+            Self::Calls => "manes:calls",
             Self::Cli => "wasi:cli",
             Self::Clocks => "wasi:clocks",
             Self::Filesystem => "wasi:filesystem",
@@ -78,7 +82,7 @@ impl HostPackage {
     #[must_use]
     pub const fn version(self) -> &'static str {
         match self {
-            Self::Agent => "0.1",
+            Self::Agent | Self::Calls => "0.1",
             _ => "0.2",
         }
     }
@@ -87,7 +91,9 @@ impl HostPackage {
     #[must_use]
     pub const fn access(self) -> HostAccess {
         match self {
-            Self::Agent | Self::Cli | Self::Clocks | Self::Io | Self::Random => HostAccess::Always,
+            Self::Agent | Self::Calls | Self::Cli | Self::Clocks | Self::Io | Self::Random => {
+                HostAccess::Always
+            }
             Self::Filesystem | Self::Http => HostAccess::Granted,
             Self::Sockets => HostAccess::Never,
         }

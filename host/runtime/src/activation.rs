@@ -7,6 +7,7 @@ use crate::prior_attempts::{self, UncountedAttempts};
 use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
+use manes_engine::background::Background;
 use manes_engine::deploy::Deployment;
 use manes_engine::event::Event;
 use manes_engine::journal::{
@@ -68,6 +69,17 @@ pub struct AttemptTask {
     /// True if an earlier try of this attempt may have left no record. The start is then durable
     /// before any code of the attempt runs. So an attempt that crashes its host is counted.
     pub may_have_started: bool,
+    /// True if the attempt continues after this host has dropped its instance.
+    pub was_dropped: bool,
+}
+
+/// The state in which [`execute`] leaves an attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Executed {
+    /// Its records say what follows: it has ended, or waits for people or tasks.
+    Recorded,
+    /// It has given up its instance, and its calls have ended since then. It can continue from its records.
+    Dropped,
 }
 
 /// The records of an attempt that has no end yet.
@@ -135,6 +147,7 @@ impl AttemptTask {
             shared,
             root,
             may_have_started,
+            was_dropped: false,
         })
     }
 }
@@ -191,7 +204,7 @@ pub async fn execute(
     task: AttemptTask,
     memory: Option<&Memory>,
     cancelled: oneshot::Receiver<()>,
-) -> Result<(), ActivationError> {
+) -> Result<Executed, ActivationError> {
     let _running = RunningAttempt::new();
     let entry = task.event;
     let unreadable =
@@ -219,6 +232,7 @@ pub async fn execute(
         flow: event.flow,
         event: event.key,
         hops: event.hops,
+        thread: event.thread(),
         activation: task.activation,
         attempt: task.attempt,
         cause: entry.leaf,
@@ -233,6 +247,7 @@ pub async fn execute(
         memory: MemoryChanges::default(),
         pictures,
         effects: EffectCounter::default(),
+        background: Background::default(),
     };
     let has_budgets = !subject.budgets.is_empty();
     let _sharing = has_budgets.then(|| subject.shared.spending.share(subject.flow));
@@ -255,7 +270,10 @@ pub async fn execute(
         Some(Err(why)) => (None, Some(why)),
         None => (None, None),
     };
-    let prefix = task.begun.map(|begun| prefix(begun, fork.clone()));
+    let prefix = task.begun.map(|begun| RecordedPrefix {
+        was_dropped: task.was_dropped,
+        ..prefix(begun, fork.clone())
+    });
     let missing = prefix.as_ref().and_then(|prefix| prefix.missing.clone());
     let missing = missing.or(unusable);
     let is_start_durable = task.may_have_started || prefix.is_some();
@@ -279,6 +297,8 @@ pub async fn execute(
     if is_start_durable {
         journal.durable().await?;
     }
+    // The attempt may wait for a long time.
+    drop((task.earlier, task.root, entry));
     let attempt = u32::try_from(task.attempt).unwrap_or(u32::MAX);
     let running = async {
         tokio::select! {
@@ -294,8 +314,13 @@ pub async fn execute(
         .catch_unwind()
         .await
         .unwrap_or_else(|panic| AttemptResult::panicked(&*panic));
-    if let Some(AbortReason::Parked) = run.ended {
-        return Ok(());
+    match run.ended {
+        Some(AbortReason::Parked) => return Ok(Executed::Recorded),
+        Some(AbortReason::Dropped) => {
+            journal.durable().await?;
+            return Ok(Executed::Dropped);
+        }
+        _ => {}
     }
     let checked = match journal
         .is_recovering()
@@ -329,7 +354,7 @@ pub async fn execute(
         Ok(committed) => committed?,
         Err(panic) => commit.run(&AttemptResult::panicked(&*panic)).await?,
     }
-    Ok(())
+    Ok(Executed::Recorded)
 }
 
 /// Whether the host itself provides the interface to which this key of the memory belongs, and no component of the
@@ -583,5 +608,7 @@ pub(crate) fn emitted_event(
         not_before_ns: (emitted.delay_ms > 0)
             .then(|| now.saturating_add(emitted.delay_ms * 1_000_000)),
         content: emitted.content.clone(),
+        thread: None,
     }
+    .in_thread(subject.thread.as_ref())
 }

@@ -166,7 +166,17 @@ impl AttemptRecord {
     pub fn evidence(&self) -> Evidence {
         let root = self.root.as_ref().and_then(root_event);
         let mut evidence = root.map_or_else(Evidence::default, |root| root.evidence());
-        for call in self.recorded_calls().unwrap_or_default() {
+        let calls = self.recorded_calls().unwrap_or_default();
+        // The result of a started call counts from the call that takes it, which is the last one with its id.
+        let taken: BTreeMap<u64, u64> = calls
+            .iter()
+            .filter_map(|call| Some((call.started?, call.number)))
+            .collect();
+        for call in calls {
+            let number = call.started.and_then(|id| taken.get(&id).copied());
+            if number == Some(call.number) {
+                continue;
+            }
             let RecordedOutcome::Returned(outcome) = &call.outcome else {
                 continue;
             };
@@ -177,7 +187,7 @@ impl AttemptRecord {
                 let text = |place: usize| args.get(place).and_then(Item::as_text);
                 let arguments = serde_json::from_str(text(1).unwrap_or_default());
                 evidence.add_call(
-                    call.number,
+                    number.unwrap_or(call.number),
                     text(0).unwrap_or_default(),
                     &arguments.unwrap_or_default(),
                     &answer.to_json(),
@@ -282,6 +292,7 @@ impl AttemptRecord {
                     edits,
                     outcome,
                     key,
+                    started: entry.envelope.started,
                 },
             );
         }

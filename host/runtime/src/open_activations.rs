@@ -1,7 +1,7 @@
 //! An open activation: running, waiting, or about to be retried.
 
 use manes_engine::prior_calls::starts_tasks;
-use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
+use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId};
 use manes_format::record::CallStatus;
 use manes_ledger::Entry;
 use manes_policy::classifier::Effect;
@@ -29,6 +29,8 @@ pub enum ActivationPhase {
         /// The time in nanoseconds since 1970.
         until_ns: u64,
     },
+    /// It waits for the end of the earlier activations of its agent in its thread.
+    WaitsForThread,
     /// Its time has come, and it can start.
     Ready,
     /// An attempt is running, or was running when its host stopped.
@@ -77,6 +79,11 @@ pub struct OpenActivation {
     pub flow: FlowId,
     /// The first event of the task to which the event belongs.
     pub task: Option<EventKey>,
+    /// The thread in whose line the activation has to stand. Events of tasks have none, because their agent may be the one
+    /// that waits for them.
+    pub thread: Option<ThreadId>,
+    /// True from the moment at which it has joined this line.
+    pub is_in_line: bool,
     /// Position of the event that started the flow. It is set when an attempt starts.
     pub root: Option<u64>,
     /// Number of times that the event was requeued for this agent.
@@ -115,6 +122,8 @@ impl OpenActivation {
             event,
             flow,
             task,
+            thread: None,
+            is_in_line: false,
             root: None,
             generation: 0,
             resumed: 0,

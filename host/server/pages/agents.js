@@ -4,6 +4,14 @@ import { get } from './api.js';
 import { inert } from './value.js';
 import { many, short } from './words.js';
 
+const WAITS = {
+  answer: 'for an answer of',
+  turn: 'in the queue of',
+  budget: 'for a budget',
+  slot: 'for a slot',
+  thread: 'behind earlier events of their threads',
+};
+
 const RELOAD_MS = 1000;
 
 class Agents extends LitElement {
@@ -61,11 +69,12 @@ class Agents extends LitElement {
     return html`<code class="lines">${lines.map(inert).join('\n')}</code>`;
   }
 
-  agent({ asking, budgets, component, grants, name, parked, queued, running, state, subscribe }) {
+  agent({ asking, budgets, component, grants, held_back: heldBack, name, parked, queued, running, state, subscribe, waits }) {
+    const wait = ({ count, endpoint, reason }) => html`<span class="budget">${count} ${WAITS[reason]} <code>${endpoint ? `[${endpoint}]` : ''}</code></span>`;
     const budget = ({ budget: text, percent, used }) => html`<span class="budget"><code>${text}</code> ${used} used <meter min="0" max="100" high="80" value=${percent} aria-label="Used part of the budget ${text}"></meter></span>`;
     return html`<tr><td><b>${name}</b>${this.state(state)}</td><td data-label="Subscribes to"><code class="lines">${subscribe.join('\n')}</code></td>
-      <td data-label="May use">${this.grants(grants)}${budgets.map(budget)}</td><td data-label="Queued" class="r">${queued}</td>
-      <td data-label="Running" class="r">${running}</td><td data-label="Waiting" class="r">${parked}${asking ? html` <em class="bad">${asking} for you</em>` : ''}</td>
+      <td data-label="May use">${this.grants(grants)}${budgets.map(budget)}</td><td data-label="Queued" class="r">${queued}${heldBack ? html`<span class="budget">${heldBack}</span>` : ''}</td>
+      <td data-label="Running" class="r">${running}</td><td data-label="Waiting" class="r">${parked}${asking ? html` <em class="bad">${asking} for you</em>` : ''}${waits.map(wait)}</td>
       <td data-label="Component"><code class="dim">${short(component ?? '')}</code></td></tr>`;
   }
 

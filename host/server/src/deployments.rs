@@ -35,6 +35,8 @@ pub(crate) async fn list(
             agent.running = now.running;
             agent.parked = now.parked;
             agent.asking = now.asking;
+            agent.waits.clone_from(&now.waits);
+            agent.held_back.clone_from(&now.held_back);
             agent.deviation = behaviors.get(&agent.name).copied();
         }
     }

@@ -14,7 +14,7 @@ use manes_api::{
     RequeueRequest, SubmitReply, SubmitRequest,
 };
 use manes_engine::bodies::CallBody;
-use manes_engine::event::{EventContent, EventData, RECIPIENT};
+use manes_engine::event::{EventContent, EventData, RECIPIENT, THREAD};
 use manes_format::ids::{ActivationId, PublicKey, hex, unhex};
 use manes_runtime::host::{ApprovalAnswer, Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
@@ -27,6 +27,8 @@ use tokio::time::timeout;
 const DENIED: u64 = 1;
 /// Maximum number of denied calls, and of refused calls, of each attempt in an outcome.
 const CALLS_MAX: usize = 5;
+/// The longest name of a thread. Each event of its flows repeats the name.
+const THREAD_BYTES_MAX: usize = 256;
 
 pub(crate) async fn submit(
     State(HostState { host, ledger }): State<HostState>,
@@ -38,6 +40,14 @@ pub(crate) async fn submit(
     if let Some(to) = &request.to {
         check_recipient(&request.topic, to, &routes)?;
     }
+    if request
+        .thread
+        .as_ref()
+        .is_some_and(|name| !(1..=THREAD_BYTES_MAX).contains(&name.len()))
+    {
+        let message = format!("the name of a thread needs 1 to {THREAD_BYTES_MAX} bytes");
+        return Err(RouteError::new(ErrorCode::Malformed, message));
+    }
     let id = request.id.unwrap_or_else(random_id);
     let submission = Submission {
         submitter: submitter.to_string(),
@@ -46,10 +56,9 @@ pub(crate) async fn submit(
         content: EventContent {
             content_type: request.content_type,
             data: EventData::Text(request.data),
-            extensions: request
-                .to
-                .map(|to| (RECIPIENT.to_owned(), to))
+            extensions: [(RECIPIENT, request.to), (THREAD, request.thread)]
                 .into_iter()
+                .filter_map(|(name, value)| Some((name.to_owned(), value?)))
                 .collect(),
         },
     };

@@ -7,6 +7,7 @@
 mod clock;
 pub mod disk;
 mod entropy;
+pub mod memory;
 mod network;
 mod project;
 mod simulated;

@@ -43,6 +43,13 @@ struct AgentLabels {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct WaitLabels {
+    agent: String,
+    reason: &'static str,
+    endpoint: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct AttemptLabels {
     agent: String,
     status: &'static str,
@@ -108,6 +115,8 @@ struct Gauges {
     parked: Family<AgentLabels, Gauge>,
     asking: Family<AgentLabels, Gauge>,
     ready: Family<AgentLabels, Gauge>,
+    held_back: Family<AgentLabels, Gauge>,
+    waiting: Family<WaitLabels, Gauge>,
     records: Gauge,
     stuck: Gauge,
     memory: Gauge,
@@ -352,6 +361,11 @@ impl Gauges {
         for (name, help, family) in agents {
             registry.register(name, help, family.clone());
         }
+        let help = "Calls and events that wait, by reason and by model or MCP server";
+        registry.register("waiting", help, gauges.waiting.clone());
+        let help =
+            "1 if the host begins none of the agent's queued events; `manes agents` has the reason";
+        registry.register("agent_held_back", help, gauges.held_back.clone());
         let records = gauges.records.clone();
         registry.register("ledger_records", "Durable records of the ledger", records);
         let help = "1 if records cannot become durable, for example because the disk is full";
@@ -369,9 +383,11 @@ impl Gauges {
             &self.parked,
             &self.asking,
             &self.ready,
+            &self.held_back,
         ] {
             family.clear();
         }
+        self.waiting.clear();
         for agent in agents {
             let values = [
                 (&self.queued, agent.queued),
@@ -379,7 +395,16 @@ impl Gauges {
                 (&self.parked, agent.parked),
                 (&self.asking, agent.asking),
                 (&self.ready, u64::from(agent.state == "ready")),
+                (&self.held_back, agent.held_back.is_some().into()),
             ];
+            for wait in agent.waits {
+                let labels = WaitLabels {
+                    agent: agent.name.clone(),
+                    reason: wait.reason.name(),
+                    endpoint: wait.endpoint.unwrap_or_default(),
+                };
+                self.waiting.get_or_create(&labels).set(number(wait.count));
+            }
             let labels = AgentLabels { agent: agent.name };
             for (family, value) in values {
                 family.get_or_create(&labels).set(number(value));
@@ -388,19 +413,10 @@ impl Gauges {
         let ledger = host.ledger();
         self.records.set(number(*ledger.durable().borrow()));
         self.stuck.set(i64::from(ledger.is_stuck()));
-        self.memory
-            .set(number(resident_memory().unwrap_or_default()));
+        self.memory.set(number(
+            manes_system::memory::resident_bytes().unwrap_or_default(),
+        ));
     }
-}
-
-/// The memory of this process in bytes, if the operating system tells it.
-fn resident_memory() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: u64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(kib << 10)
 }
 
 /// The parts of earlier records that later records refer to.

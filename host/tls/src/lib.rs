@@ -1,4 +1,4 @@
-//! TLS settings for the host's own HTTP clients: models, MCP servers, registries and traces.
+//! TLS settings and shared helpers for the host's own HTTP clients: models, MCP servers, registries and traces.
 //!
 //! These clients trust the root certificates of the system. A container image or a minimal system has no such
 //! certificates, and `reqwest` then refuses to create any client. There they trust Mozilla's roots, which are compiled in.
@@ -33,4 +33,19 @@ pub fn http_client() -> reqwest::ClientBuilder {
     let roots = prepare().iter();
     let roots = roots.filter_map(|root| reqwest::Certificate::from_der(root).ok());
     reqwest::Client::builder().tls_certs_merge(roots)
+}
+
+/// The time for which a server wants no requests, according to the headers of its response.
+#[must_use]
+pub fn retry_after(headers: &reqwest::header::HeaderMap) -> Option<std::time::Duration> {
+    let header = |name: &str| headers.get(name)?.to_str().ok();
+    let number = |name, unit: f64| {
+        std::time::Duration::try_from_secs_f64(header(name)?.trim().parse::<f64>().ok()? * unit)
+            .ok()
+    };
+    let time = |name| httpdate::parse_http_date(header(name)?).ok();
+    number("retry-after-ms", 0.001)
+        .or_else(|| number("retry-after", 1.0))
+        // The clock of the server may differ from ours.
+        .or_else(|| time("retry-after")?.duration_since(time("date")?).ok())
 }

@@ -43,18 +43,13 @@ pub(super) fn check(data: &[u8]) {
 /// original.
 fn check_section(manifest: &Manifest, name: &str) {
     let grants = manifest.grants(name).expect("the section exists");
-    let mut agent = manifest.agent_of(name);
-    if let Some(agent) = &mut agent {
-        // A record does not say whether the manifest had the default, or no number.
-        agent
-            .concurrency
-            .take_if(|number| *number == CONCURRENCY_DEFAULT);
-    }
+    let agent = manifest.agent_of(name);
     let capability = manifest.capability_of(name);
     let body = match (&agent, &capability) {
         (Some(agent), _) => DeploymentBody {
             subscribe: agent.subscribe.clone(),
             concurrency: agent.concurrency.unwrap_or(CONCURRENCY_DEFAULT),
+            waiting_is_free: agent.concurrency.is_none(),
             attempts: agent.attempts,
             hosts: agent.hosts,
             ..body("agent", name, &grants, &agent.limits, &agent.config)
@@ -102,6 +97,7 @@ fn body(
         limits: limits.clone(),
         config: config.clone(),
         concurrency: 0,
+        waiting_is_free: false,
         attempts: 0,
         hosts: None,
         repeats: Vec::new(),

@@ -9,6 +9,7 @@ use manes_format::record::EndStatus::{
 };
 
 const SCRIPT: GuestSource = Built("script");
+const JUGGLER: GuestSource = Built("juggler");
 const HOSTILE: GuestSource = Built("hostile");
 
 /// Grants every request to the HTTP server.
@@ -30,6 +31,7 @@ const fn guest(
         grants: &[],
         helper: GuestHelper::None,
         slots: 4,
+        has_concurrency: true,
         events: 4,
         end,
         tries,
@@ -47,6 +49,13 @@ impl HostileGuest {
 
     const fn events(self, events: u32) -> Self {
         Self { events, ..self }
+    }
+
+    const fn without_concurrency(self) -> Self {
+        Self {
+            has_concurrency: false,
+            ..self
+        }
     }
 
     const fn slots(self, slots: u32) -> Self {
@@ -339,6 +348,16 @@ pub const CONNECTED: &[HostileGuest] = &[
     .granted(&[HTTP])
     .slots(2),
     guest(
+        "open-calls",
+        JUGGLER,
+        r#"[["flood",100000,"http://SERVER/hang"]]"#,
+        Ends(&[Deadline]),
+        "starts as many calls as it can, in as many attempts as the defaults allow",
+    )
+    .granted(&[HTTP])
+    .without_concurrency()
+    .events(32),
+    guest(
         "old-file",
         SCRIPT,
         r#"[["stat","/in/old"]]"#,
@@ -389,6 +408,15 @@ pub const MULTIPLYING: &[HostileGuest] = &[
         Ends(&[Done, Limit]),
         "sends itself 500 events for each event",
     )
+    .events(1),
+    guest(
+        "threads",
+        JUGGLER,
+        r#"[["scatter",500,"threads.do"]]"#,
+        Ends(&[Done, Limit]),
+        "sends itself 500 events for each event, and names a new thread in each",
+    )
+    .without_concurrency()
     .events(1),
     guest(
         "twins",

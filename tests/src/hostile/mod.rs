@@ -69,6 +69,8 @@ pub struct HostileGuest {
     pub helper: GuestHelper,
     /// The number of attempts that run at a time.
     pub slots: u32,
+    /// False if its manifest sets no `concurrency`, so that attempts which wait do not count.
+    pub has_concurrency: bool,
     /// The number of events that it gets.
     pub events: u32,
     /// The result that it must lead to.
@@ -172,10 +174,11 @@ impl HostileGuest {
                 .limits(limits)
                 .publish(&format!("{}.do", self.name))
                 .publish(&format!("{twin}.do"))
-                .line(&format!(
-                    "concurrency = {}\nconfig = {{ next = \"{next}.do\" }}",
-                    self.slots
-                ));
+                .line(&format!("config = {{ next = \"{next}.do\" }}"));
+            let host = match self.has_concurrency {
+                true => host.line(&format!("concurrency = {}", self.slots)),
+                false => host,
+            };
             self.grants.iter().fold(host, |host, line| {
                 host.line(&ground.fill_placeholders(line))
             })

@@ -40,4 +40,5 @@ mod tasks;
 mod telemetry;
 mod upgrade;
 mod verifiers;
+mod waiting;
 mod workers;

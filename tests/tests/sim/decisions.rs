@@ -252,7 +252,7 @@ impl Office {
 }
 
 /// Runs the cases at the same time, because most of their time is the wait before a retry.
-fn each<T: Sync + std::fmt::Debug>(
+pub(crate) fn each<T: Sync + std::fmt::Debug>(
     cases: &[T],
     run: impl Fn(&T) -> Result<()> + Sync,
 ) -> Result<()> {

@@ -10,6 +10,7 @@
 mod decisions;
 mod disks;
 mod memory;
+mod overlap;
 mod payments;
 mod syncs;
 

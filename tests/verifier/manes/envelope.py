@@ -88,6 +88,9 @@ FIELDS = {
     38: ("arguments", _bytes(32)),
     39: ("until_ns", _uint),
     40: ("origin", _bytes(16)),
+    41: ("task", _bytes(32)),
+    42: ("thread", _bytes(16)),
+    43: ("started", _uint),
 }
 
 

@@ -74,6 +74,9 @@ pub(crate) struct EventArgs {
     /// The only agent that handles the event [default: all subscribers of the topic]
     #[arg(long, value_name = "AGENT")]
     pub(crate) to: Option<String>,
+    /// The thread of the event, such as the id of a conversation. An agent handles the events of a thread one at a time, in order
+    #[arg(long, value_name = "NAME")]
+    pub(crate) thread: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -5,7 +5,7 @@ use crate::client::{Changing, HostClient};
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::{context, render};
-use manes_api::{AgentWithComponent, BudgetView, CapabilityWithComponent};
+use manes_api::{AgentView, AgentWithComponent, BudgetView, CapabilityWithComponent};
 use manes_runtime::query;
 use manes_system::System;
 
@@ -98,11 +98,27 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
     for line in render::table(" ", [16, 8, 20], rows.iter().cloned()) {
         print_line!("{line}");
     }
+    deployed
+        .agents
+        .iter()
+        .for_each(|agent| print_waits(&agent.agent, style));
     print_budgets(&used, style);
     if deployed.agents.is_empty() && deployed.capabilities.is_empty() {
         print_note!("nothing is deployed");
     }
     Ok(CommandExit::Done)
+}
+
+/// Prints what the calls and events of an agent wait for.
+fn print_waits(agent: &AgentView, style: render::Style) {
+    let name = style.name(&agent.name);
+    if !agent.waits.is_empty() {
+        let waits: Vec<String> = agent.waits.iter().map(ToString::to_string).collect();
+        print_line!("{name} waits: {}", waits.join(", "));
+    }
+    if let Some(why) = &agent.held_back {
+        print_line!("{name} begins no further event now: {why}");
+    }
 }
 
 /// Prints how much of each budget is used. A budget that all agents share is printed once.

@@ -210,6 +210,7 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         id,
         content_type,
         to,
+        thread,
     } = event;
     let data = data(argument.as_deref().unwrap_or("{}"))?;
     check_json(&content_type, &data)?;
@@ -217,6 +218,7 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         id: Some(id.map_or_else(random_id, Ok)?),
         topic,
         to,
+        thread,
         content_type,
         data,
         wait_ms,

@@ -185,6 +185,10 @@ impl CallPath {
         groups: &BTreeSet<String>,
         key: Digest,
     ) -> Refusal {
+        // The attempt continues from its records, so they must have the results of all calls.
+        if let Err(failed) = self.await_calls(|_, _| true).await {
+            return Refusal::End(failed);
+        }
         let approvers = self.approvers(groups);
         let question = QuestionBody {
             key,

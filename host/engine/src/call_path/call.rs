@@ -2,10 +2,13 @@
 
 use super::HandleTable;
 use super::approval::named;
-use super::refuse::EqualCalls;
+use super::open::OpenCalls;
+use super::refuse::{EqualCalls, call_digest};
+use super::started::id_in;
+use super::wait::Absence;
 use crate::abort::AbortReason;
-use crate::interface::InterfaceFunction;
-use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent};
+use crate::interface::{CallForm, InterfaceFunction};
+use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent, StartedMark};
 use crate::limits::{LimitKey, Limits};
 use crate::prior_calls::PriorCalls;
 use crate::provider::{BASE, ProviderFailure, ProviderSet, is_capability};
@@ -56,6 +59,21 @@ pub struct CallPath {
     pub(super) equal_calls: EqualCalls,
     /// The calls that led to the effects of an earlier attempt.
     pub(super) prior: PriorCalls,
+    /// The calls that the guest has started.
+    pub(super) open: OpenCalls,
+    pub(super) absence: Absence,
+}
+
+/// A call that the policy has decided about.
+pub(super) struct IncomingCall<'a> {
+    pub(super) call: CallRecord<'a>,
+    pub(super) classification: &'a Classification,
+    pub(super) decision: &'a Decision,
+    pub(super) args: Vec<Value>,
+    /// The result that an earlier attempt has acted on.
+    pub(super) before: Option<Vec<u8>>,
+    /// What the attempt's own records say.
+    pub(super) answer: JournalAnswer,
 }
 
 impl CallPath {
@@ -81,6 +99,8 @@ impl CallPath {
             local: 0,
             equal_calls: EqualCalls::default(),
             prior: PriorCalls::default(),
+            open: OpenCalls::default(),
+            absence: Absence::default(),
         };
         path.with_active_grants(None)
     }
@@ -128,9 +148,10 @@ impl CallPath {
         function: &InterfaceFunction,
         args: Vec<Value>,
     ) -> wasmtime::Result<Option<Value>> {
-        self.handle_call(function, args)
-            .await
-            .map_err(wasmtime::Error::new)
+        let outcome = self.handle_call(function, args).await;
+        let outcome = outcome.map_err(wasmtime::Error::new)?;
+        self.absence.end(&self.journal).await;
+        Ok(outcome)
     }
 
     async fn handle_call(
@@ -142,6 +163,11 @@ impl CallPath {
         if self.journal.stops_before(self.number) {
             return Err(AbortReason::Stopped);
         }
+        let form = CallForm::of(&function.id);
+        let function = match form {
+            CallForm::Start(started) => started,
+            _ => function,
+        };
         // Checked before anything is copied: typed adapters accept arguments far above the limit.
         self.check_size("arguments", args.iter().map(Value::payload_bytes).sum())?;
         let _copies = self.take_memory(&args)?;
@@ -154,7 +180,11 @@ impl CallPath {
         self.journal
             .observe(Some(self.number), &function.id, &classification, &decision);
         let mut call = self.call_record(function, &classification, &decision, &args, &encoded);
-        let may_change_memory = self.scope == CallScope::Agent && is_capability(&call.provider);
+        call.started = match form {
+            CallForm::Start(_) => Some(self.new_started()?),
+            CallForm::Finish(_) => Some(StartedMark::first(id_in(&args))),
+            _ => None,
+        };
         // Step 4: limits.
         self.check_size("arguments", encoded.len())?;
         if !self.journal.is_replaying() {
@@ -163,7 +193,6 @@ impl CallPath {
         // Taken even if the attempt's own records answer, so that a resumed attempt is at the same place.
         let facts = (&self.classifier, &classification.facts);
         let before = self.prior.take(&function.id, &args, facts);
-        let decided = (&classification, &decision);
         // Steps 5 to 7: a replay takes the outcome from the record. A live call is performed
         // between its intent and its outcome.
         let answer = match self.journal.recorded(&call, &function.signature, &args) {
@@ -178,16 +207,55 @@ impl CallPath {
             }
             answer => answer?,
         };
+        let is_live = match answer {
+            JournalAnswer::Recorded(_) => false,
+            // The records may go on after a started call without an outcome.
+            JournalAnswer::Unknown { .. } if call.started.is_some() => false,
+            JournalAnswer::Make => true,
+            _ => self.check_survived(&args).map(|()| true)?,
+        };
+        if is_live && !self.open.is_idle() && !self.journal.is_replaying() {
+            Box::pin(self.catch_up()).await?;
+        }
+        let incoming = IncomingCall {
+            call,
+            classification: &classification,
+            decision: &decision,
+            args,
+            before,
+            answer,
+        };
+        let outcome = match form {
+            CallForm::Blocking => self.block(function, incoming).await?,
+            CallForm::Start(function) => Box::pin(self.start(function, incoming)).await?,
+            CallForm::Finish(function) => Box::pin(self.finish(function, incoming)).await?,
+            CallForm::Next => Box::pin(self.next(incoming)).await?,
+            CallForm::Cancel => self.cancel(&incoming)?,
+        };
+        self.journal.keep_pace().await?;
+        Ok(outcome)
+    }
+
+    /// Answers a call for which the guest waits.
+    async fn block(
+        &mut self,
+        function: &InterfaceFunction,
+        incoming: IncomingCall<'_>,
+    ) -> Result<Option<Value>, AbortReason> {
+        let IncomingCall {
+            mut call,
+            classification,
+            decision,
+            args,
+            before,
+            answer,
+        } = incoming;
+        let may_change_memory = self.scope == CallScope::Agent && is_capability(&call.provider);
+        let digest = call_digest(classification, &call.args);
+        let decided = (classification, decision);
         let outcome = match answer {
             JournalAnswer::Recorded(recorded) => {
-                self.check_same_target(&call, &classification, &args, &recorded)?;
-                let was_denied = matches!(recorded.outcome, RecordedOutcome::Denied(_));
-                if self.journal.is_recovering() && self.is_keyed(&call) && !was_denied {
-                    // The write is counted, as in the live run. Otherwise later live writes would get
-                    // other keys than without the interruption.
-                    self.key(&call, &args);
-                }
-                self.journal.copy(&call, &recorded.outcome)?;
+                self.take_recorded(&call, classification, &args, &recorded)?;
                 let outcome = self.replayed(function, &recorded)?;
                 if let Some(outcome) = &outcome {
                     self.providers
@@ -197,49 +265,63 @@ impl CallPath {
                 }
                 outcome
             }
-            JournalAnswer::Make => {
-                self.perform(function, call, decided, before, args.clone())
-                    .await?
-            }
-            JournalAnswer::MakeAfterRecovery
-                if let Some(answer) = self.journal.chosen_answer(self.number) =>
-            {
-                self.check_survived(&args)?;
-                self.answer(function, call, &answer, &args)?
-            }
-            JournalAnswer::MakeAfterRecovery => {
-                self.check_survived(&args)?;
-                self.perform(function, call, decided, before, args.clone())
-                    .await?
-            }
-            JournalAnswer::Unknown { intent } => {
-                self.check_survived(&args)?;
-                let why = "the host stopped before this call returned";
-                self.journal.record_unknown_outcome(intent, why).await?;
-                call.earlier = Some(intent);
-                self.may_repeat(&function.id, &call, &classification, UNKNOWN)?;
+            JournalAnswer::Chosen(answer) => self.answer(function, call, &answer, &args)?,
+            live => {
+                if let JournalAnswer::Unknown { intent } = live {
+                    let why = "the host stopped before this call returned";
+                    self.journal.record_unknown_outcome(intent, why).await?;
+                    call.earlier = Some(intent);
+                    self.may_repeat(&function.id, &call, classification, UNKNOWN)?;
+                }
                 self.perform(function, call, decided, before, args.clone())
                     .await?
             }
         };
         self.classifier
             .observe_outcome(&function.id, &args, outcome.as_ref());
-        if let (Some(evidence), CallFacts::Tool { name, arguments }, Some(outcome)) =
-            (&mut self.evidence, &classification.facts, &outcome)
-        {
-            evidence.add_call(self.number, name, arguments, &outcome.to_json());
-        }
         if let (Some(outcome), true) = (&outcome, may_change_memory) {
             let attempt = self.journal.subject();
             attempt.observe_memory(self.number, &function.id, &args, outcome);
         }
-        self.count_equal_call(&classification, &encoded, outcome.as_ref());
-        self.journal.keep_pace().await?;
+        self.learn(classification, digest, outcome.as_ref());
         Ok(outcome)
     }
 
+    /// Notes the result of a tool or model when the guest gets it, so that later decisions are the same in a replay.
+    pub(super) fn learn(
+        &mut self,
+        classification: &Classification,
+        digest: Option<Digest>,
+        outcome: Option<&Value>,
+    ) {
+        if let (Some(evidence), CallFacts::Tool { name, arguments }, Some(outcome)) =
+            (&mut self.evidence, &classification.facts, outcome)
+        {
+            evidence.add_call(self.number, name, arguments, &outcome.to_json());
+        }
+        self.count_equal_call(digest, outcome);
+    }
+
+    /// Accepts the record of a call as its answer. Returns the key of the call, if the attempt will continue live.
+    pub(super) fn take_recorded(
+        &mut self,
+        call: &CallRecord<'_>,
+        classification: &Classification,
+        args: &[Value],
+        recorded: &RecordedCall,
+    ) -> Result<Option<Digest>, AbortReason> {
+        self.check_same_target(call, classification, args, recorded)?;
+        let was_denied = matches!(recorded.outcome, RecordedOutcome::Denied(_));
+        // The write is counted, as in the live run. Otherwise later live writes would get other keys than without the
+        // interruption.
+        let is_counted = self.journal.is_recovering() && self.is_keyed(call) && !was_denied;
+        let key = is_counted.then(|| self.key(call, args));
+        self.journal.copy(call, &recorded.outcome)?;
+        Ok(key)
+    }
+
     /// Answers a call as a person has chosen, without making it.
-    fn answer(
+    pub(super) fn answer(
         &mut self,
         function: &InterfaceFunction,
         mut call: CallRecord<'_>,
@@ -299,7 +381,7 @@ impl CallPath {
         if recorded.key.is_none_or(|expected| expected == key) {
             return Ok(());
         }
-        let text = |args: &[u8]| CallText::of(call.function, args);
+        let text = |args: &[u8]| CallText::of(&call.function, args);
         let difference = Difference {
             path: "target".to_owned(),
             expected: "another target, because the idempotency keys differ".to_owned(),
@@ -308,7 +390,7 @@ impl CallPath {
         Err(AbortReason::Diverged(Box::new(Divergence::Call {
             call: recorded.number,
             expected: text(&recorded.args),
-            actual: text(call.args),
+            actual: text(&call.args),
             difference: Some(difference),
         })))
     }
@@ -416,28 +498,22 @@ impl CallPath {
             number: self.number,
             parent,
             principal,
-            function: &function.id,
+            function: Cow::Borrowed(&function.id),
             effect: classification.effect,
             rule: decision.rule().to_owned(),
             component: self.providers.component(&provider),
             provider,
-            args: encoded,
+            args: Cow::Borrowed(encoded),
             key: None,
             earlier: None,
             notes: None,
             charge: None,
+            started: None,
         }
     }
 
     pub(super) fn check_size(&self, what: &str, bytes: usize) -> Result<(), AbortReason> {
-        let max = self.limits.call_kib;
-        if bytes as u64 > max << 10 {
-            let what = format!("the {what} of one call ({max} KiB)");
-            let advice =
-                LimitKey::CallKib.advice(&self.section(), max, (bytes as u64).div_ceil(1024));
-            return Err(AbortReason::Limit { what, advice });
-        }
-        Ok(())
+        AbortReason::check_call_size(what, bytes, self.limits.call_kib, || self.section())
     }
 
     fn count(&mut self, effect: Effect) -> Result<(), AbortReason> {
@@ -466,7 +542,7 @@ impl CallPath {
         let key = self.occurrences.key(
             &activation,
             &principal,
-            call.function,
+            &call.function,
             args,
             &self.classifier,
         );
@@ -489,7 +565,7 @@ impl CallPath {
         }
     }
 
-    fn replayed(
+    pub(super) fn replayed(
         &self,
         function: &InterfaceFunction,
         recorded: &RecordedCall,

@@ -42,9 +42,9 @@ impl CallPath {
         args: &[Value],
     ) -> Result<(), AbortReason> {
         let Classification { effect, facts } = classification;
-        let effect = key.filter(|_| is_effect(call.function, *effect, facts));
+        let effect = key.filter(|_| is_effect(&call.function, *effect, facts));
         if effect.is_some() {
-            self.journal().subject().effects.count();
+            self.journal().subject().effects.count(call.agent_call());
         }
         let Some(why) = self.prior.objection(effect.as_ref(), args) else {
             return Ok(());

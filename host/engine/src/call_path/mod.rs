@@ -10,9 +10,13 @@ mod call;
 mod follow;
 mod handles;
 mod meter;
+mod open;
 mod perform;
 mod refuse;
 mod repeat;
+mod run;
+mod started;
+mod wait;
 
 pub use call::CallPath;
 pub use handles::HandleTable;

@@ -6,7 +6,8 @@ use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
-use crate::spending::{CallCost, ExtraReservation};
+use crate::slots::WaitEnd;
+use crate::spending::Reservation;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::Classification;
@@ -41,7 +42,8 @@ pub(super) enum Refusal {
     End(AbortReason),
 }
 
-fn call_digest(classification: &Classification, args: &[u8]) -> Option<Digest> {
+/// Identifies equal calls of tools and models.
+pub(super) fn call_digest(classification: &Classification, args: &[u8]) -> Option<Digest> {
     classification.facts.target().map(|_| Digest::of(args))
 }
 
@@ -53,20 +55,21 @@ impl CallPath {
         call: &mut CallRecord<'_>,
         classification: &Classification,
         args: &[Value],
-    ) -> Result<ExtraReservation, Refusal> {
+    ) -> Result<Reservation, Refusal> {
         let target = classification.facts.target();
         let Some(target) = target.filter(|_| !self.journal().is_replaying()) else {
-            return Ok(ExtraReservation::default());
+            return Ok(Reservation::default());
         };
-        let cost = self.providers.cost(&call.provider, call.function, args);
+        let cost = self.providers.cost(&call.provider, &call.function, args);
         let journal = self.journal().clone();
         let attempt = journal.subject();
         let now = journal.system().clock.now_ns();
         let reserving = attempt.reserve_call(target, cost, call.earlier.is_some(), now);
-        let reserved = journal.without_deadline(Box::pin(reserving)).await;
-        let (charge, extra) = reserved.map_err(|why| Refusal::Answer(AbortReason::Budget(why)))?;
+        let reserved = Box::pin(self.absence.wait(&journal, WaitEnd::Endpoint, reserving)).await;
+        let (charge, reservation) =
+            reserved.map_err(|why| Refusal::Answer(AbortReason::Budget(why)))?;
         call.charge = Some(charge);
-        Ok(extra)
+        Ok(reservation)
     }
 
     /// Checks whether the agent is in a loop.
@@ -76,7 +79,7 @@ impl CallPath {
         classification: &Classification,
     ) -> Result<(), Refusal> {
         let max = self.limits().repeats_max;
-        let digest = call_digest(classification, call.args);
+        let digest = call_digest(classification, &call.args);
         let known = digest.and_then(|digest| self.equal_calls.0.get(&digest));
         let count = known.map_or(0, |(_, count)| *count);
         if count < max {
@@ -95,29 +98,12 @@ impl CallPath {
     }
 
     /// Counts a call of a tool or model. Recorded calls count too, so a resumed attempt has the same counts.
-    pub(super) fn count_equal_call(
-        &mut self,
-        classification: &Classification,
-        args: &[u8],
-        outcome: Option<&Value>,
-    ) {
-        if let Some(call) = call_digest(classification, args) {
+    pub(super) fn count_equal_call(&mut self, call: Option<Digest>, outcome: Option<&Value>) {
+        if let Some(call) = call {
             let outcome = outcome.map(Value::to_bytes).unwrap_or_default();
             let max = self.limits().repeats_max;
             self.equal_calls.count(call, Digest::of(&outcome), max);
         }
-    }
-
-    /// Replaces the reserved amounts by the real ones. The call began at `since` on the monotonic clock.
-    pub(super) fn settle(&self, call: &mut CallRecord<'_>, cost: Option<CallCost>, since: u64) {
-        let Some(charge) = &mut call.charge else {
-            return;
-        };
-        let journal = self.journal();
-        let elapsed_ns = journal.system().clock.monotonic_ns().saturating_sub(since);
-        journal
-            .subject()
-            .settle_call(charge, cost, elapsed_ns / 1_000_000);
     }
 
     /// Records a refused call, and returns its error.

@@ -5,6 +5,7 @@ use super::call::{CallPath, UNKNOWN, decode};
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
+use crate::prior_calls::keeps_response;
 use crate::prior_writes::PriorWrite;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification};
@@ -44,6 +45,9 @@ impl CallPath {
                 // The earlier call failed: it did nothing, or its error says that it can be
                 // retried.
                 if matches!(outcome, Some(Value::Result(Err(_)))) {
+                    return Ok(None);
+                }
+                if !keeps_response(&classification.facts, outcome.as_ref()) {
                     return Ok(None);
                 }
                 // The earlier call changed a resource of that attempt, not the same resource of
@@ -124,7 +128,9 @@ impl CallPath {
                         activation.short(),
                         call.number
                     );
-                    (advice, None)
+                    let later =
+                        ". A fork makes all later calls again, also those that ran beside this one";
+                    (advice + call.started.map_or("", |_| later), None)
                 }
                 _ => {
                     let advice = "check whether it took effect, then requeue the activation to run \

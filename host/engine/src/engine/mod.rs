@@ -16,6 +16,7 @@ pub(crate) use compile::compile;
 pub use compile::{CompileLimits, Compiler, serve};
 pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
 
+use crate::capacity::{Capacity, WORKING_INSTANCES};
 use crate::limits;
 use crate::quota::Quotas;
 use manes_format::ids::Digest;
@@ -33,9 +34,8 @@ use wasmtime::{
 /// The time that a guest computes before other guests run. A switch takes about a microsecond. With
 /// many running guests, each one waits for the turns of all others.
 const EPOCH: Duration = Duration::from_millis(1);
-/// The number of live instances in the pool of a host. Each running agent takes one, and so does
-/// each of its providers.
-const POOL_INSTANCES: u32 = 1024;
+/// The number of live instances in the pool of a host: for the attempts that run, and for those that wait.
+const POOL_INSTANCES: u32 = WORKING_INSTANCES + 4096;
 /// The same number for commands that run one attempt at a time. Creating and freeing a large pool
 /// takes milliseconds.
 const SMALL_POOL_INSTANCES: u32 = 64;
@@ -128,7 +128,7 @@ impl WasmEngine {
         Ok(Self {
             engine,
             fingerprint,
-            quotas: Quotas::of_process(),
+            quotas: Quotas::of_process(instances),
             compiler: Compiler::InProcess,
         })
     }
@@ -137,6 +137,13 @@ impl WasmEngine {
     #[must_use]
     pub fn with_compiler(self, compiler: Compiler) -> Self {
         Self { compiler, ..self }
+    }
+
+    /// Changes the room for attempts that wait.
+    #[must_use]
+    pub fn with_capacity(mut self, change: impl FnOnce(Capacity) -> Capacity) -> Self {
+        self.quotas.capacity = change(self.quotas.capacity);
+        self
     }
 
     pub(crate) const fn compiler(&self) -> &Compiler {
@@ -211,7 +218,7 @@ fn config(cache: Option<&Path>, instances: Option<u32>) -> wasmtime::Result<Conf
 fn pool(instances: u32) -> PoolingAllocationConfig {
     let mut pool = PoolingAllocationConfig::new();
     pool.total_component_instances(instances);
-    pool.total_core_instances(instances * 8);
+    pool.total_core_instances(instances * CORE_INSTANCES_MAX);
     pool.total_memories(instances);
     pool.total_tables(instances * 4);
     pool.total_stacks(instances);

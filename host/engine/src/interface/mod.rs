@@ -1,7 +1,9 @@
 //! Interfaces as components import and export them, with the types of all functions.
 
+mod started;
 mod wit;
 
+pub(crate) use started::{CallForm, add_started};
 pub use wit::{WitError, parse_wit};
 
 use manes_format::ids::{Digest, hash};

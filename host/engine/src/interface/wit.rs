@@ -20,9 +20,19 @@ const AGENT_WIT: &str = include_str!("../../../../wit/agent.wit");
 /// # Errors
 /// The text is not valid WIT, or it uses a type that cannot be recorded.
 pub fn parse_wit(text: &str) -> Result<BTreeMap<String, Interface>, WitError> {
+    parse_packages(&[AGENT_WIT], text)
+}
+
+/// Like [`parse_wit`], for a text that uses the packages `used`.
+pub(super) fn parse_packages(
+    used: &[&str],
+    text: &str,
+) -> Result<BTreeMap<String, Interface>, WitError> {
     let invalid = |error| WitError(format!("{error:#}"));
     let mut resolve = Resolve::default();
-    resolve.push_str("agent.wit", AGENT_WIT).map_err(invalid)?;
+    for package in used {
+        resolve.push_str("used.wit", package).map_err(invalid)?;
+    }
     let package = resolve.push_str("provider.wit", text).map_err(invalid)?;
     let mut interfaces = BTreeMap::new();
     let is_own = |interface: &wit_parser::Interface| interface.package == Some(package);

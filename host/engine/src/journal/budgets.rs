@@ -1,9 +1,9 @@
 //! Counts the calls and events of an attempt for its budgets.
 
-use super::AttemptContext;
+use super::{AttemptContext, SharedState};
 use crate::abort::AbortReason;
 use crate::limits::LimitKey;
-use crate::spending::{CallCharge, CallCost, CostRange, ExtraReservation};
+use crate::spending::{CallCharge, CostRange, Reservation};
 use manes_policy::budget::{Amounts, Charge};
 
 impl AttemptContext {
@@ -17,7 +17,7 @@ impl AttemptContext {
         cost: CostRange,
         is_repeated: bool,
         now_ns: u64,
-    ) -> Result<(CallCharge, ExtraReservation), String> {
+    ) -> Result<(CallCharge, Reservation), String> {
         if cost.needed.money.is_none() && self.budgets.need_price(target) {
             return Err(format!(
                 "a budget limits the money for {target}, but its price is not known; add `price` to the section \
@@ -31,22 +31,11 @@ impl AttemptContext {
                 ..cost.needed.into()
             },
         };
-        let spending = &self.shared.spending;
-        let extra = spending.reserve(&self.budgets, &call, cost.most).await?;
-        Ok((call, extra))
-    }
-
-    /// Replaces the reserved amounts of a call by the real ones. Without `cost`, the reservation stays.
-    pub fn settle_call(&self, call: &mut CallCharge, cost: Option<CallCost>, time_ms: u64) {
-        let reserved = call.amounts;
-        call.amounts = Amounts {
-            calls: reserved.calls,
-            time_ms,
-            ..cost.map_or(reserved, Amounts::from)
-        };
-        self.shared
-            .spending
-            .with(|spending| spending.replace(&call.charge, reserved, call.amounts));
+        let SharedState { spending, slot, .. } = &self.shared;
+        let reservation = spending
+            .reserve(&self.budgets, &call, cost.most, slot)
+            .await?;
+        Ok((call, reservation))
     }
 
     /// Checks the size of an outcome while it is put together.
@@ -54,14 +43,7 @@ impl AttemptContext {
     /// # Errors
     /// The outcome is larger than the attempt allows.
     pub fn check_outcome_size(&self, bytes: usize) -> Result<(), AbortReason> {
-        let max = self.call_kib;
-        if bytes as u64 <= max << 10 {
-            return Ok(());
-        }
-        Err(AbortReason::Limit {
-            what: format!("the outcome of one call ({max} KiB)"),
-            advice: LimitKey::CallKib.advice(&self.section, max, (bytes as u64).div_ceil(1024)),
-        })
+        AbortReason::check_call_size("outcome", bytes, self.call_kib, || self.section.clone())
     }
 
     /// Counts the events that an attempt is about to emit.

@@ -39,11 +39,11 @@ pub(super) struct RecordBuffer {
 }
 
 impl RecordBuffer {
-    pub(super) fn new(sink: Arc<dyn RecordSink>, first: Record) -> Self {
-        let bytes = stored_bytes(&first);
+    pub(super) fn new(sink: Arc<dyn RecordSink>, first: Option<Record>) -> Self {
+        let bytes = first.as_ref().map_or(0, stored_bytes);
         Self {
             sink,
-            gathered: vec![first],
+            gathered: first.into_iter().collect(),
             bytes,
             last: None,
         }

@@ -2,9 +2,12 @@
 
 use super::memory::MemoryChanges;
 use crate::abort::AbortReason;
+use crate::background::Background;
+use crate::event::EventThread;
 use crate::flow_events::FlowEvents;
 use crate::pictures::Pictures;
 use crate::scope::CallScope;
+use crate::slots::AttemptSlot;
 use crate::spending::{CallCharge, SharedSpending};
 use crate::tasks::SharedTasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
@@ -16,8 +19,9 @@ use manes_policy::cursor::RecordedCall;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Evidence;
 use serde_json::Value as Json;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The event that started a flow.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +48,8 @@ pub struct SharedState {
     pub spending: SharedSpending,
     /// The tasks of all agents.
     pub tasks: SharedTasks,
+    /// The attempt's share of the slots of its host.
+    pub slot: AttemptSlot,
 }
 
 /// Identifies an attempt.
@@ -57,6 +63,8 @@ pub struct AttemptContext {
     pub event: EventKey,
     /// The number of steps from the root event to the event.
     pub hops: u64,
+    /// The thread of the event.
+    pub thread: Option<EventThread>,
     /// The activation that the attempt belongs to.
     pub activation: ActivationId,
     /// The number of the attempt.
@@ -84,6 +92,8 @@ pub struct AttemptContext {
     pub pictures: Pictures,
     /// The calls with an effect that the agent and its capabilities have begun.
     pub effects: EffectCounter,
+    /// The calls that run beside the guests.
+    pub background: Background,
 }
 
 impl CallScope {
@@ -97,17 +107,40 @@ impl CallScope {
     }
 }
 
-/// Counts calls with an effect.
+/// Counts calls with an effect, by the number of the agent's call that they serve.
 #[derive(Debug, Clone, Default)]
-pub struct EffectCounter(Arc<AtomicU64>);
+pub struct EffectCounter(Arc<Mutex<HashMap<u64, u64>>>);
 
 impl EffectCounter {
-    pub(crate) fn count(&self) {
-        self.0.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn count(&self, agent_call: u64) {
+        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *counts.entry(agent_call).or_default() += 1;
     }
 
-    pub(crate) fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+    pub(crate) fn of(&self, agent_call: u64) -> u64 {
+        let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        counts.get(&agent_call).copied().unwrap_or_default()
+    }
+}
+
+/// Marks the records of a call that runs beside its guest, and of the call that takes its result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StartedMark {
+    pub id: u64,
+    /// True if the call is made again, after later calls. Its arguments are in the records already.
+    pub is_again: bool,
+}
+
+impl StartedMark {
+    pub(crate) const fn first(id: u64) -> Self {
+        Self {
+            id,
+            is_again: false,
+        }
+    }
+
+    pub(crate) const fn again(id: u64) -> Self {
+        Self { id, is_again: true }
     }
 }
 
@@ -120,7 +153,7 @@ pub struct CallRecord<'a> {
     pub parent: Option<u64>,
     /// The capability that makes the call. `None` for the agent itself.
     pub principal: Option<String>,
-    pub function: &'a FunctionId,
+    pub function: Cow<'a, FunctionId>,
     /// The effect of the call.
     pub effect: Effect,
     /// The rule that allowed or denied the call.
@@ -130,7 +163,7 @@ pub struct CallRecord<'a> {
     /// The digest of the provider's component, if it has one.
     pub component: Option<Digest>,
     /// The encoded arguments.
-    pub args: &'a [u8],
+    pub args: Cow<'a, [u8]>,
     /// The idempotency key, if the call is a write.
     pub key: Option<Digest>,
     /// The record of an earlier attempt that this call repeats or reuses.
@@ -139,6 +172,33 @@ pub struct CallRecord<'a> {
     pub notes: Option<Json>,
     /// The reserved or used amounts, if the call uses a tool or model.
     pub charge: Option<CallCharge>,
+    pub started: Option<StartedMark>,
+}
+
+impl CallRecord<'_> {
+    /// The number of the agent's call that this call serves. An agent's own call serves itself.
+    pub(crate) fn agent_call(&self) -> u64 {
+        self.parent.unwrap_or(self.number)
+    }
+
+    pub(crate) fn into_owned(self) -> CallRecord<'static> {
+        CallRecord {
+            function: Cow::Owned(self.function.into_owned()),
+            args: Cow::Owned(self.args.into_owned()),
+            number: self.number,
+            parent: self.parent,
+            principal: self.principal,
+            effect: self.effect,
+            rule: self.rule,
+            provider: self.provider,
+            component: self.component,
+            key: self.key,
+            earlier: self.earlier,
+            notes: self.notes,
+            charge: self.charge,
+            started: self.started,
+        }
+    }
 }
 
 /// The end of a call, for its outcome record.
@@ -164,6 +224,8 @@ pub enum JournalAnswer {
     /// The call has to be made. It is the first live call of a resumed attempt: resources of the
     /// stopped host no longer exist.
     MakeAfterRecovery,
+    /// In a fork, a person has chosen this answer.
+    Chosen(Json),
     /// The stopped host announced the call and recorded no outcome. The call may have taken place.
     Unknown {
         /// The leaf hash of the intent.
@@ -186,6 +248,8 @@ pub struct RecordedPrefix {
     pub recorded_bytes: u64,
     /// The reason why the records cannot answer the calls, if they cannot.
     pub missing: Option<String>,
+    /// True if this host has only dropped the instance. The ledger then needs no record that the attempt continues.
+    pub was_dropped: bool,
     /// The calls that come from an attempt of another flow.
     pub fork: Option<ForkedCalls>,
 }

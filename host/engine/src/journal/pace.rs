@@ -78,7 +78,7 @@ impl Journal {
         self.with(|mode| {
             if let Some(live) = mode.live() {
                 live.waits_since = None;
-                live.stuck_ns += if Duration::from_nanos(waited) < STUCK {
+                live.stuck_ns += if Duration::from_nanos(waited) < STUCK || live.excused.is_some() {
                     0
                 } else {
                     waited
@@ -90,18 +90,13 @@ impl Journal {
 
     /// Waits for work that has a deadline of its own. This time does not count for the attempt's deadline.
     pub async fn without_deadline<T>(&self, work: impl Future<Output = T>) -> T {
-        let now = || self.system.clock.monotonic_ns();
-        let since = now();
-        self.with(|mode| mode.live().map(|live| live.waits_since = Some(since)));
-        let result = work.await;
-        let waited = now().saturating_sub(since);
+        let now = self.system.clock.monotonic_ns();
         self.with(|mode| {
-            if let Some(live) = mode.live() {
-                live.waits_since = None;
-                live.stuck_ns += waited;
-            }
+            mode.live()
+                .map(|live| live.excused.get_or_insert((0, now)).0 += 1)
         });
-        result
+        let _excused = ExcusedWait(self);
+        work.await
     }
 
     /// The time that does not count for the attempt's deadline, because the attempt waited for the ledger
@@ -110,11 +105,28 @@ impl Journal {
     pub fn stuck(&self) -> Duration {
         let now = self.system.clock.monotonic_ns();
         let stuck = |live: &mut LiveJournal| {
-            live.stuck_ns
-                + live
-                    .waits_since
-                    .map_or(0, |since| now.saturating_sub(since))
+            let since = live.excused.map(|(_, since)| since).or(live.waits_since);
+            live.stuck_ns + since.map_or(0, |since| now.saturating_sub(since))
         };
         Duration::from_nanos(self.with(|mode| mode.live().map_or(0, stuck)))
+    }
+}
+
+/// Ends a wait of [`Journal::without_deadline`] when it is dropped.
+struct ExcusedWait<'a>(&'a Journal);
+
+impl Drop for ExcusedWait<'_> {
+    fn drop(&mut self) {
+        let now = self.0.system.clock.monotonic_ns();
+        self.0.with(|mode| {
+            let Some(live) = mode.live() else { return };
+            live.excused = match live.excused {
+                Some((waits @ 2.., since)) => Some((waits - 1, since)),
+                last => {
+                    live.stuck_ns += last.map_or(0, |(_, since)| now.saturating_sub(since));
+                    None
+                }
+            };
+        });
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the recorded calls of an attempt as values, with their facts and keys.
 
-use super::{digest, is_effect, starts_tasks};
+use super::{digest, is_effect, keeps_response, starts_tasks};
 use crate::interface::{Interface, InterfaceFunction, drop_function};
 use crate::provider::BASE;
 use manes_format::ids::{ActivationId, Digest};
@@ -86,7 +86,10 @@ impl ReadCall {
         let call = &self.recorded;
         let was_made = match &call.outcome {
             // An error says that the call did nothing.
-            RecordedOutcome::Returned(_) => !matches!(self.returned, Some(Value::Result(Err(_)))),
+            RecordedOutcome::Returned(_) => {
+                !matches!(self.returned, Some(Value::Result(Err(_))))
+                    && keeps_response(&self.facts, self.returned.as_ref())
+            }
             RecordedOutcome::Ended(why) => {
                 call.key.is_some() && !crate::prior_writes::was_not_made(Some(why))
             }
@@ -129,7 +132,7 @@ impl ReadCall {
         let package = HostPackage::of(&function.interface);
         let varies = matches!(
             package,
-            None | Some(HostPackage::Clocks | HostPackage::Random)
+            None | Some(HostPackage::Calls | HostPackage::Clocks | HostPackage::Random)
         );
         self.function.is_some() && varies && !has_handles
     }

@@ -20,6 +20,7 @@ pub use secrets::{SendableSecret, SendableSecrets};
 pub use set::{HostProviders, ProviderSet};
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
+use crate::gate::{Gate, GatePass};
 use crate::interface::Interface;
 use crate::spending::{Allowance, CallCost, CostRange};
 use futures_util::FutureExt as _;
@@ -69,6 +70,12 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         false
     }
 
+    /// The gate of the endpoint that answers a call with these arguments. Such a call has a deadline of its own, runs no
+    /// component, and gets its pass in [`ProviderCall::pass`].
+    fn gate(&self, _args: &[Value]) -> Option<Gate> {
+        None
+    }
+
     /// Whether a grant of the capability refers to the event that started the flow.
     fn needs_evidence(&self) -> bool {
         false
@@ -93,6 +100,12 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
 pub trait Provider: Send + Debug {
     /// Performs a call.
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer>;
+
+    /// Another way into this instance, for a call that runs beside others or outlives its guest. Without one, the guest
+    /// waits for each call.
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        None
+    }
 
     /// Checks right before a write of the guest whether the attempt can still succeed.
     fn check(&mut self) -> BoxFuture<'_, Result<(), ProviderFailure>> {
@@ -119,6 +132,8 @@ pub struct ProviderCall<'a> {
     pub effect: Effect,
     /// What the budgets grant to the call.
     pub allowance: Allowance,
+    /// The turn of the call at its endpoint, if that has a gate.
+    pub pass: Option<GatePass>,
     /// The arguments.
     pub args: Vec<Value>,
 }

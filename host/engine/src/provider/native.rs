@@ -3,6 +3,7 @@
 use super::{
     BoxFuture, GuestContext, Provider, ProviderFactory, ProviderFailure, ProviderIdentity,
 };
+use crate::gate::Gate;
 use crate::interface::Interface;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
@@ -52,6 +53,7 @@ pub struct NativeCapability {
     interfaces: NativeInterfaces,
     effects: EffectClaims,
     has_own_deadline: bool,
+    gate: Option<Gate>,
     is_only_on_leader: bool,
     create: Box<Create>,
 }
@@ -70,6 +72,7 @@ impl NativeCapability {
             interfaces,
             effects: EffectClaims::default(),
             has_own_deadline: false,
+            gate: None,
             is_only_on_leader: false,
             create: Box::new(move |guest| Box::new(create(guest, known.clone()))),
         }
@@ -100,6 +103,13 @@ impl NativeCapability {
     #[must_use]
     pub const fn with_own_deadline(mut self) -> Self {
         self.has_own_deadline = true;
+        self
+    }
+
+    /// Its calls go to an endpoint with this gate.
+    #[must_use]
+    pub fn with_gate(mut self, gate: Gate) -> Self {
+        self.gate = Some(gate);
         self
     }
 }
@@ -139,6 +149,10 @@ impl ProviderFactory for NativeCapability {
 
     fn has_own_deadline(&self, _args: &[Value]) -> bool {
         self.has_own_deadline
+    }
+
+    fn gate(&self, _args: &[Value]) -> Option<Gate> {
+        self.gate.clone()
     }
 
     fn is_only_on_leader(&self) -> bool {

@@ -8,11 +8,13 @@ use super::{
     ProviderFailure, SendableSecrets, WASI,
 };
 use crate::abort::AbortReason;
+use crate::gate::Gate;
+use crate::journal::CallRecord;
 use crate::quota::Quotas;
 use crate::spending::CostRange;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::MEMORY;
+use manes_policy::classifier::{MEMORY, REQUESTS};
 use manes_policy::function::{FunctionId, unversioned};
 use manes_policy::grants::EffectClaims;
 use manes_policy::host_package::HostPackage;
@@ -29,6 +31,8 @@ pub struct HostProviders {
     pub base: Arc<dyn ProviderFactory>,
     /// WASI: files, timers and outgoing HTTP.
     pub wasi: Arc<dyn ProviderFactory>,
+    /// The HTTP requests that guests start.
+    pub requests: Arc<dyn ProviderFactory>,
     /// Native capabilities. Agents need a grant for them, as for capability components.
     pub capabilities: Vec<Arc<dyn ProviderFactory>>,
     /// The quotas that all guests of this host share.
@@ -43,6 +47,19 @@ impl HostProviders {
     pub fn with_capability(mut self, capability: Arc<dyn ProviderFactory>) -> Self {
         self.capabilities.push(capability);
         self
+    }
+}
+
+fn is_request(function: &FunctionId) -> bool {
+    function.name == "send" && function.unversioned() == REQUESTS
+}
+
+/// The name of the instance that answers a call. Started requests need no instance of the WASI bridge.
+fn instance_name<'a>(provider: &'a str, function: &FunctionId) -> &'a str {
+    if is_request(function) {
+        REQUESTS
+    } else {
+        provider
     }
 }
 
@@ -87,6 +104,12 @@ impl ProviderSet {
             .is_some_and(|capability| capability.has_own_deadline(args))
     }
 
+    /// The gate of the endpoint that answers a call.
+    #[must_use]
+    pub fn gate(&self, provider: &str, args: &[Value]) -> Option<Gate> {
+        self.capability(provider)?.gate(args)
+    }
+
     /// What a call can cost.
     #[must_use]
     pub fn cost(&self, provider: &str, function: &FunctionId, args: &[Value]) -> CostRange {
@@ -124,10 +147,12 @@ impl ProviderSet {
         let is_timer = function.name.starts_with("subscribe-");
         match HostPackage::of(&function.interface) {
             Some(HostPackage::Http) => WASI,
+            Some(HostPackage::Calls) if is_request(function) => WASI,
             Some(HostPackage::Filesystem) if has_folders => WASI,
             Some(HostPackage::Clocks) if is_timer => WASI,
             Some(
                 HostPackage::Agent
+                | HostPackage::Calls
                 | HostPackage::Cli
                 | HostPackage::Clocks
                 | HostPackage::Filesystem
@@ -173,10 +198,23 @@ impl ProviderSet {
 
     /// Performs a call.
     pub async fn call(&mut self, provider: &str, call: ProviderCall<'_>) -> ProviderAnswer {
-        match self.instance(provider, call.agent_call).await {
+        match self
+            .instance(instance_name(provider, call.function), call.agent_call)
+            .await
+        {
             Ok(instance) => instance.call(call).await,
             Err(failure) => Err(failure).into(),
         }
+    }
+
+    /// The provider of a call that runs beside others. `None` if the guest has to wait for the call.
+    pub async fn share(&mut self, call: &CallRecord<'_>) -> Option<Box<dyn Provider>> {
+        // The instance of a component is created in the call, where its failure counts.
+        if call.component.is_some() {
+            return None;
+        }
+        let name = instance_name(&call.provider, &call.function);
+        self.instance(name, call.agent_call()).await.ok()?.share()
     }
 
     /// Checks right before a write whether the attempt can still succeed.
@@ -213,6 +251,7 @@ impl ProviderSet {
             let factory = match provider {
                 BASE => self.guest.host.base.clone(),
                 WASI => self.guest.host.wasi.clone(),
+                REQUESTS => self.guest.host.requests.clone(),
                 name => self.capability(name).cloned().ok_or_else(missing)?,
             };
             let instance = factory.instantiate(&self.guest, agent_call).await?;

@@ -190,10 +190,18 @@ impl CapabilityInstance {
         let key = call.key.unwrap_or_default();
         let call_path = &mut self.instance.data_mut().call_path;
         call_path.serve(call.agent_call, key);
+        // Only the list of tools is known to leave no state in the instance.
+        if call.function.name != "list-tools" {
+            call_path.journal().subject().shared.slot.pin();
+        }
         let outcome = self
             .instance
             .call(call.function, call.number, call.args)
             .await;
+        let call_path = &mut self.instance.data_mut().call_path;
+        // The calls of a capability end before the call that they serve.
+        let closed = call_path.close(outcome.is_ok()).await;
+        let outcome = closed.map_err(ProviderFailure::Ended).and(outcome);
         outcome.map_err(|failure| match self.blame.assign(failure) {
             // The message goes into the caller's record, where the trap alone would not explain the
             // failure.

@@ -7,9 +7,9 @@
 //! new request, which the policy checks too.
 
 use crate::journal::Journal;
-use crate::provider::SendableSecrets;
 use crate::provider::secrets::hide;
-use crate::quota::{Quota, QuotaShare, Quotas};
+use crate::provider::{GuestContext, SendableSecrets};
+use crate::quota::{QuotaShare, Quotas};
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http::HeaderValue;
@@ -64,14 +64,27 @@ const IDEMPOTENCY_KEY: http::HeaderName = http::HeaderName::from_static("idempot
 
 type Connection = Box<dyn Future<Output = Result<(), Error>> + Send>;
 
-impl WasiHttpHooks for Dialler {
-    fn send_request(
-        &mut self,
-        mut request: http::Request<WasiBody>,
-        options: Option<RequestOptions>,
-        _sent: Connection,
-    ) -> Box<dyn Future<Output = Result<(http::Response<WasiBody>, Connection), Error>> + Send>
-    {
+impl Dialler {
+    pub(super) fn new(guest: &GuestContext, key: Option<Digest>) -> Self {
+        Self {
+            key,
+            network: guest.journal.system().network.clone(),
+            agent: guest.journal.subject().agent.clone(),
+            quotas: guest.host.quotas.clone(),
+            journal: guest.journal.clone(),
+            grants: guest.grants.clone(),
+            secrets: guest.host.secrets.clone(),
+        }
+    }
+
+    /// Adds the idempotency key and the credentials. Returns the credentials that the response must not show.
+    ///
+    /// # Errors
+    /// The guest may not send a credential with this request.
+    pub(super) fn prepare(
+        &self,
+        request: &mut http::Request<WasiBody>,
+    ) -> Result<Vec<Bytes>, String> {
         // The key is the same in every attempt. A key that the guest sets itself is kept. Requests
         // that only read need no key.
         if let Some(key) = self.key.filter(|_| !request.method().is_safe())
@@ -82,26 +95,55 @@ impl WasiHttpHooks for Dialler {
                 .entry(IDEMPOTENCY_KEY)
                 .or_insert(value);
         }
-        let sent = match self.secrets.reveal(&mut request, &self.grants) {
-            Ok(sent) => sent,
+        let revealed = self.secrets.reveal(request, &self.grants);
+        revealed
+            .inspect_err(|why| tracing::warn!(agent = self.agent, "a request was not sent: {why}"))
+    }
+
+    /// Sends a prepared request over a connection that has the descriptor `connection`. The response hides `secrets`.
+    pub(super) fn send(
+        &self,
+        request: http::Request<WasiBody>,
+        options: RequestOptions,
+        (connection, secrets): (QuotaShare, Vec<Bytes>),
+    ) -> impl Future<Output = Result<(http::Response<WasiBody>, Connection), Error>> + Send + use<>
+    {
+        let (network, lookups, agent) = (
+            self.network.clone(),
+            self.quotas.lookups.clone(),
+            self.agent.clone(),
+        );
+        async move {
+            let lookup = tokio::time::timeout(CONNECT_TIMEOUT, lookups.wait_for_one(&agent)).await;
+            let lookup = lookup.map_err(|_| Error::ConnectionLimitReached)?;
+            let (response, connection) =
+                send(network, request, options, (lookup, connection)).await?;
+            Ok((hide(response, secrets), connection))
+        }
+    }
+}
+
+impl WasiHttpHooks for Dialler {
+    fn send_request(
+        &mut self,
+        mut request: http::Request<WasiBody>,
+        options: Option<RequestOptions>,
+        _sent: Connection,
+    ) -> Box<dyn Future<Output = Result<(http::Response<WasiBody>, Connection), Error>> + Send>
+    {
+        let secrets = match self.prepare(&mut request) {
+            Ok(secrets) => secrets,
             Err(why) => {
-                tracing::warn!(agent = self.agent, "a request was not sent: {why}");
                 // The HTTP client of the SDKs knows this text.
                 let denied = Error::InternalError(Some(format!("denied: {why}")));
                 return Box::new(std::future::ready(Err(denied)));
             }
         };
         let request = request.map(|body| delay_until_recorded(body, self.journal.clone()));
-        let take = |quota: &Quota| quota.take(&self.agent, 1).ok();
-        let Some(share) = take(&self.quotas.lookups).zip(take(&self.quotas.descriptors)) else {
+        let Ok(connection) = self.quotas.descriptors.take(&self.agent, 1) else {
             return Box::new(std::future::ready(Err(Error::ConnectionLimitReached)));
         };
-        let network = self.network.clone();
-        let response = send(network, request, options.unwrap_or_default(), share);
-        Box::new(async move {
-            let (response, connection) = response.await?;
-            Ok((hide(response, sent), connection))
-        })
+        Box::new(self.send(request, options.unwrap_or_default(), (connection, secrets)))
     }
 
     fn p2_outgoing_body_buffer_chunks(&mut self) -> usize {

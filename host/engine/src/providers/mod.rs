@@ -4,6 +4,7 @@ mod base;
 mod component;
 mod dial;
 mod instance;
+mod request;
 mod stub;
 mod tools;
 mod wasi;
@@ -25,6 +26,7 @@ pub fn host_providers(wasm: &WasmEngine) -> HostProviders {
     HostProviders {
         base: Arc::new(BaseWorld::new(wasm)),
         wasi: Arc::new(WasiBridge::new(wasm)),
+        requests: Arc::new(request::provider()),
         capabilities: Vec::new(),
         quotas: wasm.quotas().clone(),
         secrets: SendableSecrets::default(),

@@ -1,6 +1,7 @@
 //! Stubs of a test as a provider. They answer the calls that they have an answer for, and pass the
 //! other calls on to the real provider, if the test allows that.
 
+use crate::gate::Gate;
 use crate::interface::Interface;
 use crate::provider::{
     Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
@@ -51,6 +52,7 @@ pub fn with_stubs(
     let stubbed_host = HostProviders {
         base: stubbed(Some(host.base.clone())),
         wasi: stubbed(Some(host.wasi.clone())),
+        requests: stubbed(Some(host.requests.clone())),
         ..HostProviders::clone(host)
     };
     let mut all: Capabilities = capabilities
@@ -89,6 +91,10 @@ impl ProviderFactory for StubbedProvider {
     fn has_own_deadline(&self, args: &[Value]) -> bool {
         let real = self.real.as_ref();
         real.is_some_and(|real| real.has_own_deadline(args))
+    }
+
+    fn gate(&self, args: &[Value]) -> Option<Gate> {
+        self.real.as_ref()?.gate(args)
     }
 
     fn identity(&self) -> ProviderIdentity {

@@ -4,6 +4,7 @@
 //! an MCP server. The tool `pay` of the server `bank` is `bank/pay` for agents.
 
 use crate::abort::AbortReason;
+use crate::gate::Gate;
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
 use crate::json_text::inexact_number;
 use crate::provider::{
@@ -21,7 +22,7 @@ use manes_policy::grants::{EffectClaims, Rule};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The contract.
 const WIT: &str = include_str!("../../../../wit/tools/tools.wit");
@@ -68,6 +69,11 @@ impl ToolCapability {
             servers: Arc::new(servers),
         })
     }
+
+    /// The server of the tool that the arguments of a call name.
+    fn server(&self, args: &[Value]) -> Option<&Arc<dyn ProviderFactory>> {
+        self.servers.get(args.first()?.as_str()?.split_once('/')?.0)
+    }
 }
 
 impl ProviderFactory for ToolCapability {
@@ -103,8 +109,7 @@ impl ProviderFactory for ToolCapability {
         let instance: Box<dyn Provider> = Box::new(ToolInstance {
             guest: guest.clone(),
             servers: self.servers.clone(),
-            instances: BTreeMap::new(),
-            tools: BTreeMap::new(),
+            used: Arc::default(),
         });
         Box::pin(ready(Ok(instance)))
     }
@@ -114,21 +119,27 @@ impl ProviderFactory for ToolCapability {
     }
 
     fn has_own_deadline(&self, args: &[Value]) -> bool {
-        let name = args.first().and_then(Value::as_str).unwrap_or_default();
-        let server = name.split_once('/');
-        let server = server.and_then(|(server, _)| self.servers.get(server));
-        server.is_some_and(|server| server.has_own_deadline(args))
+        self.server(args)
+            .is_some_and(|server| server.has_own_deadline(args))
+    }
+
+    fn gate(&self, args: &[Value]) -> Option<Gate> {
+        self.server(args)?.gate(args)
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct ToolInstance {
     guest: GuestContext,
     servers: Arc<BTreeMap<String, Arc<dyn ProviderFactory>>>,
-    /// The servers that earlier calls used.
-    instances: BTreeMap<String, Box<dyn Provider>>,
-    /// The tools of servers that were already asked.
-    tools: BTreeMap<String, Vec<Value>>,
+    /// The servers that earlier calls used. Calls that cannot share a server get it in the order of their starts.
+    used: Arc<Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<UsedServer>>>>>,
+}
+
+#[derive(Debug, Default)]
+struct UsedServer {
+    instance: Option<Box<dyn Provider>>,
+    tools: Option<Arc<[Value]>>,
 }
 
 /// A tool in the answer of a server.
@@ -161,11 +172,11 @@ fn defect(failure: &ProviderFailure) -> Option<&str> {
 }
 
 impl ToolInstance {
-    async fn answer(&mut self, call: ProviderCall<'_>) -> ProviderAnswer {
-        match call.args.as_slice() {
+    async fn answer(&self, mut call: ProviderCall<'_>) -> ProviderAnswer {
+        match std::mem::take(&mut call.args).as_slice() {
             [] => self.available(call).await.map(Some).into(),
             [Value::String(name), Value::String(arguments)] => {
-                let answer = self.call_tool(&call, name, arguments).await;
+                let answer = self.call_tool(call, name, arguments).await;
                 answer.unwrap_or_else(|failure| Err(failure).into())
             }
             _ => Err(ProviderFailure::Trap(
@@ -176,7 +187,7 @@ impl ToolInstance {
     }
 
     /// All tools for which the agent has a rule.
-    async fn available(&mut self, call: ProviderCall<'_>) -> Result<Value, ProviderFailure> {
+    async fn available(&self, call: ProviderCall<'_>) -> Result<Value, ProviderFailure> {
         let grants = self.guest.grants.clone();
         let servers: Vec<String> = self.servers.keys().cloned().collect();
         let mut available = Vec::new();
@@ -188,8 +199,9 @@ impl ToolInstance {
             if !grants.tools.iter().any(may_match) {
                 continue;
             }
-            let tools = self.tools(&server, &call).await?;
-            for mut tool in tools {
+            let used = self.used(&server);
+            let tools = self.tools(&server, &mut *used.lock().await, &call).await?;
+            for mut tool in tools.iter().cloned() {
                 let name = format!("{server}/{}", tool_name(&tool));
                 let Value::Record(fields) = &mut tool else {
                     continue;
@@ -206,27 +218,53 @@ impl ToolInstance {
         Ok(Value::List(available))
     }
 
+    fn used(&self, server: &str) -> Arc<tokio::sync::Mutex<UsedServer>> {
+        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        used.entry(server.to_owned()).or_default().clone()
+    }
+
+    /// The instance of a server. The first call that needs it creates it.
+    async fn instance<'a>(
+        &self,
+        server: &str,
+        used: &'a mut UsedServer,
+        agent_call: u64,
+    ) -> Result<&'a mut Box<dyn Provider>, ProviderFailure> {
+        let missing = || ProviderFailure::Trap(format!("there is no server {server}"));
+        if used.instance.is_none() {
+            let factory = self.servers.get(server).ok_or_else(missing)?;
+            used.instance = Some(factory.instantiate(&self.guest, agent_call).await?);
+        }
+        used.instance.as_mut().ok_or_else(missing)
+    }
+
     /// The tools of one server.
     async fn tools(
-        &mut self,
+        &self,
         server: &str,
+        used: &mut UsedServer,
         call: &ProviderCall<'_>,
-    ) -> Result<Vec<Value>, ProviderFailure> {
-        if let Some(tools) = self.tools.get(server) {
+    ) -> Result<Arc<[Value]>, ProviderFailure> {
+        if let Some(tools) = &used.tools {
             return Ok(tools.clone());
         }
-        let answer = self.serve(server, call, "list-tools", Vec::new()).await?;
-        let tools = match answer.outcome? {
+        let instance = self.instance(server, used, call.agent_call).await?;
+        let listing = ProviderCall {
+            function: &FunctionId::new(TOOLBOX, "list-tools"),
+            pass: None,
+            args: Vec::new(),
+            ..*call
+        };
+        let tools = match instance.call(listing).await.outcome? {
             Some(Value::List(tools)) => tools,
             _ => Vec::new(),
         };
-        self.tools.insert(server.to_owned(), tools.clone());
-        Ok(tools)
+        Ok(used.tools.insert(tools.into()).clone())
     }
 
     async fn call_tool(
-        &mut self,
-        call: &ProviderCall<'_>,
+        &self,
+        call: ProviderCall<'_>,
         name: &str,
         arguments: &str,
     ) -> Result<ProviderAnswer, ProviderFailure> {
@@ -237,7 +275,9 @@ impl ToolInstance {
             let message = format!("no server {server:?} has tools; servers: {known}");
             return Ok(error("unavailable", message));
         }
-        let tools = self.tools(server, call).await?;
+        let used = self.used(server);
+        let mut used = used.lock().await;
+        let tools = self.tools(server, &mut used, &call).await?;
         let Some(description) = tools.iter().find(|known| tool_name(known) == tool) else {
             let known: Vec<&str> = tools.iter().map(tool_name).collect();
             let message = format!("{server} has no tool {tool}; tools: {}", known.join(", "));
@@ -250,22 +290,37 @@ impl ToolInstance {
         };
         let key = call.key.unwrap_or_default().to_string();
         let args = [tool.to_owned(), arguments, key].map(Value::String);
-        let effects = self.guest.journal.subject().effects.get();
+        let agent_call = call.agent_call;
+        let effects = || self.guest.journal.subject().effects.of(agent_call);
+        let effects_before = effects();
         // The host does not see what native code has done.
         let is_component =
             |server: &Arc<dyn ProviderFactory>| server.identity().component.is_some();
         let is_component = self.servers.get(server).is_some_and(is_component);
-        let served = self.serve(server, call, "call-tool", args.into()).await;
-        let mut answer = served.unwrap_or_else(|failure| Err(failure).into());
+        let served = ProviderCall {
+            function: &FunctionId::new(TOOLBOX, "call-tool"),
+            args: args.into(),
+            ..call
+        };
+        let mut answer = match self.instance(server, &mut used, agent_call).await {
+            Ok(instance) => match instance.share() {
+                Some(mut shared) => {
+                    drop(used);
+                    return Ok(shared.call(served).await);
+                }
+                None => instance.call(served).await,
+            },
+            Err(failure) => Err(failure).into(),
+        };
         match &answer.outcome {
             // After an effect, an error would be wrong: the model might call the tool again.
             Err(failure)
                 if is_component
-                    && self.guest.journal.subject().effects.get() == effects
+                    && effects() == effects_before
                     && let Some(why) = defect(failure) =>
             {
                 // An instance cannot be entered after a trap.
-                self.instances.remove(server);
+                used.instance = None;
                 let crashed = error("failed", format!("the tool {name} has crashed: {why}"));
                 answer.outcome = crashed.outcome;
             }
@@ -276,39 +331,15 @@ impl ToolInstance {
         }
         Ok(answer)
     }
-
-    /// Calls a function of a server.
-    async fn serve(
-        &mut self,
-        server: &str,
-        call: &ProviderCall<'_>,
-        function: &str,
-        args: Vec<Value>,
-    ) -> Result<ProviderAnswer, ProviderFailure> {
-        let missing = || ProviderFailure::Trap(format!("there is no server {server}"));
-        if !self.instances.contains_key(server) {
-            let factory = self.servers.get(server).ok_or_else(missing)?;
-            let instance = factory.instantiate(&self.guest, call.agent_call).await?;
-            self.instances.insert(server.to_owned(), instance);
-        }
-        let function = FunctionId::new(TOOLBOX, function);
-        let instance = self.instances.get_mut(server).ok_or_else(missing)?;
-        let served = ProviderCall {
-            function: &function,
-            number: call.number,
-            agent_call: call.agent_call,
-            key: call.key,
-            effect: call.effect,
-            allowance: call.allowance,
-            args,
-        };
-        Ok(instance.call(served).await)
-    }
 }
 
 impl Provider for ToolInstance {
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         Box::pin(self.answer(call))
+    }
+
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        Some(Box::new(self.clone()))
     }
 }
 

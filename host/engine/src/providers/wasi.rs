@@ -151,6 +151,7 @@ impl WasiBridge {
             .as_ref()
             .map_err(|error| fault(error.to_string()))?;
         let state = WasiState::new(guest, self.wasm.quotas())?;
+        guest.journal.subject().shared.slot.add_instance();
         let mut store = Store::new(self.wasm.engine(), state);
         // The bridge itself only copies data, and the limits of each call bound the amount.
         store.set_fuel(u64::MAX)?;
@@ -363,15 +364,7 @@ impl WasiState {
             ctx: builder.build(),
             http,
             table: ResourceTable::new(),
-            dialler: Dialler {
-                key: None,
-                network: system.network.clone(),
-                agent,
-                quotas: quotas.clone(),
-                journal: journal.clone(),
-                grants: grants.clone(),
-                secrets: guest.host.secrets.clone(),
-            },
+            dialler: Dialler::new(guest, None),
             files: HashMap::new(),
             _directories: directories,
         })

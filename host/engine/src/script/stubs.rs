@@ -6,7 +6,7 @@ use crate::provider::{BASE, ProviderCall, WASI};
 use manes_format::ids::ActivationId;
 use manes_format::value::{Handle, Origin, Value};
 use manes_policy::classifier::{
-    DEFAULT_MODEL, Effect, MEMORY, MODELS, PEERS, PROOFS, SCHEDULES, TASKS, TOOLS,
+    DEFAULT_MODEL, Effect, MEMORY, MODELS, PEERS, PROOFS, REQUESTS, SCHEDULES, TASKS, TOOLS,
 };
 use manes_policy::function::FunctionId;
 use manes_policy::host_package::HostPackage;
@@ -84,6 +84,7 @@ fn is_outside_write(provider: &str, call: &ProviderCall<'_>) -> bool {
     call.effect == Effect::Write
         && (provider != WASI
             || interface.starts_with("wasi:http/")
+            || interface.starts_with(REQUESTS)
             || interface.starts_with("wasi:sockets/"))
 }
 
@@ -288,7 +289,8 @@ impl StubState {
     /// functions.
     fn is_live(&self, agent: &str, function: &FunctionId) -> bool {
         let wasi = |function: &FunctionId| {
-            function.interface.starts_with("wasi:") && !is_ambient(function)
+            (function.interface.starts_with("wasi:") && !is_ambient(function))
+                || function.unversioned() == REQUESTS
         };
         let spoken = self
             .lines

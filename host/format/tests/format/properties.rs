@@ -314,7 +314,7 @@ prop_compose! {
             target: text(6),
             tokens: number(15), cost: number(16),
             arguments: digests[7].map(Digest), until_ns: number(17), origin: flow.map(FlowId),
-            task: digests[8].map(EventKey),
+            task: digests[8].map(EventKey), thread: flow.map(manes_format::ids::ThreadId), started: number(16),
         }
     }
 }

@@ -20,6 +20,7 @@
 
 mod authority;
 mod call;
+mod calls;
 mod cli;
 mod clocks;
 mod facts;
@@ -44,6 +45,7 @@ mod coverage;
 mod script;
 
 pub(crate) use authority::{UrlHost, host_of, port_of};
+pub use calls::{REQUESTS, url_parts};
 pub use facts::{CallFacts, Classification, Effect, FileAccess};
 pub(crate) use facts::{excerpt, origin};
 pub use handle::{HandleFacts, RequestFacts, RequestPart};

@@ -4,7 +4,9 @@
 use super::call::{ClassifiedCall, HandleUpdate, KnownHandles};
 use super::facts::{CallFacts, Classification, Effect};
 use super::handle::HandleFacts;
-use super::{cli, clocks, filesystem, http, io, manes, memory, random, sockets, tasks, tools};
+use super::{
+    calls, cli, clocks, filesystem, http, io, manes, memory, random, sockets, tasks, tools,
+};
 use crate::function::{FunctionId, unversioned};
 use crate::host_package::HostPackage;
 use manes_format::value::{Handle, Value};
@@ -195,6 +197,7 @@ fn rules(package: HostPackage) -> PackageRules {
     };
     match package {
         HostPackage::Agent => rules(manes::classify, no_updates),
+        HostPackage::Calls => rules(calls::classify, no_updates),
         HostPackage::Cli => rules(cli::classify, cli::handle_updates),
         HostPackage::Clocks => rules(clocks::classify, no_updates),
         HostPackage::Filesystem => rules(filesystem::classify, filesystem::handle_updates),

@@ -230,6 +230,7 @@ fn native_grant_hint(text: &str) -> Option<&'static str> {
         }
         HostPackage::Sockets => "sockets are not available",
         HostPackage::Agent
+        | HostPackage::Calls
         | HostPackage::Cli
         | HostPackage::Clocks
         | HostPackage::Io

@@ -132,6 +132,20 @@ impl Grants {
         }
     }
 
+    /// Whether the agent may change an entry of the memory that attempts of other flows can change too.
+    #[must_use]
+    pub fn may_change_shared_memory(&self) -> bool {
+        self.memory.iter().any(|rule| {
+            let allows = |access| {
+                let (key, value) = (rule.name().to_owned(), None);
+                let facts = CallFacts::Memory { key, access, value };
+                self.decide_facts(&facts, &Evidence::default()).is_allowed()
+            };
+            let only_reads = allows(FileAccess::Read) && !allows(FileAccess::Write);
+            !only_reads && !rule.name().starts_with("flow/")
+        })
+    }
+
     /// Whether people have to approve some of the agent's calls.
     #[must_use]
     pub fn need_approvals(&self) -> bool {

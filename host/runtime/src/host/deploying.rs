@@ -443,9 +443,6 @@ impl Host {
             config: section.config.clone(),
             providers,
             capabilities,
-            concurrency: section
-                .concurrency
-                .unwrap_or(manes_manifest::CONCURRENCY_DEFAULT),
             attempts: section.attempts,
             hosts: section.hosts,
             leaf,

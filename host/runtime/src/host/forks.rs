@@ -59,6 +59,7 @@ impl Host {
                 earlier: Some(entry.leaf),
                 // The new flow must not change the task of the old one.
                 task: original.task.map(|_| key),
+                thread: original.thread,
                 agent,
                 topic: original.topic.clone(),
                 principal: original.principal.clone(),

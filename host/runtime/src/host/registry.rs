@@ -106,7 +106,7 @@ pub(super) struct DeploymentSettings {
     subscribe: Vec<Pattern>,
     limits: manes_engine::limits::Limits,
     config: BTreeMap<String, String>,
-    concurrency: u32,
+    concurrency: Option<u32>,
     attempts: u64,
     hosts: Option<AgentHosts>,
     repeats: Vec<String>,
@@ -120,9 +120,7 @@ impl DeploymentSettings {
             subscribe: section.subscribe.clone(),
             limits: section.limits.clone(),
             config: (*section.config).clone(),
-            concurrency: section
-                .concurrency
-                .unwrap_or(manes_manifest::CONCURRENCY_DEFAULT),
+            concurrency: section.concurrency,
             attempts: section.attempts,
             hosts: section.hosts,
             repeats: Vec::new(),
@@ -136,7 +134,7 @@ impl DeploymentSettings {
             subscribe: Vec::new(),
             limits: section.limits.clone(),
             config: (*section.config).clone(),
-            concurrency: 1,
+            concurrency: Some(1),
             attempts: 1,
             hosts: None,
             repeats: section.repeats.clone(),
@@ -166,7 +164,10 @@ pub(super) fn body(
         grants: grants.clone(),
         limits: section.limits,
         config: section.config,
-        concurrency: section.concurrency,
+        concurrency: section
+            .concurrency
+            .unwrap_or(manes_manifest::CONCURRENCY_DEFAULT),
+        waiting_is_free: section.concurrency.is_none(),
         attempts: section.attempts,
         hosts: section.hosts,
         repeats: section.repeats,

@@ -16,7 +16,7 @@ use crate::workers::{self, LeaderError, WorkerEvent};
 use manes_api::TextChunk;
 use manes_engine::engine::LoadError;
 use manes_engine::engine::{EngineError, WasmEngine};
-use manes_engine::event::{Event, EventContent};
+use manes_engine::event::{Event, EventContent, EventThread};
 use manes_engine::interface::WitError;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
 use manes_engine::providers::host_providers;
@@ -480,6 +480,7 @@ impl Host {
             not_before_ns: None,
             original: None,
             task: None,
+            thread: EventThread::named_by(&content).map(|thread| thread.id),
             content,
         };
         // Runs in its own task: a client that disconnects between the append and the bookkeeping

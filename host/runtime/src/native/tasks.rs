@@ -189,8 +189,10 @@ impl TaskInstance {
                 .then(|| now.saturating_add(draft.delay_ms * 1_000_000)),
             content: draft.content,
             task: Some(task),
+            thread: None,
             original: None,
-        };
+        }
+        .in_thread(attempt.thread.as_ref());
         let envelope = Envelope {
             activation: Some(attempt.activation),
             ..event.envelope(Some(self.journal.start()))

@@ -16,31 +16,47 @@ const LEFT_OUT_BYTES_MIN: usize = 64;
 
 /// Reads the arguments of the calls of one attempt, in order.
 #[derive(Debug, Default)]
-pub(super) struct ArgumentReader(CallHistory);
+pub(super) struct ArgumentReader {
+    history: CallHistory,
+    /// The id of the last started call. Only the first record of such a call counts with its arguments.
+    last_started: u64,
+}
 
 impl ArgumentReader {
     /// The arguments in this record. `None` if it has no arguments, or if they cannot be read.
     pub(super) fn read(&mut self, entry: &Entry, body: &CallBody) -> Option<Json> {
         let envelope = &entry.envelope;
         let whole = || Some(Item::decode(body.args.as_ref()?).ok()?.to_json());
-        if envelope.parent.is_some() || envelope.effect == Some(Effect::Local.as_u64()) {
+        if envelope.parent.is_some() {
             return whole();
         }
+        if envelope.effect == Some(Effect::Local.as_u64()) {
+            if let Some(id) = envelope.started {
+                self.history.take_started(id);
+            }
+            return whole();
+        }
+        let is_first = envelope.started.is_none_or(|id| id > self.last_started);
+        self.last_started = self.last_started.max(envelope.started.unwrap_or_default());
         let function = envelope.function.as_deref().unwrap_or_default();
         let json = match &body.edits {
-            Some(edits) => self.0.expand(function, edits).ok().and_then(|expanded| {
-                self.0.add_args(function, &expanded.args);
-                without_repeated(&expanded).ok()
-            }),
+            Some(edits) => self
+                .history
+                .expand(function, edits)
+                .ok()
+                .and_then(|expanded| {
+                    self.history.add_args(function, &expanded.args);
+                    without_repeated(&expanded).ok()
+                }),
             None => {
-                if let Some(args) = &body.args {
-                    self.0.add_args(function, args);
+                if let Some(args) = body.args.as_ref().filter(|_| is_first) {
+                    self.history.add_args(function, args);
                 }
                 whole()
             }
         };
         if let Some(outcome) = &body.outcome {
-            self.0.add_outcome(outcome);
+            self.history.add_outcome_of(envelope.started, outcome);
         }
         json
     }

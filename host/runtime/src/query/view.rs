@@ -308,6 +308,10 @@ fn event(entry: &Entry, about: &EventIndex<'_>, begin: u64) -> EventView {
         bytes: parsed
             .as_ref()
             .map_or(0, |event| event.content.data.len() as u64),
+        thread: parsed
+            .as_ref()
+            .and_then(Event::thread)
+            .map(|thread| thread.name),
         data: parsed.and_then(|event| match event.content.data {
             EventData::Text(text) => Some(text),
             EventData::Bytes(_) => None,

@@ -1,7 +1,6 @@
 //! Creates the records that close an attempt when no attempt runs: its host crashed, or its flow
 //! was cancelled before it started.
 
-use super::task::RESUMES_MAX;
 use crate::activation::{HostContext, next_step};
 use crate::open_activations::OpenActivation;
 use crate::prior_attempts::UncountedAttempts;
@@ -14,6 +13,9 @@ use manes_format::record::{EndStatus, Envelope, Record, RecordKind};
 use manes_ledger::{Entry, LedgerError};
 use std::collections::HashMap;
 
+/// Maximum number of times that an attempt is resumed. An attempt that crashes its host each time
+/// must not do so forever.
+pub(super) const RESUMES_MAX: u64 = 3;
 /// Number of records after which an append is complete.
 const PIECE_RECORDS: usize = 1_024;
 

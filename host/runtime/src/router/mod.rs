@@ -4,6 +4,7 @@
 //! the records, so a restarted host gets the same state as the last one. The queues hold positions
 //! in the ledger, never content.
 
+mod agent;
 mod closing;
 mod command;
 mod flows;

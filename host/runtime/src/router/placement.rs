@@ -3,10 +3,10 @@
 //! An attempt runs on this host while it has idle cores, because that needs no network. After that, it
 //! runs on the host with the fewest attempts per core.
 
-use super::task::ATTEMPTS_AT_ONCE;
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use crate::workers::{AttemptId, AttemptOrder, WorkerHandle, WorkerOrder};
 use manes_engine::deploy::Deployment;
+use manes_engine::slots::SLOTS_SHARED;
 use manes_format::ids::{ActivationId, Digest};
 use std::collections::{BTreeMap, HashMap};
 use std::num::NonZero;
@@ -27,7 +27,7 @@ pub(super) enum AttemptPlace {
 pub(super) struct Workers {
     by_id: BTreeMap<u64, WorkerState>,
     /// Number of cores of this host.
-    own_cores: u32,
+    pub(super) own_cores: u32,
 }
 
 #[derive(Debug)]
@@ -54,7 +54,7 @@ impl WorkerState {
     }
 
     fn has_room(&self) -> bool {
-        !self.is_leaving && self.running() < ATTEMPTS_AT_ONCE
+        !self.is_leaving && self.running() < SLOTS_SHARED
     }
 }
 
@@ -131,16 +131,15 @@ impl Workers {
         self.by_id.values().any(WorkerState::has_room)
     }
 
-    /// Chooses the host for the next attempt of a deployment. `here` attempts are running on this host,
-    /// which has room for `here_max`. `None` if no host has room.
+    /// Chooses the host for the next attempt of a deployment. `here` attempts have a slot of this host.
+    /// `None` if no host has room.
     ///
     /// Asks workers with little work to prepare the deployment, if they do not know it yet.
     pub(super) fn choose(
         &mut self,
-        (here, here_max): (u32, u32),
+        (here, has_room_here): (u32, bool),
         deployment: &Arc<Deployment>,
     ) -> Option<AttemptPlace> {
-        let has_room_here = here < here_max;
         if has_room_here && (here < self.own_cores || self.by_id.is_empty()) {
             return Some(AttemptPlace::ThisHost);
         }

@@ -2,7 +2,7 @@
 //! others are read from the ledger when there is room, so a backlog uses disk space of the ledger
 //! and not memory of the host. This module does no I/O.
 
-use super::routes::handles;
+use super::routes::{handles, line_of};
 use crate::open_activations::QueuedEvent;
 use manes_format::ids::EventKey;
 use manes_format::record::RecordKind;
@@ -11,8 +11,7 @@ use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// Number of positions in memory for each agent. This is far more than the number of attempts that
-/// an agent can run at a time, and all attempts start near the front.
+/// Number of positions in memory for each agent.
 const WINDOW: usize = 1024;
 
 /// The events that an agent has not started to handle.
@@ -153,10 +152,13 @@ impl EventQueue {
     }
 
     /// True if the agent was subscribed to this event when it was recorded, and the event was not
-    /// delayed.
+    /// delayed and does not wait in the line of a thread.
     fn took(&self, agent: &str, entry: &Entry) -> bool {
         let envelope = &entry.envelope;
-        if envelope.kind() != RecordKind::Event || envelope.not_before_ns.is_some() {
+        if envelope.kind() != RecordKind::Event
+            || envelope.not_before_ns.is_some()
+            || line_of(envelope).is_some()
+        {
             return false;
         }
         let then = self

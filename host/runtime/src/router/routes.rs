@@ -150,3 +150,8 @@ impl FromIterator<(String, Vec<Pattern>)> for Routes {
         }
     }
 }
+
+/// The thread in whose line an event waits. An event of a task does not wait, because the first in the line may wait for it.
+pub(super) fn line_of(event: &Envelope) -> Option<manes_format::ids::ThreadId> {
+    event.thread.filter(|_| event.task.is_none())
+}

@@ -30,14 +30,14 @@ pub(super) fn take(
     let (RecordKind::Requeue, Some(flow)) = (entry.envelope.kind(), entry.envelope.flow) else {
         return Ok(state.apply(entry));
     };
-    let mut index = None;
+    let mut found = None;
     records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |event| {
         if event.envelope.kind() == RecordKind::Event && Some(event.leaf) == entry.envelope.cause {
-            index = Some(event.index);
+            found = Some((event.index, event.envelope.thread));
         }
     })?;
-    match index {
-        Some(index) => state.requeue(entry, index),
+    match found {
+        Some((index, thread)) => state.requeue(entry, index, thread),
         None => drop(state.apply(entry)),
     }
     Ok(Vec::new())

@@ -1,60 +1,25 @@
 //! The state of the router. It is derived only from the ledger, without a clock, tasks or I/O.
 
+mod attempts;
+mod costs;
+mod events;
+
+use super::agent::{AgentQueue, Concurrency, NextWork};
 use super::flows::OpenFlows;
 use super::queue::EventQueue;
-use super::recent::RecentAttempts;
 use super::routes::Routes;
 use crate::open_activations::{ActivationPhase, OpenActivation, OpenActivations, QueuedEvent};
-use manes_engine::bodies::WaitBody;
 use manes_engine::deploy::{DeploymentBody, REMOVED, WAITING};
 use manes_engine::flow_events::FlowEvents;
-use manes_engine::limits::HOPS_MAX;
 use manes_engine::spending::SharedSpending;
 use manes_engine::tasks::SharedTasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, LedgerId};
-use manes_format::next_step::NextStep;
-use manes_format::record::{AnswerStatus, CallStatus, EndStatus, Envelope, RecordKind};
+use manes_format::record::{Envelope, RecordKind};
 use manes_ledger::Entry;
-use manes_policy::budget::{Amounts, Charge};
-use manes_policy::topic::{Pattern, Topic};
+use manes_policy::topic::Pattern;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashSet, VecDeque};
-
-/// Routing state of an agent.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct AgentQueue {
-    /// Leaf hash of the deployment record.
-    pub deployment: Digest,
-    /// False while the agent waits for a capability, or after it was removed.
-    pub is_active: bool,
-    /// True if the agent starts no new activations.
-    pub paused: bool,
-    /// Maximum number of attempts at the same time.
-    pub concurrency: u32,
-    /// Maximum number of attempts for one event.
-    pub attempts: u64,
-    /// Maximum number of events that may wait for the agent.
-    pub queue_max: u64,
-    /// Events for the agent that have not started.
-    pub queue: EventQueue,
-    /// Activations that can start now: delayed events whose time has come, and retries.
-    ready: VecDeque<ActivationId>,
-    /// Number of running attempts.
-    pub running: u32,
-    /// The last attempts.
-    pub recent: RecentAttempts,
-    /// True if the agent is in [`RouterState::busy`].
-    is_listed: bool,
-}
-
-impl AgentQueue {
-    /// Number of queued activations.
-    #[must_use]
-    pub fn queued(&self) -> u64 {
-        self.queue.len() + self.ready.len() as u64
-    }
-}
 
 /// An action that the router takes because of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,14 +54,6 @@ pub struct FullQueue {
     pub waiting: u64,
     /// Maximum number of events that may wait for the agent.
     pub queue_max: u64,
-}
-
-/// The next work of an agent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NextWork {
-    First(QueuedEvent),
-    /// An existing activation.
-    Known(ActivationId),
 }
 
 /// An event without subscribers, as its unrouted record describes it.
@@ -346,167 +303,19 @@ impl RouterState {
         let agent = self
             .agents
             .entry(name.to_owned())
-            .or_insert_with(|| AgentQueue {
-                deployment: entry.leaf,
-                is_active: false,
-                paused: false,
-                concurrency: 1,
-                attempts: 1,
-                queue_max: 0,
-                queue: EventQueue::default(),
-                ready: VecDeque::new(),
-                running: 0,
-                recent: RecentAttempts::default(),
-                is_listed: false,
-            });
+            .or_insert_with(|| AgentQueue::new(entry.leaf));
         agent.is_active = status != Some(WAITING) && status != Some(REMOVED);
         agent.queue.subscribe(entry.index, self.routes.of(name));
         // Queued events of a removed agent stay with its name, for the next agent with this name.
         if status != Some(REMOVED) {
             agent.deployment = entry.leaf;
-            agent.concurrency = body.concurrency;
+            agent.concurrency = Concurrency::of(&body);
             agent.attempts = body.attempts;
             agent.queue_max = body.limits.queue_max;
         }
         // The new queue limit may be lower.
         self.is_crowded = true;
         self.mark_busy(name);
-    }
-
-    fn event(&mut self, entry: &Entry) -> Vec<RouterAction> {
-        let envelope = &entry.envelope;
-        let (Some(flow), Some(key)) = (envelope.flow, envelope.event) else {
-            return Vec::new();
-        };
-        if envelope.cause.is_none() {
-            self.flows.begin(flow, entry.index);
-        }
-        let topic = envelope.topic.clone().unwrap_or_default();
-        let takers = self.routes.takers(envelope);
-        let task = envelope.task;
-        let owner = envelope.activation.filter(|_| task == Some(key));
-        if let (Some(task), Some(owner)) = (task, owner) {
-            self.tasks
-                .with(|tasks| tasks.start(task, owner, envelope.time_ns));
-            self.count_emitted(flow, owner, 1, envelope.time_ns);
-        }
-        // Attempts of this host count the events that they emit themselves.
-        if self.is_reading_history || envelope.cause.is_none() {
-            self.flows.count_event(flow);
-        }
-        if takers.is_empty() && envelope.origin.is_some() {
-            // The copy only tells with which event the original flow began.
-            self.flows.add(flow, 0);
-            return Vec::new();
-        }
-        if takers.is_empty() {
-            let event = UnroutedEvent {
-                leaf: entry.leaf,
-                flow: Some(flow),
-                event: Some(key),
-                topic: topic.clone(),
-            };
-            let is_too_far = envelope.hops.unwrap_or_default() > HOPS_MAX;
-            let is_addressed = envelope.agent.is_some();
-            match task {
-                Some(_) if owner.is_some() => self.close_task(task, entry.index, true),
-                Some(task) if is_too_far || is_addressed => {
-                    self.tasks.with(|tasks| tasks.fail(&task, entry.index));
-                }
-                _ => {}
-            }
-            if is_too_far {
-                return self.without_subscribers(
-                    flow,
-                    key,
-                    event,
-                    format!("more than {HOPS_MAX} hops"),
-                );
-            }
-            let is_result = topic
-                .parse::<Topic>()
-                .is_ok_and(|t| self.results.iter().any(|p| p.matches(&t)));
-            let is_of_task = task.is_some() && owner.is_none();
-            if let Some(task) = task.filter(|_| is_of_task && !is_addressed) {
-                self.tasks
-                    .with(|tasks| tasks.add_result(&task, entry.index));
-            }
-            if (is_result || is_of_task) && !is_addressed {
-                // A result event needs no handling. A flow without other work has ended.
-                self.flows.add(flow, 0);
-                return Vec::new();
-            }
-            return self.without_subscribers(flow, key, event, no_subscriber(envelope));
-        }
-        let open = takers.len() as u64;
-        self.flows.add(flow, open);
-        if let Some(task) = task {
-            self.tasks.with(|tasks| tasks.open(&task, open));
-        }
-        self.sweep |= self.is_cancelled(&flow, task);
-        let queued = QueuedEvent {
-            index: entry.index,
-            event: key,
-            flow,
-            task,
-        };
-        for name in takers {
-            match envelope.not_before_ns {
-                Some(until_ns) => {
-                    let id = ActivationId::new(&self.ledger, &name, &key, 0);
-                    self.wait_until(OpenActivation::new(id, name.clone(), queued), until_ns);
-                }
-                None => {
-                    if let Some(agent) = self.agents.get_mut(&name) {
-                        agent.queue.push(queued);
-                        self.has_long_queues |= agent.queue.is_long();
-                    }
-                    self.mark_busy(&name);
-                }
-            }
-            self.is_crowded |= self.is_half_full(&name);
-        }
-        Vec::new()
-    }
-
-    /// Number of events that wait for an agent, including delayed events. Events with a running
-    /// attempt do not count.
-    fn waiting(&self, name: &str, agent: &AgentQueue) -> u64 {
-        (agent.queue.len() + self.works.of(name)).saturating_sub(agent.running.into())
-    }
-
-    fn is_half_full(&self, name: &str) -> bool {
-        self.agents
-            .get(name)
-            .is_some_and(|agent| self.waiting(name, agent) * 2 >= agent.queue_max)
-    }
-
-    /// Checks again whether any queue is half full.
-    pub fn check_queues(&mut self) {
-        self.is_crowded = self.agents.keys().any(|name| self.is_half_full(name));
-    }
-
-    /// Handles an event without subscribers. The event counts as open work of its flow until its
-    /// unrouted record is in the ledger.
-    fn without_subscribers(
-        &mut self,
-        flow: FlowId,
-        key: EventKey,
-        event: UnroutedEvent,
-        rule: String,
-    ) -> Vec<RouterAction> {
-        // Events of earlier hosts are ignored here. Only the manifest of their start defined
-        // whether an event was a result.
-        if self.is_reading_history {
-            self.flows.add(flow, 0);
-            return Vec::new();
-        }
-        self.flows.add(flow, 1);
-        self.unrouted.insert(key);
-        vec![RouterAction::Unrouted {
-            event: Box::new(event),
-            rule,
-        }]
     }
 
     /// Begins or continues an attempt as soon as its agent can.
@@ -543,12 +352,7 @@ impl RouterState {
             if !is_over.contains(&work.phase) {
                 continue;
             }
-            work.phase = ActivationPhase::Ready;
-            let name = work.agent.clone();
-            if let Some(agent) = self.agents.get_mut(&name) {
-                agent.ready.push_back(id);
-            }
-            self.mark_busy(&name);
+            self.make_ready(&id);
         }
         expired
     }
@@ -561,33 +365,35 @@ impl RouterState {
 
     /// Returns the next work of an agent. Waiting activations come before new events.
     pub fn pop(&mut self, name: &str) -> Option<NextWork> {
-        let agent = self.agents.get_mut(name)?;
-        while let Some(id) = agent.ready.pop_front() {
-            // A cancelled activation is closed elsewhere.
-            if self
-                .works
-                .get(&id)
-                .is_some_and(|work| work.phase == ActivationPhase::Ready)
-            {
-                return Some(NextWork::Known(id));
-            }
+        self.agents.get_mut(name)?.pop(&self.works)
+    }
+
+    /// Lets an activation begin or continue as soon as its agent can, and its thread allows it.
+    fn make_ready(&mut self, id: &ActivationId) {
+        let Some(work) = self.works.get_mut(id) else {
+            return;
+        };
+        let name = work.agent.clone();
+        if let Some(agent) = self.agents.get_mut(&name) {
+            agent.make_ready(work);
         }
-        agent.queue.pop().map(NextWork::First)
+        self.mark_busy(&name);
+    }
+
+    /// Queues a running attempt that no host executes any more.
+    pub fn continue_later(&mut self, id: &ActivationId) {
+        if let Some((flow, task)) = self.works.get(id).map(|work| (work.flow, work.task)) {
+            self.sweep |= self.is_cancelled(&flow, task);
+            self.make_ready(id);
+        }
     }
 
     /// Starts a running attempt again whose host has gone without leaving a record.
     pub fn begin_again(&mut self, id: &ActivationId) {
-        let Some(work) = self.works.get_mut(id) else {
-            return;
-        };
-        work.phase = ActivationPhase::Ready;
-        work.resumed += 1;
-        let (flow, task, name) = (work.flow, work.task, work.agent.clone());
-        self.sweep |= self.is_cancelled(&flow, task);
-        if let Some(agent) = self.agents.get_mut(&name) {
-            agent.ready.push_back(*id);
+        if let Some(work) = self.works.get_mut(id) {
+            work.resumed += 1;
         }
-        self.mark_busy(&name);
+        self.continue_later(id);
     }
 
     /// Creates the activation of an event that was taken from the queue of an agent, right before
@@ -598,257 +404,6 @@ impl RouterState {
         work.phase = ActivationPhase::Running;
         self.works.insert(work);
         id
-    }
-
-    fn started(&mut self, entry: &Entry) {
-        let envelope = &entry.envelope;
-        let (Some(id), Some(event), Some(name)) =
-            (envelope.activation, envelope.event, &envelope.agent)
-        else {
-            return;
-        };
-        if self.works.get(&id).is_none() {
-            // An earlier host took the event from the queue.
-            let queued = self
-                .agents
-                .get_mut(name)
-                .and_then(|agent| agent.queue.take(&event));
-            let Some(queued) = queued else {
-                self.inconsistent_agent.get_or_insert_with(|| name.clone());
-                return;
-            };
-            self.begin_first(name, queued);
-        }
-        if let Some(work) = self.works.get_mut(&id) {
-            work.phase = ActivationPhase::Running;
-            work.attempt = envelope.attempt.unwrap_or(1);
-            work.start = Some(entry.index);
-            work.deployment = envelope.deployment.unwrap_or_default();
-        }
-    }
-
-    fn waits_for_approval(&mut self, entry: &Entry) {
-        let envelope = &entry.envelope;
-        let Some(work) = envelope.activation.and_then(|id| self.works.get_mut(&id)) else {
-            return;
-        };
-        let until_ns = envelope.until_ns.unwrap_or(u64::MAX);
-        work.phase = ActivationPhase::WaitsForApproval {
-            question: entry.leaf,
-            until_ns,
-        };
-        // The attempt has made progress since its host stopped.
-        work.resumed = 0;
-        work.earlier.push(entry.index);
-        self.asking.insert(work.id);
-        self.due.push(Reverse((until_ns, work.index, work.id)));
-        let (flow, task) = (work.flow, work.task);
-        self.sweep |= self.is_cancelled(&flow, task);
-    }
-
-    fn waits_for_tasks(&mut self, entry: &Entry) {
-        let envelope = &entry.envelope;
-        let Some(work) = envelope.activation.and_then(|id| self.works.get_mut(&id)) else {
-            return;
-        };
-        let until_ns = envelope.until_ns.unwrap_or(u64::MAX);
-        work.phase = ActivationPhase::WaitsForTasks { until_ns };
-        // The attempt has made progress since its host stopped.
-        work.resumed = 0;
-        work.earlier.push(entry.index);
-        if envelope.until_ns.is_some() {
-            self.due.push(Reverse((until_ns, work.index, work.id)));
-        }
-        let (id, flow, task) = (work.id, work.flow, work.task);
-        self.sweep |= self.is_cancelled(&flow, task);
-        let body = entry.body.as_deref().and_then(WaitBody::decode);
-        let body = body.unwrap_or_default();
-        if self
-            .tasks
-            .with(|tasks| tasks.wait(id, body.tasks, body.need))
-        {
-            self.tasks_have_ended(&id);
-        }
-    }
-
-    /// Lets an attempt continue whose tasks have ended.
-    fn tasks_have_ended(&mut self, id: &ActivationId) {
-        let is_waiting =
-            |work: &&OpenActivation| matches!(work.phase, ActivationPhase::WaitsForTasks { .. });
-        if let Some(work) = self.works.get(id).filter(is_waiting).cloned() {
-            self.continue_now(work);
-        }
-    }
-
-    /// Ends an activation of a task, or a task whose first event has no subscribers.
-    fn close_task(&mut self, task: Option<EventKey>, position: u64, has_failed: bool) {
-        let close = |task| {
-            self.tasks
-                .with(|tasks| tasks.close(&task, position, has_failed))
-        };
-        if let Some(owner) = task.and_then(close) {
-            self.tasks_have_ended(&owner);
-        }
-    }
-
-    /// Ends an activation for good. The record at `position` tells how.
-    fn finish(&mut self, work: &OpenActivation, position: u64, has_failed: bool) {
-        self.spending
-            .with(|spending| spending.end_activation(work.flow, work.id));
-        self.sweep |= self.tasks.with(|tasks| tasks.end_owner(&work.id));
-        self.close_task(work.task, position, has_failed);
-        self.settle(Some(work.flow));
-    }
-
-    /// Counts the cost of a call that an earlier host recorded. The attempts of this host count theirs
-    /// themselves.
-    fn count_cost(&self, entry: &Entry) {
-        let envelope = &entry.envelope;
-        let cause = envelope.cause.unwrap_or_default();
-        let is_counted =
-            || envelope.target.is_some() || self.spending.with(|spending| spending.is_open(&cause));
-        let work = envelope.activation.and_then(|id| self.works.get(&id));
-        let Some(work) = work.filter(|_| self.is_reading_history && is_counted()) else {
-            return;
-        };
-        let charge = Charge {
-            flow: work.flow,
-            activation: work.id,
-            agent: work.agent.clone(),
-            target: envelope.target.clone().unwrap_or_default(),
-            time_ns: envelope.time_ns,
-        };
-        let amounts = Amounts {
-            // A repeated call counts once. It can cost money again.
-            calls: (envelope.target.is_some() && envelope.earlier.is_none()).into(),
-            events: 0,
-            tokens: envelope.tokens.unwrap_or_default(),
-            cost: envelope.cost.unwrap_or_default(),
-            time_ms: envelope.elapsed_ns.unwrap_or_default() / 1_000_000,
-        };
-        self.spending.with(|spending| match envelope.kind() {
-            RecordKind::Intent => spending.add_intent(entry.leaf, charge, amounts),
-            _ => {
-                let is_unknown = envelope.status == Some(CallStatus::Unknown.number());
-                spending.add_outcome(&cause, charge, (!is_unknown).then_some(amounts));
-            }
-        });
-    }
-
-    /// Counts events that an earlier host recorded.
-    fn count_emitted(&self, flow: FlowId, activation: ActivationId, events: u64, time_ns: u64) {
-        let work = self.works.get(&activation);
-        if let Some(work) = work.filter(|_| self.is_reading_history && events > 0) {
-            let charge = Charge {
-                flow,
-                activation,
-                agent: work.agent.clone(),
-                target: String::new(),
-                time_ns,
-            };
-            let amounts = Amounts {
-                events,
-                ..Amounts::default()
-            };
-            let before = Amounts::default();
-            self.spending
-                .with(|spending| spending.replace(&charge, before, amounts));
-        }
-    }
-
-    fn called(&mut self, entry: &Entry) {
-        let work = entry
-            .envelope
-            .activation
-            .and_then(|id| self.works.get_mut(&id));
-        if let Some(work) = work {
-            work.add_call(entry);
-        }
-    }
-
-    fn ended(&mut self, entry: &Entry) {
-        let envelope = &entry.envelope;
-        let agent = envelope.agent.as_deref();
-        if let Some(agent) = agent.and_then(|name| self.agents.get_mut(name)) {
-            agent.recent.add(entry);
-        }
-        if let (Some(flow), Some(id)) = (envelope.flow, envelope.activation) {
-            let events = envelope.drafts.unwrap_or_default();
-            self.count_emitted(flow, id, events, envelope.time_ns);
-        }
-        let work = envelope.activation.and_then(|id| self.works.remove(&id));
-        let next_step = envelope
-            .next_step
-            .and_then(NextStep::from_number)
-            .unwrap_or(NextStep::Finished);
-        match (work, next_step) {
-            (Some(mut work), NextStep::Retry) => {
-                // Later attempts read the end together with the calls.
-                work.calls.push(entry.index);
-                work.next_attempt();
-                self.sweep |= self.is_cancelled(&work.flow, work.task);
-                self.wait_until(work, envelope.not_before_ns.unwrap_or_default());
-            }
-            // In a cancelled flow, the operator is not asked about unknown outcomes.
-            (Some(mut work), NextStep::AskOperator) if self.is_cancelled(&work.flow, work.task) => {
-                work.next_attempt();
-                self.sweep = true;
-                self.continue_now(work);
-            }
-            (Some(mut work), NextStep::AskOperator) => {
-                work.phase = ActivationPhase::WaitsForDecision {
-                    about: envelope.earlier.unwrap_or_default(),
-                };
-                self.asking.insert(work.id);
-                self.works.insert(work);
-            }
-            (Some(work), _) => {
-                let has_failed = envelope.status != Some(EndStatus::Done.number());
-                self.finish(&work, entry.index, has_failed);
-            }
-            (None, _) => self.settle(envelope.flow),
-        }
-    }
-
-    fn answered(&mut self, entry: &Entry) {
-        let envelope = &entry.envelope;
-        let status = envelope.status.and_then(AnswerStatus::from_number);
-        if let Some(work) = envelope.activation.and_then(|id| self.works.get_mut(&id))
-            && let ActivationPhase::WaitsForApproval { question, .. } = work.phase
-        {
-            let is_final = status != Some(AnswerStatus::Counted);
-            let mut work = work.clone();
-            if Some(question) == envelope.cause
-                && is_final
-                && !self.is_cancelled(&work.flow, work.task)
-            {
-                work.earlier.push(entry.index);
-                self.continue_now(work);
-            }
-            return;
-        }
-        let asking = |work: &&mut OpenActivation| matches!(work.phase, ActivationPhase::WaitsForDecision { about } if Some(about) == envelope.cause);
-        let Some(work) = envelope
-            .activation
-            .and_then(|id| self.works.get_mut(&id))
-            .filter(asking)
-        else {
-            return;
-        };
-        // A cancellation that was recorded first closes the activation. A later answer has no
-        // effect.
-        let mut work = work.clone();
-        if self.is_cancelled(&work.flow, work.task) {
-            return;
-        }
-        if status == Some(AnswerStatus::GiveUp) {
-            self.works.remove(&work.id);
-            self.finish(&work, entry.index, true);
-            return;
-        }
-        work.next_attempt();
-        work.earlier.push(entry.index);
-        self.continue_now(work);
     }
 
     /// Returns an activation that waits for an answer, with the leaf hash of the record of the write or
@@ -863,41 +418,6 @@ impl RouterState {
             } if !self.is_cancelled(&work.flow, work.task) => Some((work, record)),
             _ => None,
         }
-    }
-
-    /// Requeues a dead letter. The event is at position `index`.
-    pub fn requeue(&mut self, entry: &Entry, index: u64) {
-        self.next = entry.index + 1;
-        let envelope = &entry.envelope;
-        let generation = envelope.generation.unwrap_or_default();
-        let (Some(event), Some(flow), Some(agent)) =
-            (envelope.event, envelope.flow, &envelope.agent)
-        else {
-            return;
-        };
-        if !self.flows.has_work(&flow) {
-            // The flow has ended, and begins with new budgets.
-            self.spending.with(|spending| spending.end_flow(&flow));
-        }
-        if !envelope
-            .activation
-            .is_some_and(|letter| self.requeued.insert(letter))
-        {
-            return;
-        }
-        let id = ActivationId::new(&self.ledger, agent, &event, generation);
-        let queued = QueuedEvent {
-            index,
-            event,
-            flow,
-            // The task has ended.
-            task: None,
-        };
-        let mut work = OpenActivation::new(id, agent.clone(), queued);
-        work.generation = generation;
-        self.flows.add(work.flow, 1);
-        self.sweep |= self.cancelled.contains(&work.flow);
-        self.continue_now(work);
     }
 
     fn cancelled(&mut self, entry: &Entry) {
@@ -1002,6 +522,9 @@ impl RouterState {
         };
         self.due.retain(|Reverse((until, _, id))| waits(id, *until));
         self.asking.retain(|id| works.get(id).is_some());
+        self.agents
+            .values_mut()
+            .for_each(|agent| agent.prune(works));
     }
 
     /// Removes the flows that have ended since the last call, and returns them.
@@ -1053,30 +576,6 @@ impl RouterState {
     #[must_use]
     pub fn events_of(&self, flow: &FlowId) -> FlowEvents {
         self.flows.events(flow)
-    }
-
-    /// Returns an agent with a full queue if the queues of all subscribers of this topic are full. `section` finds the
-    /// section of a deployment.
-    #[must_use]
-    pub fn full_queue(
-        &self,
-        topic: &Topic,
-        section: impl Fn(&Digest) -> Option<String>,
-    ) -> Option<FullQueue> {
-        let takers = self.routes.subscribers(topic);
-        let full_queue = |name: &String| {
-            let agent = self.agents.get(name)?;
-            let waiting = self.waiting(name, agent);
-            let full = FullQueue {
-                agent: name.clone(),
-                section: section(&agent.deployment).unwrap_or_else(|| format!("[agent.{name}]")),
-                waiting,
-                queue_max: agent.queue_max,
-            };
-            (waiting >= agent.queue_max).then_some(full)
-        };
-        let full: Option<Vec<FullQueue>> = takers.iter().map(full_queue).collect();
-        full?.into_iter().next()
     }
 
     /// Checks whether an agent's dead letter in a flow can be requeued.

@@ -1,22 +1,21 @@
 //! The router's task. It reads new records, dispatches attempts, and answers callers that wait for
 //! a flow.
 
-use super::closing;
+mod backlog;
+mod dispatch;
+mod records;
+mod report;
+
 use super::command::{RouterCommand, RouterError, RouterHandle};
-use super::placement::{AttemptPlace, Workers};
+use super::placement::Workers;
 use super::snapshot::{self, RouterSnapshot};
-use super::state::{NextWork, RouterAction, RouterState, UnroutedEvent};
-use crate::activation::{self, ActivationError, AttemptTask, HostContext};
-use crate::open_activations::{ActivationPhase, OpenActivation};
-use crate::workers::{AttemptId, AttemptOrder, WorkerEvent};
-use manes_engine::attempt::cancelled;
+use super::state::{RouterAction, RouterState};
+use crate::activation::{ActivationError, HostContext};
+use crate::workers::{AttemptId, WorkerEvent};
 use manes_engine::deploy::Deployment;
-use manes_engine::journal::SharedState;
-use manes_engine::threads::AgentLoad;
+use manes_engine::slots::Slots;
 use manes_format::ids::{ActivationId, Digest, FlowId};
-use manes_format::next_step::NextStep;
-use manes_format::record::{AnswerStatus, EndStatus, Envelope, Record, RecordKind};
-use manes_ledger::{Entry, LedgerError};
+use manes_ledger::Entry;
 use manes_policy::topic::Pattern;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,22 +26,13 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 /// Number of entries that are read at a time.
 const READ_WINDOW: usize = 1024;
-/// Maximum number of attempts on one host that all agents share. Each attempt holds one instance for
-/// the agent and one for each provider.
-pub(super) const ATTEMPTS_AT_ONCE: u32 = 64;
-/// Maximum number of running attempts on this host. An agent without a running attempt may start one
-/// even if all shared attempts are in use, so that agents that only wait cannot block the others.
-const ATTEMPTS_MAX: u32 = 256;
 /// While more attempts than this are running, the router's own task routes the events that they
 /// emit. The router's thread has a higher priority than the threads of agents, so no agent can
 /// delay it.
 const ROUTED_BY_ATTEMPTS_MAX: u32 = 4;
-/// Maximum number of times that an attempt is resumed. An attempt that crashes its host each time
-/// must not do so forever.
-pub(super) const RESUMES_MAX: u64 = 3;
 /// Longest time that the router waits without checking for work.
 const WAIT_MAX: Duration = Duration::from_secs(60);
-/// Interval of checks while the ledger has no space, or while the router is stopping.
+/// Interval of checks while the ledger has no space, the memory is full, or while the router is stopping.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Time that running attempts have to end when a host without disk space is stopped.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,8 +57,13 @@ struct Router {
     /// Other hosts that run attempts for this host.
     workers: Workers,
     notes: mpsc::UnboundedSender<RouterNote>,
-    /// Number of running attempts on this host.
+    /// Number of running attempts on this host, including those that wait.
     running: u32,
+    slots: Slots,
+    /// The deployments of the attempts that have given up their instances and can continue.
+    dropped: HashMap<ActivationId, Arc<Deployment>>,
+    /// True if the memory has held back work since it was last reported to be free.
+    lacks_memory: bool,
     /// False until everything is deployed. Nothing is dispatched before.
     begun: bool,
     /// Position of the first record that this host wrote.
@@ -135,36 +130,6 @@ impl SharedRouter {
     }
 }
 
-/// Reports the end of an attempt to the router, even if its task panicked.
-struct AttemptGuard {
-    /// Cannot be upgraded after the host has ended.
-    router: Weak<SharedRouter>,
-    id: ActivationId,
-    number: u64,
-    agent: String,
-    result: Result<(), ActivationError>,
-}
-
-impl AttemptGuard {
-    fn end(mut self, result: Result<(), ActivationError>) {
-        self.result = result;
-    }
-}
-
-impl Drop for AttemptGuard {
-    fn drop(&mut self) {
-        let result = std::mem::replace(&mut self.result, Ok(()));
-        if let Some(router) = self.router.upgrade() {
-            router.take(RouterNote::Ended(
-                self.id,
-                self.number,
-                std::mem::take(&mut self.agent),
-                result,
-            ));
-        }
-    }
-}
-
 /// A caller that waits for the end of a flow. It gets an answer only after the entry at `after` was
 /// read.
 struct FlowWaiter {
@@ -177,10 +142,13 @@ struct FlowWaiter {
 #[derive(Debug)]
 enum RouterNote {
     /// An attempt of this agent has ended.
-    Ended(ActivationId, u64, String, Result<(), ActivationError>),
+    Ended(ActivationId, u64, String, AttemptEnd),
     /// The router cannot continue.
     Failed(RouterError),
 }
+
+/// How the task of an attempt has ended. If the attempt has only given up its instance, the value is its deployment.
+type AttemptEnd = Result<Option<Arc<Deployment>>, ActivationError>;
 
 /// Entries that a task has read for the long queue of an agent.
 struct QueuePiece {
@@ -207,6 +175,9 @@ pub async fn start(
     let (pieces, read_pieces) = mpsc::unbounded_channel();
     let crowded = Arc::new(AtomicBool::new(true));
     let mut router = Router {
+        slots: Slots::new(context.providers.quotas.capacity.clone()),
+        dropped: HashMap::new(),
+        lacks_memory: false,
         context,
         state,
         prepared: HashMap::new(),
@@ -256,9 +227,14 @@ async fn run(
     mut pieces: mpsc::UnboundedReceiver<QueuePiece>,
 ) -> Result<(), RouterError> {
     let mut ordered = shared.lock()?.context.ledger.ordered();
+    let slots = shared.lock()?.slots.clone();
     loop {
         let (timer, is_stopping) = {
             let mut router = shared.lock()?;
+            // One round serves all attempts that have ended meanwhile.
+            while let Ok(note) = noted.try_recv() {
+                router.handle_note(note)?;
+            }
             // Each queue has at most one piece, and only `advance` requests the next one.
             while router.stopping.is_none()
                 && let Ok(piece) = pieces.try_recv()
@@ -297,6 +273,7 @@ async fn run(
                 }
             }
             () = shared.wake.notified() => {}
+            () = slots.freed() => {}
             () = tokio::time::sleep(timer) => {}
         }
     }
@@ -313,176 +290,6 @@ impl Router {
         self.stopping.is_some()
             && ((self.running == 0 && self.workers.are_idle())
                 || (patience && self.context.ledger.is_stuck()))
-    }
-
-    /// Resumes an attempt that has a start and no end, or closes it: another host left it open, or it waited
-    /// for people.
-    fn resume(&mut self, id: ActivationId) -> Result<(), RouterError> {
-        let Some(work) = self
-            .state
-            .works
-            .get(&id)
-            .filter(|work| work.phase == ActivationPhase::Running)
-            .cloned()
-        else {
-            return Ok(());
-        };
-        if let Some(deployment) = self.may_resume(&work) {
-            tracing::info!(agent = work.agent, "resuming an open attempt");
-            self.spawn(work, deployment, AttemptPlace::ThisHost);
-            return Ok(());
-        }
-        let cancelled = self.state.is_cancelled(&work.flow, work.task);
-        let status = if cancelled {
-            EndStatus::Cancelled
-        } else {
-            EndStatus::Interrupted
-        };
-        tracing::warn!(
-            agent = work.agent,
-            "closing an open attempt that cannot be resumed"
-        );
-        let agent = self.state.agents.get(&work.agent);
-        let attempts = agent.map_or(1, |agent| agent.attempts);
-        let records = closing::close(&self.context, &work, status, attempts)?;
-        self.record(records);
-        Ok(())
-    }
-
-    /// Returns the deployment with which an open attempt started, if the attempt can be resumed
-    /// under it.
-    fn may_resume(&self, work: &OpenActivation) -> Option<Arc<Deployment>> {
-        let free = work.resumed < RESUMES_MAX && !self.state.is_cancelled(&work.flow, work.task);
-        let agent = self.state.agents.get(&work.agent);
-        let agent = agent.filter(|agent| agent.is_active && free)?;
-        let pinned = self.prepared.get(&work.deployment)?;
-        // An attempt that has waited must not keep grants that were removed in the meantime.
-        let is_current = agent.deployment == work.deployment || pinned.active_grants.is_some();
-        (is_current || !work.has_waited()).then(|| pinned.clone())
-    }
-
-    /// Refuses the calls that were not approved in time.
-    fn expire(&self, expired: &[ActivationId]) {
-        let now = self.context.system.clock.now_ns();
-        let answer = |id: &ActivationId| {
-            let (work, question) = self.state.asking(id)?;
-            let envelope = Envelope {
-                cause: Some(question),
-                flow: Some(work.flow),
-                event: Some(work.event),
-                agent: Some(work.agent.clone()),
-                activation: Some(work.id),
-                status: Some(AnswerStatus::Expired.number()),
-                principal: Some("host".to_owned()),
-                critical: Some(true),
-                ..Envelope::new(RecordKind::Answer, now)
-            };
-            Some(Record::new(envelope, None, true))
-        };
-        self.record(expired.iter().filter_map(answer).collect());
-    }
-
-    fn act(&self, actions: Vec<RouterAction>) {
-        let unrouted =
-            |RouterAction::Unrouted { event, rule }: RouterAction| self.unrouted(&event, &rule);
-        self.record(actions.into_iter().map(unrouted).collect());
-    }
-
-    /// Cancels an activation. A running attempt closes itself. Any other activation is closed by
-    /// the returned records.
-    fn cancel(&mut self, id: ActivationId) -> Result<Vec<Record>, RouterError> {
-        let Some(work) = self.state.works.get_mut(&id) else {
-            return Ok(Vec::new());
-        };
-        if work.phase == ActivationPhase::Running {
-            if let Some((_, attempt)) = self.attempts.remove(&id) {
-                // If the attempt has already ended, its end stays as it is. Work that follows from
-                // it is closed as soon as the router reads it.
-                let _ = attempt.send(());
-            }
-            let number = work.attempt;
-            self.workers.cancel(AttemptId {
-                activation: id,
-                number,
-            });
-            return Ok(Vec::new());
-        }
-        if matches!(work.phase, ActivationPhase::WaitsForDecision { .. }) {
-            work.next_attempt();
-        }
-        work.phase = ActivationPhase::Running;
-        let work = work.clone();
-        if work.start.is_some() {
-            // The attempt waited for people.
-            self.resume(id)?;
-            return Ok(Vec::new());
-        }
-        Ok(self.cancelled(&work)?)
-    }
-
-    fn cancelled(&self, work: &OpenActivation) -> Result<Vec<Record>, LedgerError> {
-        let end = (EndStatus::Cancelled, NextStep::Finished);
-        let why = format!("{} before it began", cancelled(work.task.is_some()));
-        self.never_ran(work, end, &why)
-    }
-
-    fn never_ran(
-        &self,
-        work: &OpenActivation,
-        end: (EndStatus, NextStep),
-        why: &str,
-    ) -> Result<Vec<Record>, LedgerError> {
-        let event = self.context.ledger.read(work.index, 1)?.into_iter().next();
-        let Some(event) = event else {
-            return Ok(Vec::new());
-        };
-        let deployment = self
-            .state
-            .agents
-            .get(&work.agent)
-            .map(|agent| agent.deployment)
-            .unwrap_or_default();
-        Ok(closing::never_ran(
-            &self.context,
-            work,
-            (&event, deployment),
-            end,
-            why,
-        ))
-    }
-
-    /// Closes an attempt that could not be executed. The host and its other attempts continue.
-    fn close_failed(
-        &mut self,
-        id: &ActivationId,
-        attempt: u64,
-        why: &str,
-    ) -> Result<(), RouterError> {
-        // The attempt may have failed after its end was recorded.
-        self.advance()?;
-        let is_open = |work: &&OpenActivation| {
-            work.phase == ActivationPhase::Running && work.attempt == attempt
-        };
-        let Some(work) = self.state.works.get(id).filter(is_open) else {
-            return Ok(());
-        };
-        tracing::error!(agent = work.agent, "cannot execute an attempt: {why}");
-        let records = match work.start {
-            Some(_) => closing::close(&self.context, work, EndStatus::Fault, work.attempt)?,
-            None => self.never_ran(work, (EndStatus::Fault, NextStep::DeadLetter), why)?,
-        };
-        self.record(records);
-        Ok(())
-    }
-
-    /// Closes the remaining work of cancelled flows.
-    fn sweep(&mut self) -> Result<(), RouterError> {
-        let mut records = Vec::new();
-        for id in self.state.sweep() {
-            records.extend(self.cancel(id)?);
-        }
-        self.record(records);
-        Ok(())
     }
 
     fn read(&mut self) -> Result<Vec<RouterAction>, RouterError> {
@@ -515,7 +322,14 @@ impl Router {
                     self.attempts.remove(&id);
                 }
                 self.running -= 1;
-                self.attempt_ended(&id, number, &agent, result)
+                if let Ok(Some(deployment)) = &result {
+                    // The attempt continues from all of its records.
+                    let actions = self.read()?;
+                    self.act(actions);
+                    self.dropped.insert(id, deployment.clone());
+                    self.state.continue_later(&id);
+                }
+                self.attempt_ended(&id, number, &agent, result.map(drop))
             }
         }
     }
@@ -528,7 +342,7 @@ impl Router {
         result: Result<(), ActivationError>,
     ) -> Result<(), RouterError> {
         if let Some(agent) = self.state.agents.get_mut(agent) {
-            agent.running -= 1;
+            agent.stop(id);
         }
         self.state.mark_busy(agent);
         match result {
@@ -575,27 +389,6 @@ impl Router {
         Ok(())
     }
 
-    /// Continues the attempts of other hosts, as far as there is room. All of their records have been
-    /// read. When the router is stopping, it leaves them to the next host.
-    fn continue_left_open(&mut self) -> Result<(), RouterError> {
-        while self.begun && self.stopping.is_none() && self.running < ATTEMPTS_MAX {
-            let Some((AttemptId { activation, number }, agent)) = self.left_open.pop_front() else {
-                break;
-            };
-            self.attempt_ended(&activation, number, &agent, Ok(()))?;
-            let work = self.state.works.get(&activation).filter(|work| {
-                // The attempt may have ended.
-                work.phase == ActivationPhase::Running && work.attempt == number
-            });
-            match work.map(|work| work.start) {
-                Some(Some(_)) => self.resume(activation)?,
-                Some(None) => self.state.begin_again(&activation),
-                None => {}
-            }
-        }
-        Ok(())
-    }
-
     /// Reads and routes new records, dispatches attempts, and answers callers whose flow has ended.
     fn advance(&mut self) -> Result<(), RouterError> {
         let actions = self.read()?;
@@ -628,64 +421,8 @@ impl Router {
         }
     }
 
-    /// Starts to read further events for agents whose queue window has plenty of room. Old entries
-    /// come from the disk, which must not delay the router. The task does not wait for a turn. Otherwise
-    /// other agents could append faster than it reads.
-    fn read_long_queues(&mut self) {
-        if !self.state.has_long_queues {
-            return;
-        }
-        self.state.has_long_queues = false;
-        for (name, agent) in &self.state.agents {
-            self.state.has_long_queues |= agent.queue.is_long();
-            let Some(from) = agent.queue.refill_position() else {
-                continue;
-            };
-            if !self.refilling.insert(name.clone()) {
-                continue;
-            }
-            let (ledger, pieces) = (self.context.ledger.clone(), self.pieces.clone());
-            let agent = name.clone();
-            self.context.threads.spawn(AgentLoad::Heavy, async move {
-                let mut entries =
-                    match catch_unwind(AssertUnwindSafe(|| ledger.read(from, READ_WINDOW))) {
-                        Ok(read) => read.map_err(RouterError::from),
-                        Err(_) => Err(RouterError::Panicked(
-                            "it panicked while it read a queue".to_owned(),
-                        )),
-                    };
-                // The queue needs only the envelopes, and many pieces can wait at the same time.
-                for entry in entries.iter_mut().flatten() {
-                    entry.body = None;
-                }
-                // The receiver is dropped only when the host has ended.
-                let _ = pieces.send(QueuePiece {
-                    agent,
-                    from,
-                    entries,
-                });
-            });
-        }
-    }
-
-    /// Adds the events of a piece to the queue window of its agent.
-    fn refill(&mut self, piece: QueuePiece) -> Result<(), RouterError> {
-        let (name, entries) = (piece.agent, piece.entries?);
-        self.refilling.remove(&name);
-        // The window may have moved while the entries were read.
-        if let Some(agent) = self.state.agents.get_mut(&name)
-            && agent.queue.wants_any() == Some(piece.from)
-        {
-            if !agent.queue.refill(&name, &entries) {
-                return Err(RouterError::Backlog(name));
-            }
-            self.state.mark_busy(&name);
-        }
-        Ok(())
-    }
-
     fn until_next(&self) -> Duration {
-        if self.is_full || self.stopping.is_some() {
+        if self.is_full || self.lacks_memory || self.stopping.is_some() {
             return CHECK_INTERVAL;
         }
         let now = self.context.system.clock.now_ns();
@@ -696,155 +433,6 @@ impl Router {
         until.unwrap_or(WAIT_MAX).min(WAIT_MAX)
     }
 
-    fn dispatch(&mut self) -> Result<(), RouterError> {
-        if self.stopping.is_some() || !self.begun {
-            return Ok(());
-        }
-        self.is_full = self.context.ledger.is_stuck();
-        let mut closed = Vec::new();
-        // Each agent gets one turn. An agent that cannot start an attempt because all slots are in
-        // use is tried in the next round, after the agents behind it.
-        for _ in 0..self.state.busy.len() {
-            let has_room = self.running < ATTEMPTS_MAX || self.workers.have_room();
-            if !has_room || self.is_full {
-                break;
-            }
-            let Some(name) = self.state.next_busy() else {
-                break;
-            };
-            while let Some(deployment) = self.may_begin(&name) {
-                let Some(place) = self.place(&name, &deployment) else {
-                    self.state.mark_busy(&name);
-                    break;
-                };
-                let Some(next) = self.state.pop(&name) else {
-                    break;
-                };
-                closed.extend(self.begin(&name, next, deployment, place)?);
-            }
-        }
-        self.record(closed);
-        Ok(())
-    }
-
-    /// Returns the deployment under which the agent may start another attempt. This checks only the
-    /// state of the agent, not the shared slots.
-    fn may_begin(&self, name: &str) -> Option<Arc<Deployment>> {
-        let agent = self.state.agents.get(name)?;
-        let free = agent.is_active && !agent.paused && agent.running < agent.concurrency;
-        self.prepared
-            .get(&agent.deployment)
-            .filter(|_| free)
-            .cloned()
-    }
-
-    /// Chooses the host for another attempt of the agent. `None` if no host has room for it.
-    fn place(&mut self, name: &str, deployment: &Arc<Deployment>) -> Option<AttemptPlace> {
-        let is_idle = self
-            .state
-            .agents
-            .get(name)
-            .is_some_and(|agent| agent.running == 0);
-        let max = if is_idle {
-            ATTEMPTS_MAX
-        } else {
-            ATTEMPTS_AT_ONCE
-        };
-        self.workers.choose((self.running, max), deployment)
-    }
-
-    /// Starts an attempt. If the flow was cancelled, returns the records that close the activation
-    /// instead.
-    fn begin(
-        &mut self,
-        name: &str,
-        next: NextWork,
-        deployment: Arc<Deployment>,
-        place: AttemptPlace,
-    ) -> Result<Vec<Record>, RouterError> {
-        let id = match next {
-            NextWork::First(queued) => self.state.begin_first(name, queued),
-            NextWork::Known(id) => id,
-        };
-        let Some(work) = self.state.works.get_mut(&id) else {
-            return Ok(Vec::new());
-        };
-        work.phase = ActivationPhase::Running;
-        let work = work.clone();
-        if work.start.is_some() {
-            self.resume(id)?;
-            return Ok(Vec::new());
-        }
-        if self.state.is_cancelled(&work.flow, work.task) {
-            return Ok(self.cancelled(&work)?);
-        }
-        self.spawn(work, deployment, place);
-        Ok(Vec::new())
-    }
-
-    /// Starts a new attempt or resumes an open one.
-    fn spawn(
-        &mut self,
-        mut work: OpenActivation,
-        deployment: Arc<Deployment>,
-        place: AttemptPlace,
-    ) {
-        if let Some(agent) = self.state.agents.get_mut(&work.agent) {
-            agent.running += 1;
-        }
-        work.root = self.state.root_of(&work.flow);
-        let shared = SharedState {
-            flow_events: self.state.events_of(&work.flow),
-            spending: self.state.spending.clone(),
-            tasks: self.state.tasks.clone(),
-        };
-        // An earlier host may have started this event without leaving a record, and may have
-        // crashed because of it.
-        let may_have_started = work.index < self.past || work.resumed > 0;
-        if let AttemptPlace::Worker(worker) = place {
-            let order = AttemptOrder {
-                deployment,
-                work,
-                flow: shared.flow_events,
-                may_have_started,
-            };
-            return self.workers.run(worker, order);
-        }
-        self.running += 1;
-        let (cancel, cancelled) = oneshot::channel();
-        let id = work.id;
-        let number = work.attempt;
-        self.attempts.insert(id, (number, cancel));
-        let context = self.context.clone();
-        let panicked = Err(ActivationError::Attempt("its task panicked".to_owned()));
-        let attempt = AttemptGuard {
-            router: self.shared.clone(),
-            id,
-            number,
-            agent: work.agent.clone(),
-            result: panicked,
-        };
-        self.context.threads.spawn(deployment.load(), async move {
-            let HostContext {
-                ledger,
-                system,
-                memory,
-                ..
-            } = context;
-            let run = async {
-                // An old event has to be read from the disk and checked. This counts as computing time
-                // of its agent, and must not delay the router.
-                let read = async {
-                    AttemptTask::read(&*ledger, &work, shared, may_have_started, &deployment)
-                };
-                let task = deployment.compute_time().run(read).await?;
-                let memory = Some(&*memory);
-                activation::execute(&system, ledger, &deployment, task, memory, cancelled).await
-            };
-            attempt.end(run.await);
-        });
-    }
-
     fn command(&mut self, command: RouterCommand) -> Result<(), RouterError> {
         match command {
             RouterCommand::Prepare(deployment) => self.prepare(deployment),
@@ -853,10 +441,10 @@ impl Router {
                 self.wait(flow, FlowWaiter { after, reply })
             }
             // The caller may have stopped waiting. That is not an error.
-            RouterCommand::Agents(reply) => drop(reply.send(self.state.view())),
+            RouterCommand::Agents(reply) => drop(reply.send(self.view())),
             RouterCommand::Prove { tasks, reply } => self.workers.prove(tasks, reply),
             RouterCommand::Peers { topic, reply } => {
-                drop(reply.send(self.state.peers(topic.as_ref())));
+                drop(reply.send(self.state.peers(topic.as_ref(), &self.slots)));
             }
             RouterCommand::FullQueue { topic, reply } => {
                 self.state.check_queues();
@@ -895,7 +483,7 @@ impl Router {
                     let number = work.attempt;
                     let name = work.agent.clone();
                     if let Some(agent) = self.state.agents.get_mut(&name) {
-                        agent.running += 1;
+                        agent.run(work);
                     }
                     let attempt = AttemptId { activation, number };
                     self.left_open.push_back((attempt, name));
@@ -928,36 +516,5 @@ impl Router {
         let name = deployment.name.clone();
         self.prepared.insert(deployment.leaf, deployment);
         self.state.mark_busy(&name);
-    }
-
-    fn unrouted(&self, event: &UnroutedEvent, rule: &str) -> Record {
-        let envelope = Envelope {
-            cause: Some(event.leaf),
-            flow: event.flow,
-            event: event.event,
-            topic: Some(event.topic.clone()),
-            rule: Some(rule.to_owned()),
-            ..Envelope::new(RecordKind::Unrouted, self.context.system.clock.now_ns())
-        };
-        tracing::warn!(topic = event.topic, "an event is unrouted: {rule}");
-        Record::new(envelope, None, true)
-    }
-
-    /// Appends records without waiting. The router gets them back through `read`.
-    fn record(&self, records: Vec<Record>) {
-        if records.is_empty() {
-            return;
-        }
-        let ledger = self.context.ledger.clone();
-        let notes = self.notes.clone();
-        self.tasks.spawn(async move {
-            for piece in closing::pieces(records) {
-                if let Err(error) = ledger.append_when_room(piece).await {
-                    // The receiver is dropped only when the host has ended.
-                    let _ = notes.send(RouterNote::Failed(error.into()));
-                    return;
-                }
-            }
-        });
     }
 }

@@ -191,6 +191,7 @@ impl TaskMessage {
             },
             root,
             may_have_started: self.may_have_started,
+            was_dropped: false,
         })
     }
 }

@@ -402,7 +402,7 @@ impl Connection<'_> {
             let system = System::real();
             let ended =
                 activation::execute(&system, records, &deployment, task, None, cancelled).await;
-            report.end(ended);
+            report.end(ended.map(drop));
         });
         let running = RunningAttempt {
             cancel: Some(cancel),

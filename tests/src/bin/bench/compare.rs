@@ -37,7 +37,7 @@ fn agent(host: TestHost, name: &str, from: &str, next: &str, wait: u64) -> TestH
         .agent(name, if wait == 0 { "relay" } else { "waiter" })
         .subscribe(from)
         .publish(next);
-    host.line("concurrency = 64").line(&format!(
+    host.line(&format!(
         "config = {{ next = \"{next}\", wait = \"{wait}\" }}"
     ))
 }

@@ -83,8 +83,7 @@ async fn tasks() -> Result<f64> {
         .publish("one")
         .agent("one", "ask")
         .subscribe("one")
-        .publish("one.done")
-        .line("concurrency = 64");
+        .publish("one.done");
     let host = host.start_embedded(folder.path()).await?;
     let work: Vec<_> = (0..CROWD)
         .map(|number| json!(["one", { "answer": number }]))
@@ -184,7 +183,7 @@ async fn pipeline() -> Result<(f64, f64)> {
         let name = format!("a{stage}");
         let from = format!("stage.{stage}");
         let next = format!("stage.{}", stage + 1);
-        builder = relay(builder, &name, &from, Some(&next)).line("concurrency = 64");
+        builder = relay(builder, &name, &from, Some(&next));
     }
     let host = builder.start_embedded(folder.path()).await?;
     let mut times = Vec::new();

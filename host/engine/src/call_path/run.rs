@@ -1,0 +1,329 @@
+//! Runs a call that has begun: its provider answers, and the host settles the cost and records the outcome.
+
+use super::approval::CallApproval;
+use super::call::{CallPath, blame};
+use super::open::CallState;
+use crate::abort::AbortReason;
+use crate::gate::GatePass;
+use crate::journal::{CallEnd, CallRecord, Journal};
+use crate::prior_calls::{HAS_WRITTEN, is_effect};
+use crate::provider::{Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
+use crate::scope::CallScope;
+use crate::slots::WaitEnd;
+use crate::spending::Reservation;
+use manes_format::ids::Digest;
+use manes_format::value::Value;
+use manes_policy::classifier::{CallFacts, Effect};
+use manes_policy::function::FunctionId;
+use serde_json::json;
+use std::borrow::Cow;
+use std::future::pending;
+use tokio::sync::oneshot;
+
+/// A call that has passed all checks, with the request to its provider.
+pub(super) struct ReadyCall<'a> {
+    pub(super) announced: AnnouncedCall<'a>,
+    pub(super) request: Request,
+}
+
+/// The parts of a [`ProviderCall`] that its record does not have.
+pub(super) struct Request {
+    pub(super) number: u64,
+    pub(super) key: Option<Digest>,
+    pub(super) pass: Option<GatePass>,
+    pub(super) args: Vec<Value>,
+}
+
+/// A call between its intent and its outcome. It needs nothing from the call path, so it can outlive its instance.
+pub(super) struct AnnouncedCall<'a> {
+    pub(super) record: CallRecord<'a>,
+    pub(super) facts: Cow<'a, CallFacts>,
+    /// The leaf hash of the record that announced the call.
+    pub(super) intent: Option<Digest>,
+    pub(super) approval: Option<CallApproval>,
+    pub(super) reservation: Reservation,
+    /// The start on the monotonic clock, in nanoseconds.
+    pub(super) since: u64,
+    /// The number of effects that capabilities had caused for the agent's call at the start.
+    pub(super) effects: u64,
+}
+
+/// The limit for the outcomes of a guest.
+#[derive(Clone)]
+struct OutcomeLimit {
+    scope: CallScope,
+    kib: u64,
+}
+
+impl Request {
+    fn of<'a>(self, call: &AnnouncedCall<'_>, function: &'a FunctionId) -> ProviderCall<'a> {
+        ProviderCall {
+            function,
+            number: self.number,
+            agent_call: call.record.agent_call(),
+            key: self.key,
+            effect: call.record.effect,
+            allowance: call.reservation.allowance,
+            pass: self.pass,
+            args: self.args,
+        }
+    }
+}
+
+/// True for the functions of WASI in which a guest waits for a timer or for the network.
+fn is_waiting(call: &CallRecord<'_>) -> bool {
+    let names = [
+        "poll",
+        "[method]pollable.block",
+        "[method]input-stream.blocking-read",
+    ];
+    call.provider == WASI && names.contains(&call.function.name.as_str())
+}
+
+impl CallPath {
+    fn outcome_limit(&self) -> OutcomeLimit {
+        OutcomeLimit {
+            scope: self.scope.clone(),
+            kib: self.limits().call_kib,
+        }
+    }
+
+    /// Runs a call while the guest waits.
+    pub(super) async fn run(&mut self, call: ReadyCall<'_>) -> Result<Option<Value>, AbortReason> {
+        let is_at_endpoint = call.request.pass.is_some();
+        if is_at_endpoint
+            && call.announced.record.started.is_none()
+            && self.should_drop_instance()
+            && let Some(provider) = self.providers.share(&call.announced.record).await
+        {
+            let running = call.detach(
+                provider,
+                self.journal.clone(),
+                self.outcome_limit(),
+                pending(),
+            );
+            // The attempt finds the result in its records.
+            self.journal
+                .subject()
+                .background
+                .add(async move { drop(running.await) });
+            return Err(AbortReason::Dropped);
+        }
+        let ReadyCall { announced, request } = call;
+        let (journal, record) = (&self.journal, &announced.record);
+        if !is_at_endpoint {
+            // The provider may be a component.
+            self.absence.end(journal).await;
+        }
+        let has_own_deadline = self
+            .providers
+            .has_own_deadline(&record.provider, &request.args);
+        let request = request.of(&announced, &record.function);
+        let (providers, absence) = (&mut self.providers, &mut self.absence);
+        let performing = providers.call(&record.provider, request);
+        let answer = if is_at_endpoint {
+            let performing = announced.when_durable(journal, performing);
+            Box::pin(absence.wait(journal, WaitEnd::Endpoint, performing)).await
+        } else if let Err(failed) = announced.durable(journal).await {
+            return Err(failed);
+        } else if has_own_deadline {
+            Box::pin(absence.wait(
+                journal,
+                WaitEnd::Other,
+                journal.without_deadline(performing),
+            ))
+            .await
+        } else if is_waiting(record) {
+            Box::pin(absence.wait(journal, WaitEnd::Other, performing)).await
+        } else {
+            performing.await
+        };
+        announced
+            .finish(&self.journal, (&self.scope, self.limits().call_kib), answer)
+            .await
+    }
+
+    /// Lets a started call run beside the guest. A provider that cannot do that answers before the guest goes on.
+    pub(super) async fn run_beside(
+        &mut self,
+        call: ReadyCall<'_>,
+    ) -> Result<CallState, AbortReason> {
+        let record = &call.announced.record;
+        let id = record.started.map_or(0, |mark| mark.id);
+        let is_at_endpoint = call.request.pass.is_some();
+        let is_native = is_at_endpoint || record.provider == WASI;
+        if !is_native {
+            self.absence.end(&self.journal).await;
+        }
+        let Some(provider) = self.providers.share(record).await else {
+            return Ok(match self.run(call).await {
+                Ok(outcome) => CallState::Ended(outcome, None),
+                Err(reason) => {
+                    self.open.fail(id, reason);
+                    CallState::Ended(None, None)
+                }
+            });
+        };
+        // A component cannot be entered again after it was stopped.
+        let may_stop =
+            is_native && !is_effect(&record.function, record.effect, &call.announced.facts);
+        let (stop, stopped) = oneshot::channel();
+        let stopped = async {
+            if stopped.await.is_err() {
+                pending::<()>().await;
+            }
+        };
+        let running = call.detach(
+            provider,
+            self.journal.clone(),
+            self.outcome_limit(),
+            stopped,
+        );
+        let attempt = self.journal.subject();
+        let (ends, agent) = (self.open.sender(), attempt.agent.clone());
+        let (slot, quotas) = (
+            attempt.shared.slot.clone(),
+            self.providers.guest().host.quotas.clone(),
+        );
+        if !is_native {
+            slot.add_guest();
+        }
+        attempt.background.add(async move {
+            let result = match is_native {
+                true => running.await,
+                false => quotas.turns.attempt(&agent).run(running).await,
+            };
+            if !is_native {
+                slot.leave(WaitEnd::Other);
+            }
+            let result = result.and_then(|outcome| {
+                let bytes = outcome.as_ref().map_or(0, Value::memory_bytes);
+                Ok((outcome, quotas.take_held(&agent, bytes)?))
+            });
+            // Without its instance, the attempt finds the result in its records.
+            drop(ends.send((id, result)));
+        });
+        Ok(CallState::Running {
+            stop: may_stop.then_some(stop),
+            is_at_endpoint,
+        })
+    }
+}
+
+impl ReadyCall<'_> {
+    /// The rest of the call as work of its own, which ends early with `stopped`.
+    fn detach<S: Future<Output = ()> + Send>(
+        self,
+        mut provider: Box<dyn Provider>,
+        journal: Journal,
+        limit: OutcomeLimit,
+        stopped: S,
+    ) -> impl Future<Output = Result<Option<Value>, AbortReason>> + Send + use<S> {
+        let (old, request) = (self.announced, self.request);
+        let call = AnnouncedCall {
+            record: old.record.into_owned(),
+            facts: Cow::Owned(old.facts.into_owned()),
+            intent: old.intent,
+            approval: old.approval,
+            reservation: old.reservation,
+            since: old.since,
+            effects: old.effects,
+        };
+        async move {
+            let request = request.of(&call, &call.record.function);
+            let performing = async { provider.call(request).await };
+            let answer = tokio::select! {
+                biased;
+                () = stopped => Err(ProviderFailure::Ended(AbortReason::cancellation())).into(),
+                answer = call.when_durable(&journal, performing) => answer,
+            };
+            call.finish(&journal, (&limit.scope, limit.kib), answer)
+                .await
+        }
+    }
+}
+
+impl AnnouncedCall<'_> {
+    /// Intent before effect: a write is not performed before its intent is durable.
+    async fn durable(&self, journal: &Journal) -> Result<(), AbortReason> {
+        match self.intent.filter(|_| self.record.effect == Effect::Write) {
+            Some(intent) => journal.make_durable(intent).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn when_durable(
+        &self,
+        journal: &Journal,
+        performing: impl Future<Output = ProviderAnswer>,
+    ) -> ProviderAnswer {
+        match self.durable(journal).await {
+            Ok(()) => performing.await,
+            Err(failed) => Err(ProviderFailure::Ended(failed)).into(),
+        }
+    }
+
+    /// Settles the cost of the call, and records its outcome. The guest has the scope `scope`, and takes outcomes of `kib`.
+    async fn finish(
+        self,
+        journal: &Journal,
+        (scope, kib): (&CallScope, u64),
+        answer: ProviderAnswer,
+    ) -> Result<Option<Value>, AbortReason> {
+        let Self {
+            record: mut call,
+            facts,
+            intent,
+            approval,
+            reservation,
+            since,
+            effects,
+        } = self;
+        let ProviderAnswer {
+            outcome: result,
+            notes,
+            cost,
+        } = answer;
+        let attempt = journal.subject();
+        if let Err(ProviderFailure::Ended(AbortReason::Parked)) = &result {
+            // The attempt makes this call again when it continues.
+            return Err(AbortReason::Parked);
+        }
+        call.notes = notes;
+        if let Some(notes) = &call.notes {
+            attempt.pictures.add(notes);
+        }
+        let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
+        if has_failed && attempt.effects.of(call.agent_call()) > effects {
+            call.notes = Some(json!({ HAS_WRITTEN: true }));
+        }
+        if let Some(approval) = &approval {
+            call.notes = Some(approval.add_to(call.notes.take()));
+        }
+        if let Some(charge) = &mut call.charge {
+            let elapsed_ns = journal.system().clock.monotonic_ns().saturating_sub(since);
+            charge.amounts = reservation.settle(cost, elapsed_ns / 1_000_000);
+        }
+        if let (Some(intent), Err(ProviderFailure::Unknown(why))) = (intent, &result) {
+            let why = format!("{facts}: {why}");
+            journal.record_unknown_outcome(intent, &why).await?;
+            return Err(AbortReason::Interrupted(why));
+        }
+        let result = result
+            .map_err(|failure| blame(failure, &call.provider))
+            .and_then(|mut outcome| {
+                if let Some(approval) = &approval {
+                    approval.explain(&mut outcome);
+                }
+                let bytes = outcome.as_ref().map_or(0, |value| value.to_bytes().len());
+                AbortReason::check_call_size("outcome", bytes, kib, || scope.section(attempt))
+                    .map(|()| outcome)
+            });
+        let end = match &result {
+            Ok(outcome) => CallEnd::Returned(outcome.as_ref()),
+            Err(ended) => CallEnd::Ended(ended),
+        };
+        journal.outcome(&call, intent, &end)?;
+        result
+    }
+}

@@ -1,0 +1,81 @@
+//! How many instances and how much memory a process has for attempts that wait.
+
+use manes_system::memory;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The instances of the pool that are left to attempts with a slot. Each attempt takes one for its agent, and one for
+/// each provider that is a component.
+pub(crate) const WORKING_INSTANCES: u32 = 1024;
+/// The mappings of one instance: six for its memory and its stack, and some for the allocator of the host.
+const INSTANCE_MAPPINGS: u64 = 8;
+/// Without a setting, waiting attempts keep their instances up to this much memory of the process.
+const KEPT_BYTES_DEFAULT: u64 = 2 << 30;
+/// The time for which a measurement of the memory counts.
+const MEASUREMENT_AGE_MAX: Duration = Duration::from_millis(20);
+
+/// How close a process is to its limit of memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MemoryUse {
+    Low,
+    /// Attempts that begin to wait give up their instances.
+    High,
+    /// The host takes no new work.
+    Full,
+}
+
+/// The room of a process for attempts that wait.
+#[derive(Debug, Clone)]
+pub struct Capacity {
+    /// The number of instances that attempts without a slot may keep.
+    pub(crate) instances: u32,
+    /// The private memory from which on the use is [`MemoryUse::High`], and [`MemoryUse::Full`].
+    high_bytes: u64,
+    pub(crate) full_bytes: u64,
+    measured: Arc<Mutex<Option<(Instant, u64)>>>,
+}
+
+impl Capacity {
+    /// The capacity of this process, whose pool has `pool` instances. It may use half of the memory of its machine.
+    pub(crate) fn of_process(pool: u32) -> Self {
+        let mapped = memory::mappings_max().map(|max| max / INSTANCE_MAPPINGS);
+        let mapped = mapped.and_then(|mapped| u32::try_from(mapped).ok());
+        let full_bytes = memory::available_bytes().map_or(u64::MAX, |bytes| bytes / 2);
+        Self {
+            instances: pool
+                .min(mapped.unwrap_or(pool))
+                .saturating_sub(WORKING_INSTANCES),
+            high_bytes: KEPT_BYTES_DEFAULT.min(full_bytes / 2),
+            full_bytes,
+            measured: Arc::default(),
+        }
+    }
+
+    /// Sets the memory that the process may use. Waiting attempts keep their instances up to half of it.
+    #[must_use]
+    pub fn with_memory(self, bytes: u64) -> Self {
+        Self {
+            high_bytes: bytes / 2,
+            full_bytes: bytes,
+            ..self
+        }
+    }
+
+    /// Sets the number of instances that waiting attempts may keep.
+    #[must_use]
+    pub fn with_instances(self, instances: u32) -> Self {
+        Self { instances, ..self }
+    }
+
+    pub(crate) fn memory_use(&self) -> MemoryUse {
+        let mut measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
+        measured.take_if(|(at, _)| at.elapsed() > MEASUREMENT_AGE_MAX);
+        let measure = || (Instant::now(), memory::private_bytes().unwrap_or_default());
+        match measured.get_or_insert_with(measure).1 {
+            bytes if bytes >= self.full_bytes => MemoryUse::Full,
+            bytes if bytes >= self.high_bytes => MemoryUse::High,
+            _ => MemoryUse::Low,
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! Gates: each model and each MCP server has a queue, which limits the requests that it gets at once.
+//!
+//! A call passes the gate before its intent is recorded, so a call in the queue has no unknown outcome after a crash.
+//! If the server refuses a request because of its rate limit, the limit of the gate falls to the number of requests
+//! that the server still works on, and the call waits again. Later answers raise the limit.
+
+use crate::fair_queue::FairQueue;
+use crate::quota::{Quota, QuotaShare};
+use crate::slots::{AttemptSlot, Wait, WaitNote};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until};
+
+/// The first pause of a server that refuses even a single request, and does not say for how long. Each further pause is
+/// twice as long.
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// After a refusal, the limit stays for this many pauses. So finding out whether it can rise costs a tenth of the time
+/// at most.
+const STEADY_PAUSES: u32 = 10;
+const STEADY_MIN: Duration = Duration::from_secs(2);
+const STEADY_MAX: Duration = Duration::from_secs(60);
+
+/// The queue of one endpoint.
+#[derive(Debug, Clone)]
+pub struct Gate(Arc<SharedGate>);
+
+#[derive(Debug)]
+struct SharedGate {
+    /// The section of the endpoint, as in `model.default`.
+    name: Arc<str>,
+    /// The limit never rises above this number.
+    most: u32,
+    /// The time without any answer after which a refusal is a failure.
+    patience: Duration,
+    state: Mutex<GateState>,
+}
+
+#[derive(Debug, Default)]
+struct GateState {
+    limit: u32,
+    in_flight: u32,
+    /// No request is sent while this is set. A task clears it at this time.
+    paused_until: Option<Instant>,
+    /// The limit does not rise before this time.
+    steady_until: Option<Instant>,
+    /// The refusals since the last answer.
+    refusals: Option<Refusals>,
+    answers: u64,
+    /// Calls that were refused. They come first.
+    refused: VecDeque<oneshot::Sender<Place>>,
+    queue: FairQueue<Place>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Refusals {
+    since: Instant,
+    /// The end of the last pause.
+    until: Instant,
+    /// The next pause, if the server names none.
+    pause: Duration,
+}
+
+/// One request in flight.
+#[derive(Debug)]
+struct Place(Gate);
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        self.0.state().in_flight -= 1;
+        self.0.admit();
+    }
+}
+
+impl Gate {
+    /// A gate for at most `most` requests at once. `name` is the section of its endpoint.
+    #[must_use]
+    pub fn new(name: &str, most: u32, patience: Duration) -> Self {
+        Self(Arc::new(SharedGate {
+            name: name.into(),
+            most,
+            patience,
+            state: Mutex::new(GateState {
+                limit: most,
+                ..GateState::default()
+            }),
+        }))
+    }
+
+    fn state(&self) -> MutexGuard<'_, GateState> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Lets as many calls pass as the limit allows.
+    fn admit(&self) {
+        loop {
+            let mut state = self.state();
+            if state.paused_until.is_some() || state.in_flight >= state.limit {
+                return;
+            }
+            let refused =
+                std::iter::from_fn(|| state.refused.pop_front()).find(|call| !call.is_closed());
+            let Some(call) = refused.or_else(|| Some(state.queue.next(|_| true)?.1)) else {
+                return;
+            };
+            state.in_flight += 1;
+            drop(state);
+            // If the call has just been cancelled, the place is dropped, which needs the lock.
+            drop(call.send(Place(self.clone())));
+        }
+    }
+
+    /// Waits until a call of `agent` may send a request, and the process has a descriptor for its connection.
+    pub async fn enter(&self, agent: &str, slot: &AttemptSlot, descriptors: &Quota) -> GatePass {
+        let turn = self.state().queue.join(&agent.into());
+        self.admit();
+        let queued = slot.note(Wait::Turn(self.0.name.clone()));
+        let place = turn.await.ok();
+        let descriptor = descriptors.take_for_endpoint().await;
+        drop(queued);
+        GatePass {
+            place,
+            answers: self.state().answers,
+            note: slot.note(Wait::Answer(self.0.name.clone())),
+            gate: self.clone(),
+            slot: slot.clone(),
+            _descriptor: descriptor,
+        }
+    }
+
+    /// Lowers the limit to `accepted` after a refusal, and pauses. Returns false if the call should fail instead.
+    fn slow_down(&self, state: &mut GateState, accepted: u32, wait: Option<Duration>) -> bool {
+        let now = Instant::now();
+        // Refusals before a long silence say nothing about today.
+        let known = state.refusals.filter(|known| now < known.until + PAUSE_MAX);
+        let mut refusals = known.unwrap_or(Refusals {
+            since: now,
+            until: now,
+            pause: FIRST_PAUSE,
+        });
+        let pause = wait
+            .filter(|wait| !wait.is_zero())
+            .unwrap_or_else(|| match accepted {
+                // The lower limit is enough: the next request follows the next answer.
+                1.. => Duration::ZERO,
+                0 => refusals.pause,
+            });
+        if (now - refusals.since).saturating_add(pause) > self.0.patience {
+            return false;
+        }
+        if accepted == 0 {
+            refusals.pause = (refusals.pause * 2).min(PAUSE_MAX);
+        }
+        refusals.until = refusals.until.max(now + pause);
+        state.refusals = Some(refusals);
+        state.limit = accepted.clamp(1, self.0.most);
+        // A server that refuses a single request counts requests over time, and may take many at once later.
+        let steady = (pause * STEADY_PAUSES).clamp(STEADY_MIN, STEADY_MAX);
+        state.steady_until = (accepted > 0).then(|| refusals.until + steady);
+        if !pause.is_zero() && state.paused_until.replace(refusals.until).is_none() {
+            let name = &self.0.name;
+            tracing::warn!("[{name}] has reached a rate limit; its calls wait for {pause:.1?}");
+            tokio::spawn(self.clone().end_pause());
+        }
+        true
+    }
+
+    async fn end_pause(self) {
+        loop {
+            let until = {
+                let mut state = self.state();
+                state.paused_until.take_if(|until| *until <= Instant::now());
+                state.paused_until
+            };
+            match until {
+                Some(until) => sleep_until(until).await,
+                None => return self.admit(),
+            }
+        }
+    }
+}
+
+/// The permission to send one request at a time to an endpoint.
+#[derive(Debug)]
+pub struct GatePass {
+    gate: Gate,
+    place: Option<Place>,
+    /// The number of the endpoint's answers when the call got its place.
+    answers: u64,
+    slot: AttemptSlot,
+    note: WaitNote,
+    _descriptor: QuotaShare,
+}
+
+impl GatePass {
+    /// Reports that the server has answered.
+    pub fn answered(&self) {
+        let mut state = self.gate.state();
+        state.refusals = None;
+        state.answers += 1;
+        if state
+            .steady_until
+            .is_none_or(|until| until <= Instant::now())
+        {
+            state.limit = state.limit.saturating_add(1).min(self.gate.0.most);
+        }
+    }
+
+    /// True if the server has other requests of this host.
+    #[must_use]
+    pub fn has_company(&self) -> bool {
+        self.gate.state().in_flight > 1
+    }
+
+    /// Reports that the server has refused the request because of its load, and waits for the next turn. `wait` is the
+    /// time that the server has asked for. Returns false at once if the server would then have answered nothing for too
+    /// long.
+    pub async fn refused(&mut self, wait: Option<Duration>) -> bool {
+        self.wait_again(|state| Some(state.in_flight - 1), wait)
+            .await
+    }
+
+    /// Reports that the server has left the request in a queue of its own for too long, and waits for the next turn. Returns
+    /// false at once unless the server has answered others meanwhile, and the number of requests can be the reason.
+    pub async fn starved(&mut self) -> bool {
+        let before = self.answers;
+        let accepted = |state: &GateState| {
+            let answered = u32::try_from(state.answers - before).unwrap_or(u32::MAX);
+            let has_others = state.in_flight > 1 && answered > 0;
+            has_others.then(|| answered.div_ceil(2).min(state.in_flight - 1))
+        };
+        self.wait_again(accepted, None).await
+    }
+
+    async fn wait_again(
+        &mut self,
+        accepted: impl FnOnce(&GateState) -> Option<u32>,
+        wait: Option<Duration>,
+    ) -> bool {
+        let (sender, turn) = oneshot::channel();
+        {
+            let mut state = self.gate.state();
+            let accepted = accepted(&state);
+            if !accepted.is_some_and(|accepted| self.gate.slow_down(&mut state, accepted, wait)) {
+                return false;
+            }
+            state.refused.push_back(sender);
+        }
+        let name = &self.gate.0.name;
+        self.note = self.slot.note(Wait::Turn(name.clone()));
+        self.place = None;
+        self.place = turn.await.ok();
+        self.note = self.slot.note(Wait::Answer(name.clone()));
+        self.answers = self.gate.state().answers;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,192 @@
+//! Started HTTP requests. Each one is a single call without handles, over the same connections as `wasi:http`.
+
+use super::dial::Dialler;
+use crate::abort::AbortReason;
+use crate::limits::HTTP_FIELDS_BYTES_MAX;
+use crate::provider::{
+    GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI,
+};
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http::header::{CONTENT_LENGTH, HOST};
+use http_body_util::{BodyExt as _, Full};
+use manes_format::value::Value;
+use manes_policy::classifier::url_parts;
+use std::collections::BTreeMap;
+use wasmtime_wasi_http::{DEFAULT_FORBIDDEN_HEADERS, Error, RequestOptions, WasiBody};
+
+/// An answer takes its part of the quota for copies in steps of this size.
+const QUOTA_STEP_BYTES: usize = 256 << 10;
+
+/// The provider of started requests. In the records it has the name of WASI, which also sends all other requests.
+pub(super) fn provider() -> NativeCapability {
+    NativeCapability::new(WASI, BTreeMap::new().into(), |guest, _| {
+        Requests(guest.clone())
+    })
+}
+
+#[derive(Debug, Clone)]
+struct Requests(GuestContext);
+
+fn error(case: &str, why: String) -> Value {
+    let why = Some(Box::new(Value::String(why)));
+    Value::err(Some(Value::Variant(case.to_owned(), why)))
+}
+
+/// The request that a value of the type `request` describes. The policy has read its address in the same way.
+fn request(value: &Value) -> Result<http::Request<WasiBody>, String> {
+    let text = |name: &str| {
+        value
+            .field(name)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    };
+    let (Some(Value::List(headers)), Some(Value::Bytes(body)), Some((scheme, authority, path))) = (
+        value.field("headers"),
+        value.field("body"),
+        url_parts(text("url")),
+    ) else {
+        return Err("it has other types".to_owned());
+    };
+    let mut request = http::Request::builder()
+        .method(text("method"))
+        .uri(format!(
+            "{scheme}://{authority}/{}",
+            path.strip_prefix('/').unwrap_or(path)
+        ))
+        .header(HOST, authority);
+    let mut bytes = 0;
+    for header in headers {
+        let Value::Tuple(pair) = header else { continue };
+        let [Value::String(name), Value::String(value)] = pair.as_slice() else {
+            continue;
+        };
+        bytes += name.len() + value.len();
+        let is_name = |known: &http::HeaderName| name.eq_ignore_ascii_case(known.as_str());
+        if bytes > HTTP_FIELDS_BYTES_MAX {
+            return Err(format!(
+                "its headers have more than {HTTP_FIELDS_BYTES_MAX} bytes"
+            ));
+        } else if DEFAULT_FORBIDDEN_HEADERS.iter().any(is_name) {
+            return Err(format!("only the host sets the header {name}"));
+        } else if !is_name(&CONTENT_LENGTH) {
+            request = request.header(name, value);
+        }
+    }
+    if !body.is_empty() || ["POST", "PUT", "PATCH"].contains(&text("method")) {
+        request = request.header(CONTENT_LENGTH, body.len());
+    }
+    let body = Full::new(Bytes::from(body.clone())).map_err(|never| match never {});
+    request
+        .body(body.boxed_unsync())
+        .map_err(|error| error.to_string())
+}
+
+/// True if the server cannot have received the request.
+const fn is_unsent(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Connect(_)
+            | Error::ConnectionTimeout
+            | Error::ConnectionLimitReached
+            | Error::Tls(_)
+            | Error::DnsError { .. }
+            | Error::DestinationNotFound
+            | Error::DestinationIpProhibited
+            | Error::HttpRequestUriInvalid
+    )
+}
+
+impl Requests {
+    async fn send(&self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+        let mut request = match call.args.first().map(request) {
+            Some(Ok(request)) => request,
+            Some(Err(why)) => {
+                return Ok(Some(error(
+                    "invalid",
+                    format!("the request is invalid: {why}"),
+                )));
+            }
+            None => return Err(ProviderFailure::Trap("the request is missing".to_owned())),
+        };
+        let is_safe = request.method().is_safe();
+        let dialler = Dialler::new(&self.0, call.key);
+        let secrets = match dialler.prepare(&mut request) {
+            Ok(secrets) => secrets,
+            Err(why) => return Ok(Some(error("denied", why))),
+        };
+        let connection = dialler
+            .quotas
+            .descriptors
+            .wait_for_one(&dialler.agent)
+            .await;
+        let failure = match dialler
+            .send(request, RequestOptions::default(), (connection, secrets))
+            .await
+        {
+            Ok((response, _connection)) => match self.read(response).await {
+                Ok(read) => return read.map(Some).map_err(ProviderFailure::Ended),
+                Err(failure) => failure,
+            },
+            Err(failure) => failure,
+        };
+        let why = format!("the server did not answer: {failure}");
+        match is_safe || is_unsent(&failure) {
+            true => Ok(Some(error("unavailable", why))),
+            // An error would tell the guest, and each later attempt, that nothing has happened.
+            false => Err(ProviderFailure::Unknown(why)),
+        }
+    }
+
+    /// Reads the whole answer. The inner error is a limit that it exceeds.
+    async fn read(
+        &self,
+        response: http::Response<WasiBody>,
+    ) -> Result<Result<Value, AbortReason>, Error> {
+        let attempt = self.0.journal.subject();
+        let (head, mut parts) = response.into_parts();
+        let (mut body, mut shares) = (Vec::new(), Vec::new());
+        while let Some(part) = parts.frame().await {
+            body.extend_from_slice(&part?.into_data().unwrap_or_default());
+            let mut checked = attempt.check_outcome_size(body.len());
+            while checked.is_ok() && shares.len() < body.len() / QUOTA_STEP_BYTES {
+                let share = self
+                    .0
+                    .host
+                    .quotas
+                    .copies
+                    .take(&attempt.agent, QUOTA_STEP_BYTES as u64);
+                checked = share.map(|share| shares.push(share));
+            }
+            if let Err(limit) = checked {
+                return Ok(Err(limit));
+            }
+        }
+        let header = |(name, value): (&http::HeaderName, &http::HeaderValue)| {
+            let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
+            Value::Tuple(vec![Value::String(name.to_string()), Value::String(value)])
+        };
+        let headers = head
+            .headers
+            .iter()
+            .filter(|(name, _)| !DEFAULT_FORBIDDEN_HEADERS.contains(name));
+        Ok(Ok(Value::ok(Some(Value::Record(vec![
+            ("status".to_owned(), Value::U16(head.status.as_u16())),
+            (
+                "headers".to_owned(),
+                Value::List(headers.map(header).collect()),
+            ),
+            ("body".to_owned(), Value::Bytes(body)),
+        ])))))
+    }
+}
+
+impl Provider for Requests {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.send(call))
+    }
+
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        Some(Box::new(self.clone()))
+    }
+}

@@ -1,0 +1,303 @@
+//! Begins and continues attempts, as far as there is room for them.
+
+use super::report::full_memory;
+use super::{AttemptEnd, Router, RouterNote, SharedRouter};
+use crate::activation::{self, ActivationError, AttemptTask, Executed, HostContext};
+use crate::open_activations::{ActivationPhase, OpenActivation};
+use crate::router::agent::NextWork;
+use crate::router::closing::{self, RESUMES_MAX};
+use crate::router::command::RouterError;
+use crate::router::placement::AttemptPlace;
+use crate::workers::{AttemptId, AttemptOrder};
+use manes_engine::deploy::Deployment;
+use manes_engine::journal::SharedState;
+use manes_engine::slots::Shortage;
+use manes_format::ids::ActivationId;
+use manes_format::record::{EndStatus, Record};
+use std::sync::{Arc, Weak};
+use tokio::sync::oneshot;
+
+/// Reports the end of an attempt to the router, even if its task panicked.
+struct AttemptGuard {
+    /// Cannot be upgraded after the host has ended.
+    router: Weak<SharedRouter>,
+    id: ActivationId,
+    number: u64,
+    agent: String,
+    result: AttemptEnd,
+}
+
+impl AttemptGuard {
+    fn end(mut self, result: AttemptEnd) {
+        self.result = result;
+    }
+}
+
+impl Drop for AttemptGuard {
+    fn drop(&mut self) {
+        let result = std::mem::replace(&mut self.result, Ok(None));
+        if let Some(router) = self.router.upgrade() {
+            router.take(RouterNote::Ended(
+                self.id,
+                self.number,
+                std::mem::take(&mut self.agent),
+                result,
+            ));
+        }
+    }
+}
+
+impl Router {
+    pub(super) fn dispatch(&mut self) -> Result<(), RouterError> {
+        if self.stopping.is_some() || !self.begun {
+            return Ok(());
+        }
+        self.is_full = self.context.ledger.is_stuck();
+        let mut closed = Vec::new();
+        // Each agent gets one turn. An agent that cannot start an attempt because all slots are in
+        // use is tried in the next round, after the agents behind it.
+        for _ in 0..self.state.busy.len() {
+            let has_room = self.slots.has_free() || self.workers.have_room();
+            if !has_room || self.is_full {
+                break;
+            }
+            let Some(name) = self.state.next_busy() else {
+                break;
+            };
+            while let Some(deployment) = self.may_begin(&name) {
+                let Some(place) = self.place(&name, &deployment) else {
+                    self.state.mark_busy(&name);
+                    break;
+                };
+                let Some(next) = self.state.pop(&name) else {
+                    break;
+                };
+                closed.extend(self.begin(&name, next, deployment, place)?);
+            }
+        }
+        self.lacks_memory &= !self.state.busy.is_empty();
+        self.record(closed);
+        Ok(())
+    }
+
+    /// Returns the deployment under which the agent may start another attempt. This checks only the
+    /// state of the agent, not the slots.
+    pub(super) fn may_begin(&self, name: &str) -> Option<Arc<Deployment>> {
+        let agent = self
+            .state
+            .agents
+            .get(name)
+            .filter(|agent| agent.has_work())?;
+        self.prepared.get(&agent.deployment).cloned()
+    }
+
+    /// The reason why this host has no room for another attempt of the agent.
+    pub(super) fn shortage(&self, name: &str) -> Option<Shortage> {
+        let agent = self.state.agents.get(name)?;
+        let limit = agent.concurrency.slots(self.workers.own_cores);
+        self.slots.shortage(name, agent.running, limit)
+    }
+
+    /// Chooses the host for another attempt of the agent. `None` if no host has room for it.
+    pub(super) fn place(
+        &mut self,
+        name: &str,
+        deployment: &Arc<Deployment>,
+    ) -> Option<AttemptPlace> {
+        let shortage = self.shortage(name);
+        match shortage {
+            None | Some(Shortage::Slots) => self
+                .workers
+                .choose((self.slots.taken(), shortage.is_none()), deployment),
+            Some(Shortage::Memory(bytes)) if !std::mem::replace(&mut self.lacks_memory, true) => {
+                tracing::warn!(
+                    agent = name,
+                    "events wait in the queue, because {}",
+                    full_memory(bytes)
+                );
+                None
+            }
+            Some(_) => None,
+        }
+    }
+
+    /// Starts an attempt. If the flow was cancelled, returns the records that close the activation
+    /// instead.
+    pub(super) fn begin(
+        &mut self,
+        name: &str,
+        next: NextWork,
+        deployment: Arc<Deployment>,
+        place: AttemptPlace,
+    ) -> Result<Vec<Record>, RouterError> {
+        let id = match next {
+            NextWork::First(queued) => self.state.begin_first(name, queued),
+            NextWork::Known(id) => id,
+        };
+        let Some(work) = self.state.works.get_mut(&id) else {
+            return Ok(Vec::new());
+        };
+        work.phase = ActivationPhase::Running;
+        let work = work.clone();
+        if work.start.is_some() {
+            self.resume(id)?;
+            return Ok(Vec::new());
+        }
+        if self.state.is_cancelled(&work.flow, work.task) {
+            return Ok(self.cancelled(&work)?);
+        }
+        self.spawn(work, deployment, place, false);
+        Ok(Vec::new())
+    }
+
+    /// Continues the attempts of other hosts, as far as there is room. All of their records have been
+    /// read. When the router is stopping, it leaves them to the next host.
+    pub(super) fn continue_left_open(&mut self) -> Result<(), RouterError> {
+        while self.begun && self.stopping.is_none() && self.slots.has_free() {
+            let Some((AttemptId { activation, number }, agent)) = self.left_open.pop_front() else {
+                break;
+            };
+            self.attempt_ended(&activation, number, &agent, Ok(()))?;
+            let work = self.state.works.get(&activation).filter(|work| {
+                // The attempt may have ended.
+                work.phase == ActivationPhase::Running && work.attempt == number
+            });
+            match work.map(|work| work.start) {
+                // There may be thousands, so they wait in the queue like new work.
+                Some(Some(_)) if self.slots.shortage(&agent, 0, u32::MAX).is_some() => {
+                    self.state.continue_later(&activation)
+                }
+                Some(Some(_)) => self.resume(activation)?,
+                Some(None) => self.state.begin_again(&activation),
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Resumes an attempt that has a start and no end, or closes it: another host left it open, or it waited
+    /// for people.
+    pub(super) fn resume(&mut self, id: ActivationId) -> Result<(), RouterError> {
+        let Some(work) = self
+            .state
+            .works
+            .get(&id)
+            .filter(|work| work.phase == ActivationPhase::Running)
+            .cloned()
+        else {
+            return Ok(());
+        };
+        let cancelled = self.state.is_cancelled(&work.flow, work.task);
+        if let Some(deployment) = self.dropped.remove(&id).filter(|_| !cancelled) {
+            self.spawn(work, deployment, AttemptPlace::ThisHost, true);
+            return Ok(());
+        }
+        if let Some(deployment) = self.may_resume(&work) {
+            tracing::info!(agent = work.agent, "resuming an open attempt");
+            self.spawn(work, deployment, AttemptPlace::ThisHost, false);
+            return Ok(());
+        }
+        let status = if cancelled {
+            EndStatus::Cancelled
+        } else {
+            EndStatus::Interrupted
+        };
+        tracing::warn!(
+            agent = work.agent,
+            "closing an open attempt that cannot be resumed"
+        );
+        let agent = self.state.agents.get(&work.agent);
+        let attempts = agent.map_or(1, |agent| agent.attempts);
+        let records = closing::close(&self.context, &work, status, attempts)?;
+        self.record(records);
+        Ok(())
+    }
+
+    /// Returns the deployment with which an open attempt started, if the attempt can be resumed
+    /// under it.
+    pub(super) fn may_resume(&self, work: &OpenActivation) -> Option<Arc<Deployment>> {
+        let free = work.resumed < RESUMES_MAX && !self.state.is_cancelled(&work.flow, work.task);
+        let agent = self.state.agents.get(&work.agent);
+        let agent = agent.filter(|agent| agent.is_active && free)?;
+        let pinned = self.prepared.get(&work.deployment)?;
+        // An attempt that has waited must not keep grants that were removed in the meantime.
+        let is_current = agent.deployment == work.deployment || pinned.active_grants.is_some();
+        (is_current || !work.has_waited()).then(|| pinned.clone())
+    }
+
+    /// Starts a new attempt or resumes an open one.
+    pub(super) fn spawn(
+        &mut self,
+        mut work: OpenActivation,
+        deployment: Arc<Deployment>,
+        place: AttemptPlace,
+        was_dropped: bool,
+    ) {
+        let mut slots = 1;
+        if let Some(agent) = self.state.agents.get_mut(&work.agent) {
+            agent.run(&work);
+            slots = agent.concurrency.slots(self.workers.own_cores);
+        }
+        work.root = self.state.root_of(&work.flow);
+        let flow_events = self.state.events_of(&work.flow);
+        // An earlier host may have started this event without leaving a record, and may have
+        // crashed because of it.
+        let may_have_started = work.index < self.past || work.resumed > 0;
+        if let AttemptPlace::Worker(worker) = place {
+            let order = AttemptOrder {
+                deployment,
+                work,
+                flow: flow_events,
+                may_have_started,
+            };
+            return self.workers.run(worker, order);
+        }
+        self.running += 1;
+        let slot = self.slots.begin(&work.agent, slots);
+        let shared = SharedState {
+            flow_events,
+            spending: self.state.spending.clone(),
+            tasks: self.state.tasks.clone(),
+            slot: slot.clone(),
+        };
+        let (cancel, cancelled) = oneshot::channel();
+        let id = work.id;
+        let number = work.attempt;
+        self.attempts.insert(id, (number, cancel));
+        let context = self.context.clone();
+        let panicked = Err(ActivationError::Attempt("its task panicked".to_owned()));
+        let attempt = AttemptGuard {
+            router: self.shared.clone(),
+            id,
+            number,
+            agent: work.agent.clone(),
+            result: panicked,
+        };
+        self.context.threads.spawn(deployment.load(), async move {
+            let HostContext {
+                ledger,
+                system,
+                memory,
+                ..
+            } = context;
+            let run = async {
+                // An old event has to be read from the disk and checked. This counts as computing time
+                // of its agent, and must not delay the router.
+                let read = async {
+                    AttemptTask::read(&*ledger, &work, shared, may_have_started, &deployment)
+                };
+                let task = deployment.compute_time().run(read).await?;
+                let task = AttemptTask {
+                    was_dropped,
+                    ..task
+                };
+                let memory = Some(&*memory);
+                activation::execute(&system, ledger, &deployment, task, memory, cancelled).await
+            };
+            let executed = run.await;
+            slot.release();
+            drop(slot);
+            attempt.end(executed.map(|state| (state == Executed::Dropped).then_some(deployment)));
+        });
+    }
+}
