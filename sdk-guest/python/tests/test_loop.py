@@ -99,3 +99,9 @@ def test_a_busy_task_does_not_starve_calls(host):
 def test_a_deadlock_is_an_error(host):
     with pytest.raises(RuntimeError, match="all tasks wait"):
         run(asyncio.Event().wait)
+
+
+def test_a_timer_ends_although_the_clock_stands_still(host, monkeypatch):
+    monkeypatch.setattr(time, "monotonic", lambda: 7.0)
+    run(lambda: asyncio.sleep(60))
+    assert host.log == ["next"]

@@ -32,7 +32,10 @@ class Loop(asyncio.BaseEventLoop):
             if not self._wake(None):
                 raise RuntimeError("all tasks wait, and no call or timer can wake them")
         elif timeout > 0:
-            self._wake(math.ceil(timeout * 1000))
+            if not self._wake(math.ceil(timeout * 1000)):
+                # The time is over, also for a clock that does not say so, as in a what-if replay.
+                self._now += timeout
+                self._reading += timeout
         else:
             self._busy_rounds = (self._busy_rounds + 1) % BUSY_ROUNDS if self._ready else 0
             # Calls that have ended come before a timer that is overdue.
