@@ -219,7 +219,7 @@ pub async fn run(
     let run = calls.beside(handling.as_mut()).await;
     drop(handling);
     if let Some(AbortReason::Dropped) = run.ended {
-        journal.subject().shared.slot.release();
+        journal.subject().shared.slot.drop_instances();
         calls.finish().await;
     }
     AttemptResult {

@@ -74,6 +74,15 @@ impl Drop for Place {
     }
 }
 
+/// Waits for a place, and then for a descriptor. No call holds a descriptor while it waits for a place, so neither queue can
+/// block the other.
+async fn admitted(
+    turn: oneshot::Receiver<Place>,
+    descriptors: &Quota,
+) -> Option<(Place, QuotaShare)> {
+    Some((turn.await.ok()?, descriptors.take_for_endpoint().await))
+}
+
 impl Gate {
     /// A gate for at most `most` requests at once. `name` is the section of its endpoint.
     #[must_use]
@@ -117,8 +126,7 @@ impl Gate {
         let turn = self.state().queue.join(&agent.into());
         self.admit();
         let queued = slot.note(Wait::Turn(self.0.name.clone()));
-        let place = turn.await.ok();
-        let descriptor = descriptors.take_for_endpoint().await;
+        let place = admitted(turn, descriptors).await;
         drop(queued);
         GatePass {
             place,
@@ -126,7 +134,7 @@ impl Gate {
             note: slot.note(Wait::Answer(self.0.name.clone())),
             gate: self.clone(),
             slot: slot.clone(),
-            _descriptor: descriptor,
+            descriptors: descriptors.clone(),
         }
     }
 
@@ -186,12 +194,12 @@ impl Gate {
 #[derive(Debug)]
 pub struct GatePass {
     gate: Gate,
-    place: Option<Place>,
+    place: Option<(Place, QuotaShare)>,
     /// The number of the endpoint's answers when the call got its place.
     answers: u64,
     slot: AttemptSlot,
     note: WaitNote,
-    _descriptor: QuotaShare,
+    descriptors: Quota,
 }
 
 impl GatePass {
@@ -251,7 +259,7 @@ impl GatePass {
         let name = &self.gate.0.name;
         self.note = self.slot.note(Wait::Turn(name.clone()));
         self.place = None;
-        self.place = turn.await.ok();
+        self.place = admitted(turn, &self.descriptors).await;
         self.note = self.slot.note(Wait::Answer(name.clone()));
         self.answers = self.gate.state().answers;
         true

@@ -40,7 +40,7 @@ use manes_format::ids::{Digest, FlowId};
 use manes_format::record::{CallStatus, Envelope, Record, RecordKind};
 use manes_format::value::{FunctionType, Value};
 use manes_ledger::{BATCH_BYTES_MAX, LedgerError, RecordSink};
-use manes_policy::classifier::{Classification, Effect};
+use manes_policy::classifier::{Classification, Effect, REQUESTS};
 use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Decision;
@@ -569,7 +569,11 @@ impl Journal {
     /// # Errors
     /// Fails if the attempt exceeds its recording limit.
     pub fn intent(&self, call: &CallRecord<'_>) -> Result<Digest, AbortReason> {
-        let leaf = self.announce(call, is_kept)?;
+        // The ledger has all data that goes to the network.
+        let keep = |call: &CallRecord<'_>, body: &[u8]| {
+            call.function.unversioned() == REQUESTS || is_kept(call, body)
+        };
+        let leaf = self.announce(call, keep)?;
         if call.effect == Effect::Write {
             self.with(|mode| mode.live().map(|live| live.unmade.push(leaf)));
         }

@@ -189,12 +189,13 @@ impl Slots {
     }
 
     /// The reason why an agent may not begin an attempt now, if there is one. It has `open` attempts on all hosts, and `limit`
-    /// of them may have a slot. After such an answer, [`Slots::freed`] returns when it is worth asking again.
+    /// of them may have a slot. Without `open`, only those on this host count. After such an answer, [`Slots::freed`] returns when it is worth asking again.
     #[must_use]
-    pub fn shortage(&self, agent: &str, open: u32, limit: u32) -> Option<Shortage> {
+    pub fn shortage(&self, agent: &str, open: Option<u32>, limit: u32) -> Option<Shortage> {
         let state = &mut *self.state();
         let agent = state.agents.get(agent);
         let waiting = agent.map_or(0, AgentSlots::waiting);
+        let open = open.unwrap_or(agent.map_or(0, |agent| agent.open));
         let capacity = &self.0.capacity;
         let shortage = match agent {
             Some(agent) if agent.queued_calls() >= QUEUED_CALLS_MAX => Some(Shortage::LongQueue),

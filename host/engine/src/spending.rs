@@ -9,6 +9,10 @@ use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
+/// The time in which a fast model writes no more than the tokens that a call needs. If a call is cancelled later, all that the
+/// budgets have granted to it counts.
+const SHORT_CALL_MS: u64 = 15_000;
+
 /// The amounts that the agents of a host have used.
 #[derive(Debug, Clone, Default)]
 pub struct SharedSpending {
@@ -182,10 +186,15 @@ impl Reservation {
     pub(crate) fn settle(self, cost: Option<CallCost>, time_ms: u64) -> Amounts {
         self.held.map_or_else(Amounts::default, |mut held| {
             let needed = held.call.amounts;
+            let unknown = if time_ms < SHORT_CALL_MS {
+                needed
+            } else {
+                held.all
+            };
             held.used = Amounts {
                 calls: needed.calls,
                 time_ms,
-                ..cost.map_or(needed, Amounts::from)
+                ..cost.map_or(unknown, Amounts::from)
             };
             held.used
         })

@@ -49,6 +49,8 @@ pub struct RecordedCall {
     pub key: Option<Digest>,
     /// The id of the call, if it ran beside its guest. In a local call, the id whose result it has taken.
     pub started: Option<u64>,
+    /// The position of its last record in the ledger. It tells the order in which started calls have ended.
+    pub position: u64,
 }
 
 /// A call in the form for reports.

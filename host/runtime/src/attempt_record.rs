@@ -293,6 +293,7 @@ impl AttemptRecord {
                     outcome,
                     key,
                     started: entry.envelope.started,
+                    position: index,
                 },
             );
         }

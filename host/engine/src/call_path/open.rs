@@ -33,6 +33,8 @@ pub(super) enum CallState {
         stop: Option<oneshot::Sender<()>>,
         /// True if an endpoint with a gate and a deadline of its own answers it.
         is_at_endpoint: bool,
+        /// The size of its encoded arguments.
+        bytes: usize,
     },
     /// The records have its start, and no result. It is made again when the attempt continues live.
     Lost(Box<LostCall>),
@@ -57,8 +59,9 @@ pub(super) struct LostCall {
 pub(super) struct OpenCalls {
     last_id: u64,
     calls: BTreeMap<u64, OpenCall>,
-    /// The calls that have ended and that `next` has not returned, in the order of their ends.
-    unreported: VecDeque<u64>,
+    /// The calls that have ended and that `next` has not returned, in the order of their ends. Each has the position of its
+    /// outcome in the ledger, if it comes from there.
+    unreported: VecDeque<(u64, u64)>,
     /// The calls that end the attempt.
     failures: BTreeMap<u64, AbortReason>,
     ends: Option<(EndSender, mpsc::UnboundedReceiver<(u64, CallResult)>)>,
@@ -123,6 +126,15 @@ impl OpenCalls {
         calls.filter(|(_, call)| call.is_running())
     }
 
+    /// The number of running calls, and the size of their arguments.
+    pub(super) fn load(&self) -> (usize, usize) {
+        let sizes = self.calls.values().filter_map(|call| match call.state {
+            CallState::Running { bytes, .. } => Some(bytes),
+            _ => None,
+        });
+        sizes.fold((0, 0), |(count, all), bytes| (count + 1, all + bytes))
+    }
+
     /// The call with this id, unless the guest has given it up.
     pub(super) fn get(&self, id: u64) -> Option<&OpenCall> {
         self.calls.get(&id).filter(|call| !call.is_cancelled)
@@ -132,12 +144,17 @@ impl OpenCalls {
         self.calls.get_mut(&id)
     }
 
-    pub(super) fn insert(&mut self, id: u64, call: OpenCall) {
+    /// Adds a call. `ended_at` is the position of its outcome, if that comes from the ledger.
+    pub(super) fn insert(&mut self, id: u64, call: OpenCall, ended_at: Option<u64>) {
         if let CallState::Ended(..) = call.state {
             if call.is_cancelled {
                 return;
             }
-            self.unreported.push_back(id);
+            let at = ended_at.unwrap_or(u64::MAX);
+            let place = self
+                .unreported
+                .partition_point(|(earlier, _)| *earlier <= at);
+            self.unreported.insert(place, (at, id));
         }
         self.calls.insert(id, call);
     }
@@ -156,12 +173,12 @@ impl OpenCalls {
 
     /// The first call that has ended and that `next` has not returned.
     pub(super) fn first_unreported(&self) -> Option<u64> {
-        self.unreported.front().copied()
+        self.unreported.front().map(|(_, id)| *id)
     }
 
     /// Notes that `next` has returned this id. Returns false if it cannot: the call has not ended, or was returned before.
     pub(super) fn report(&mut self, id: u64) -> bool {
-        let place = self.unreported.iter().position(|known| *known == id);
+        let place = self.unreported.iter().position(|(_, known)| *known == id);
         place
             .and_then(|place| self.unreported.remove(place))
             .is_some()
@@ -202,7 +219,7 @@ impl OpenCalls {
         match (self.calls.remove(&id), result) {
             (Some(call), Ok((outcome, share))) => {
                 let state = CallState::Ended(outcome, share);
-                self.insert(id, OpenCall { state, ..call });
+                self.insert(id, OpenCall { state, ..call }, None);
             }
             (_, Err(reason)) if !reason.is_cancellation() => self.fail(id, reason),
             _ => {}

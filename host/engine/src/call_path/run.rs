@@ -93,7 +93,7 @@ impl CallPath {
         let is_at_endpoint = call.request.pass.is_some();
         if is_at_endpoint
             && call.announced.record.started.is_none()
-            && self.should_drop_instance()
+            && self.should_drop_instance(0)
             && let Some(provider) = self.providers.share(&call.announced.record).await
         {
             let running = call.detach(
@@ -151,6 +151,7 @@ impl CallPath {
         let record = &call.announced.record;
         let id = record.started.map_or(0, |mark| mark.id);
         let is_at_endpoint = call.request.pass.is_some();
+        let bytes = record.args.len();
         let is_native = is_at_endpoint || record.provider == WASI;
         if !is_native {
             self.absence.end(&self.journal).await;
@@ -206,6 +207,7 @@ impl CallPath {
         Ok(CallState::Running {
             stop: may_stop.then_some(stop),
             is_at_endpoint,
+            bytes,
         })
     }
 }

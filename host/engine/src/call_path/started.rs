@@ -22,6 +22,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// The number of calls that one guest has running at a time.
 const RUNNING_MAX: usize = 64;
+/// The number of copies that a running call has of its arguments. Together, these calls take no more than their guest may.
+const ARGUMENT_COPIES: u64 = 8;
 
 /// The id in the arguments of `finish` or `cancel`.
 pub(super) fn id_in(args: &[Value]) -> u64 {
@@ -87,8 +89,10 @@ impl CallPath {
                 intent,
             }))
         };
+        let mut ended_at = None;
         let state = match answer {
             JournalAnswer::Recorded(mut recorded) => {
+                ended_at = Some(recorded.position);
                 let has_effect =
                     is_effect(&function.id, classification.effect, &classification.facts);
                 recorded.outcome = self.journal.adopted(&call, recorded.outcome, has_effect);
@@ -133,6 +137,7 @@ impl CallPath {
                 state,
                 is_cancelled: false,
             },
+            ended_at,
         );
         Ok(Some(Value::U64(id)))
     }
@@ -146,7 +151,10 @@ impl CallPath {
         before: Option<Vec<u8>>,
         args: Vec<Value>,
     ) -> Result<CallState, AbortReason> {
-        while self.open.running().count() >= RUNNING_MAX {
+        let bytes_max = (self.limits().memory_mib << 20) / ARGUMENT_COPIES;
+        while let (running @ 1.., bytes) = self.open.load()
+            && (running >= RUNNING_MAX || (bytes + call.args.len()) as u64 > bytes_max)
+        {
             self.await_end(|_, _| true).await;
         }
         match self.begin(function, call, decided, before, args).await? {
@@ -191,7 +199,7 @@ impl CallPath {
                 Err(reason) => Err(reason),
             };
             open.state = launched?;
-            self.open.insert(id, open);
+            self.open.insert(id, open, None);
         }
         self.open.collect();
         self.open.failure()
@@ -248,7 +256,7 @@ impl CallPath {
                 Some(until) if timeout_at(until, self.await_end(is_wanted)).await.is_err() => break,
                 Some(_) => {}
                 None if !self.open.running().any(|(id, call)| is_wanted(id, call)) => break,
-                None if self.should_drop_instance() => return Err(AbortReason::Dropped),
+                None if self.should_drop_instance(1) => return Err(AbortReason::Dropped),
                 None => self.await_end(is_wanted).await,
             }
             self.open.failure()?;
@@ -268,7 +276,7 @@ impl CallPath {
             .get(awaited)
             .filter(|call| call.function.id == function.id);
         if open.ok_or_else(|| unknown_id(awaited))?.is_running() {
-            if self.should_drop_instance() {
+            if self.should_drop_instance(1) {
                 return Err(AbortReason::Dropped);
             }
             self.await_calls(|id, _| id == awaited).await?;

@@ -49,9 +49,11 @@ impl Absence {
 }
 
 impl CallPath {
-    /// True if the instance should end now, and the attempt should continue from its records when its calls have ended.
-    pub(super) fn should_drop_instance(&self) -> bool {
+    /// True if the instance should end now, and the attempt should continue from its records when the call has ended for which it
+    /// waits. `awaited` is 1 if that is a started call. With further open calls, it would wait too long.
+    pub(super) fn should_drop_instance(&self, awaited: usize) -> bool {
         self.scope == CallScope::Agent
+            && self.open.running().count() == awaited
             && self.journal.subject().shared.slot.should_drop_instances()
             && self.handles.foreign_handle(BASE).is_none()
             && self.open.running().all(|(_, call)| call.is_at_endpoint())
@@ -60,13 +62,16 @@ impl CallPath {
     /// Waits for the next end of a started call. `awaited` selects the calls that the guest waits for.
     pub(super) async fn await_end(&mut self, awaited: impl Fn(u64, &OpenCall) -> bool + Send) {
         let is_endpoint = |(id, call): (u64, &OpenCall)| awaited(id, call) && call.is_at_endpoint();
-        let end = match self.open.running().any(is_endpoint) {
+        let is_excused = self.open.running().any(is_endpoint);
+        let end = match is_excused && self.open.running().all(|(_, call)| call.is_at_endpoint()) {
             true => WaitEnd::Endpoint,
             false => WaitEnd::Other,
         };
-        self.absence
-            .wait(&self.journal, end, self.open.next_end())
-            .await;
+        let waiting = self.absence.wait(&self.journal, end, self.open.next_end());
+        match is_excused {
+            true => self.journal.without_deadline(waiting).await,
+            false => waiting.await,
+        }
     }
 
     /// Waits until the started calls that `awaited` selects have ended.

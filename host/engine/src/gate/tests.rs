@@ -98,3 +98,19 @@ async fn a_pause_ends_although_the_refused_call_was_cancelled() {
     enter(&gate, "b").await;
     assert_eq!(start.elapsed().as_secs(), 5);
 }
+
+#[tokio::test(start_paused = true)]
+async fn refused_calls_leave_their_descriptors_to_others() {
+    let (gate, descriptors) = (gate(u32::MAX), Quota::new("descriptors", 6));
+    let call = async |_| {
+        let mut pass = gate.enter("a", &AttemptSlot::default(), &descriptors).await;
+        sleep(ROUND_TRIP).await;
+        assert!(pass.refused(Some(SECOND)).await);
+        pass.answered();
+    };
+    assert!(
+        tokio::time::timeout(100 * SECOND, join_all((0..10).map(call)))
+            .await
+            .is_ok()
+    );
+}

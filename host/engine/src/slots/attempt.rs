@@ -161,6 +161,16 @@ impl AttemptSlot {
                 || capacity.memory_use() != MemoryUse::Low)
     }
 
+    /// Notes that the attempt waits without instances. With a full memory it keeps its slot, because its calls take memory too.
+    pub(crate) fn drop_instances(&self) {
+        let is_full = |attempt: &Arc<CountedAttempt>| {
+            attempt.slots.0.capacity.memory_use() == MemoryUse::Full
+        };
+        if !self.0.as_ref().is_some_and(is_full) {
+            self.release();
+        }
+    }
+
     /// Notes that the attempt has no instances any more, so it needs no slot.
     pub fn release(&self) {
         let Some(attempt) = &self.0 else { return };

@@ -20,17 +20,17 @@ fn begin(slots: &Slots, agent: &str, limit: u32) -> AttemptSlot {
 fn an_attempt_whose_wait_has_ended_comes_before_new_ones() {
     let slots = slots(100);
     let first = begin(&slots, "a", 1);
-    assert_eq!(slots.shortage("a", 1, 1), Some(Shortage::OwnSlots));
+    assert_eq!(slots.shortage("a", None, 1), Some(Shortage::OwnSlots));
     first.leave(WaitEnd::Endpoint);
     assert!(slots.freed().now_or_never().is_some());
-    assert_eq!(slots.shortage("a", 1, 1), None);
+    assert_eq!(slots.shortage("a", None, 1), None);
 
     let second = begin(&slots, "a", 1);
     let mut returning = pin!(first.enter());
     assert!(returning.as_mut().now_or_never().is_none());
     assert_eq!(slots.waits("a"), [(Wait::Slot, 1)].into());
     drop(second);
-    assert_eq!(slots.shortage("a", 1, 1), Some(Shortage::OwnSlots));
+    assert_eq!(slots.shortage("a", None, 1), Some(Shortage::OwnSlots));
     assert!(returning.now_or_never().is_some());
 }
 
@@ -60,7 +60,7 @@ fn without_room_an_attempt_keeps_its_slot_or_drops_its_instances() {
 fn waits_that_no_gate_limits_are_bounded() {
     let slots = slots(1000);
     let mut attempts = Vec::new();
-    while slots.shortage("a", attempts.len() as u32, 4).is_none() {
+    while slots.shortage("a", None, 4).is_none() {
         let attempt = begin(&slots, "a", 4);
         attempt.leave(WaitEnd::Other);
         attempts.push(attempt);
@@ -74,16 +74,16 @@ fn a_full_memory_or_a_long_queue_holds_back_only_agents_that_have_attempts() {
     let attempt = begin(&full, "a", 4);
     attempt.leave(WaitEnd::Endpoint);
     assert_eq!(full.taken(), 1);
-    assert_eq!(full.shortage("a", 1, 4), Some(Shortage::Memory(0)));
-    assert_eq!(full.shortage("b", 0, 4), None);
+    assert_eq!(full.shortage("a", None, 4), Some(Shortage::Memory(0)));
+    assert_eq!(full.shortage("b", None, 4), None);
 
     let slots = slots(100);
     let attempt = begin(&slots, "a", 4);
     let mut notes: Vec<_> = (0..QUEUED_CALLS_MAX)
         .map(|_| attempt.note(Wait::Budget))
         .collect();
-    assert_eq!(slots.shortage("a", 1, 4), Some(Shortage::LongQueue));
+    assert_eq!(slots.shortage("a", None, 4), Some(Shortage::LongQueue));
     notes.pop();
     assert!(slots.freed().now_or_never().is_some());
-    assert_eq!(slots.shortage("a", 1, 4), None);
+    assert_eq!(slots.shortage("a", None, 4), None);
 }

@@ -89,6 +89,8 @@ pub struct RouterState {
     pub works: OpenActivations,
     /// Waiting activations, ordered by their time.
     due: BinaryHeap<Reverse<(u64, u64, ActivationId)>>,
+    /// The same for delayed events with a thread.
+    joining: BinaryHeap<Reverse<(u64, u64, ActivationId)>>,
     /// Activations that wait for people. Some of them may have continued.
     asking: BTreeSet<ActivationId>,
     /// Dead letters that were requeued. The dead letters themselves are only in the ledger, because
@@ -132,6 +134,7 @@ impl RouterState {
             agents: BTreeMap::new(),
             works: OpenActivations::default(),
             due: BinaryHeap::new(),
+            joining: BinaryHeap::new(),
             asking: BTreeSet::new(),
             requeued: HashSet::new(),
             flows: OpenFlows::default(),
@@ -325,13 +328,18 @@ impl RouterState {
 
     fn wait_until(&mut self, mut work: OpenActivation, until_ns: u64) {
         work.phase = ActivationPhase::WaitsForTime { until_ns };
-        self.due.push(Reverse((until_ns, work.index, work.id)));
+        let due = match work.thread.is_some() && !work.is_in_line {
+            true => &mut self.joining,
+            false => &mut self.due,
+        };
+        due.push(Reverse((until_ns, work.index, work.id)));
         self.works.insert(work);
     }
 
     /// Moves activations whose time has come to the queues of their agents. Returns those whose time
     /// for answers is over.
     pub fn wake(&mut self, now_ns: u64) -> Vec<ActivationId> {
+        self.join_due(now_ns);
         let mut expired = Vec::new();
         while self.next_due().is_some_and(|until| until <= now_ns) {
             let Some(Reverse((until_ns, _, id))) = self.due.pop() else {
@@ -360,7 +368,8 @@ impl RouterState {
     /// The earliest time for which an activation waits.
     #[must_use]
     pub fn next_due(&self) -> Option<u64> {
-        self.due.peek().map(|Reverse((until, ..))| *until)
+        let first = self.due.peek().into_iter().chain(self.joining.peek());
+        first.map(|Reverse((until, ..))| *until).min()
     }
 
     /// Returns the next work of an agent. Waiting activations come before new events.
@@ -382,9 +391,38 @@ impl RouterState {
 
     /// Queues a running attempt that no host executes any more.
     pub fn continue_later(&mut self, id: &ActivationId) {
+        self.check_cancelled(id);
+        self.make_ready(id);
+    }
+
+    /// Lets the next sweep find an activation, if its flow or task was cancelled.
+    pub fn check_cancelled(&mut self, id: &ActivationId) {
         if let Some((flow, task)) = self.works.get(id).map(|work| (work.flow, work.task)) {
             self.sweep |= self.is_cancelled(&flow, task);
-            self.make_ready(id);
+        }
+    }
+
+    /// Adds an activation to the line of its thread, behind the delayed events that were due at `time_ns`. So the order is
+    /// the same for a host that reads these records later.
+    fn join_line(&mut self, work: OpenActivation, time_ns: u64) {
+        self.join_due(time_ns);
+        let id = work.id;
+        self.works.insert(work);
+        self.make_ready(&id);
+    }
+
+    /// Lets the delayed events that are due join the lines of their threads.
+    fn join_due(&mut self, now_ns: u64) {
+        while let Some(&Reverse((until_ns, _, id))) = self.joining.peek()
+            && until_ns <= now_ns
+        {
+            self.joining.pop();
+            let waits = |work: &OpenActivation| {
+                !work.is_in_line && work.phase == ActivationPhase::WaitsForTime { until_ns }
+            };
+            if self.works.get(&id).is_some_and(waits) {
+                self.make_ready(&id);
+            }
         }
     }
 
@@ -521,6 +559,8 @@ impl RouterState {
             _ => false,
         };
         self.due.retain(|Reverse((until, _, id))| waits(id, *until));
+        self.joining
+            .retain(|Reverse((until, _, id))| waits(id, *until));
         self.asking.retain(|id| works.get(id).is_some());
         self.agents
             .values_mut()

@@ -60,8 +60,8 @@ struct Router {
     /// Number of running attempts on this host, including those that wait.
     running: u32,
     slots: Slots,
-    /// The deployments of the attempts that have given up their instances and can continue.
-    dropped: HashMap<ActivationId, Arc<Deployment>>,
+    /// The attempts that have given up their instances and can continue, by agent. They still count as running.
+    dropped: HashMap<String, VecDeque<(ActivationId, Arc<Deployment>)>>,
     /// True if the memory has held back work since it was last reported to be free.
     lacks_memory: bool,
     /// False until everything is deployed. Nothing is dispatched before.
@@ -322,12 +322,15 @@ impl Router {
                     self.attempts.remove(&id);
                 }
                 self.running -= 1;
-                if let Ok(Some(deployment)) = &result {
-                    // The attempt continues from all of its records.
-                    let actions = self.read()?;
-                    self.act(actions);
-                    self.dropped.insert(id, deployment.clone());
-                    self.state.continue_later(&id);
+                if let Ok(Some(deployment)) = result {
+                    self.state.mark_busy(&agent);
+                    self.dropped
+                        .entry(agent)
+                        .or_default()
+                        .push_back((id, deployment));
+                    // A cancellation may have come too late for its task.
+                    self.state.check_cancelled(&id);
+                    return Ok(());
                 }
                 self.attempt_ended(&id, number, &agent, result.map(drop))
             }

@@ -79,7 +79,7 @@ fn an_mcp_server_with_a_rate_limit_gets_the_call_again() {
         &server.server("bank"),
     ]);
     let ran = ask(&desk, "pay").json();
-    assert_eq!(ran["results"][0]["data"], "\"paid\"", "{ran}");
+    assert_eq!(ran["results"][0]["data"], "paid", "{ran}");
     assert_eq!(server.calls().len(), 4);
 }
 

@@ -60,10 +60,10 @@ fn prompt(request: &Request) -> &str {
         .unwrap_or_default()
 }
 
-/// Submits an event through the API, which is faster than a command. Returns its flow.
-fn submit(socket: &std::path::Path, event: &Value) -> String {
-    let (mut socket, body) = (UnixStream::connect(socket).unwrap(), event.to_string());
-    let head = "POST /v1/events HTTP/1.1\r\nhost: manes\r\nconnection: close";
+/// Sends a request to the API, which is faster than a command. Returns the flow of the reply.
+fn post(socket: &std::path::Path, path: &str, body: &Value) -> String {
+    let (mut socket, body) = (UnixStream::connect(socket).unwrap(), body.to_string());
+    let head = format!("POST {path} HTTP/1.1\r\nhost: manes\r\nconnection: close");
     write!(
         socket,
         "{head}\r\ncontent-length: {}\r\n\r\n{body}",
@@ -77,6 +77,11 @@ fn submit(socket: &std::path::Path, event: &Value) -> String {
         .as_str()
         .unwrap_or_else(|| panic!("{response}"))
         .to_owned()
+}
+
+/// Submits an event, and returns its flow.
+fn submit(socket: &std::path::Path, event: &Value) -> String {
+    post(socket, "/v1/events", event)
 }
 
 /// Waits until the state of the first agent fulfils a condition, and returns this state.

@@ -61,7 +61,7 @@ fn a_role_starts_the_tools_of_a_turn_together_and_stores_each_result_once() {
         "reads = [\"look\"]",
     ]);
     let ran = ask(&desk, &"Look. ".repeat(300)).json();
-    assert_eq!(ran["results"][0]["data"], "\"01234\"", "{ran}");
+    assert_eq!(ran["results"][0]["data"], "01234", "{ran}");
     let view = replays(&desk, ran["flow"].as_str().unwrap()).to_string();
     assert_eq!(view.matches("found 3").count(), 1, "{view}");
 }

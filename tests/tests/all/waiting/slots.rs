@@ -78,7 +78,13 @@ fn with_a_full_memory_the_host_says_why_it_waits_and_finishes_everything() {
     agent_until(&desk, "the next attempt waits", |agent| {
         agent["queued"] == 3 && model.requests().len() == 2
     });
+    // A pause does not stop it.
+    Cmd::manes(&desk).args(["pause", "juggler"]).ok();
     released.add();
+    agent_until(&desk, "the attempt has ended", |agent| {
+        agent["running"] == 0 && model.requests().len() == 4
+    });
+    Cmd::manes(&desk).args(["resume", "juggler"]).ok();
     assert_eq!(
         (
             dead_letters(&desk),

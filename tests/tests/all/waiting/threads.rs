@@ -1,6 +1,6 @@
 //! An agent handles the events of a thread one at a time and in order.
 
-use super::{Counter, agent_until, dead_letters, juggler, prompt, replays, submit, waiting};
+use super::{Counter, agent_until, dead_letters, juggler, post, prompt, replays, submit, waiting};
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply};
@@ -54,6 +54,36 @@ fn the_order_of_a_thread_holds_through_retries_dead_letters_and_a_crash() {
         (dead_letters(&desk), prompts(&model).as_str()),
         (2, "1 held held 3 5 6")
     );
+    up.terminate();
+}
+
+#[test]
+fn a_requeued_event_keeps_its_place_in_the_line_through_a_crash() {
+    let released = Counter::default();
+    let model = holding(&released);
+    let desk = juggler(&[&model.section("")]);
+    let up = desk.up();
+    submit(
+        &up.control,
+        &event("t", &json!([["blocking-ask", "dead"], ["reject"]])),
+    );
+    submit(&up.control, &event("t", &json!([["blocking-ask", "held"]])));
+    agent_until(&desk, "the second event runs", |_| {
+        model.requests().len() == 2
+    });
+    let dead = Cmd::manes(&desk).args(["dead"]).json();
+    let activation = dead[0]["activation"].as_str().unwrap();
+    post(
+        &up.control,
+        &format!("/v1/dead-letters/{activation}/requeue"),
+        &json!({}),
+    );
+    submit(&up.control, &event("t", &json!([["blocking-ask", "last"]])));
+    up.kill();
+    released.add();
+    let up = desk.up();
+    dead_letters(&desk);
+    assert_eq!(prompts(&model), "dead held held dead last");
     up.terminate();
 }
 

@@ -245,6 +245,9 @@ impl RouterState {
         work.thread = thread;
         self.flows.add(work.flow, 1);
         self.sweep |= self.cancelled.contains(&work.flow);
-        self.continue_now(work);
+        match thread {
+            Some(_) => self.join_line(work, envelope.time_ns),
+            None => self.continue_now(work),
+        }
     }
 }

@@ -98,12 +98,7 @@ impl RouterState {
             };
             match envelope.not_before_ns {
                 Some(until_ns) => self.wait_until(work(), until_ns),
-                None if line_of(envelope).is_some() => {
-                    let work = work();
-                    let id = work.id;
-                    self.works.insert(work);
-                    self.make_ready(&id);
-                }
+                None if line_of(envelope).is_some() => self.join_line(work(), envelope.time_ns),
                 None => {
                     if let Some(agent) = self.agents.get_mut(&name) {
                         agent.queue.push(queued);

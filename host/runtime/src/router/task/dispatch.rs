@@ -64,6 +64,10 @@ impl Router {
             let Some(name) = self.state.next_busy() else {
                 break;
             };
+            if !self.continue_dropped(&name) {
+                self.state.mark_busy(&name);
+                continue;
+            }
             while let Some(deployment) = self.may_begin(&name) {
                 let Some(place) = self.place(&name, &deployment) else {
                     self.state.mark_busy(&name);
@@ -78,6 +82,42 @@ impl Router {
         self.lacks_memory &= !self.state.busy.is_empty();
         self.record(closed);
         Ok(())
+    }
+
+    /// Continues the attempts of an agent that have given up their instances, as if they had kept them: also if the agent is
+    /// paused or was replaced. Returns false if some of them have to wait for room.
+    fn continue_dropped(&mut self, name: &str) -> bool {
+        while self.dropped.contains_key(name) {
+            let agent = self.state.agents.get(name);
+            let limit = agent.map_or(1, |agent| agent.concurrency.slots(self.workers.own_cores));
+            if let Some(shortage) = self.slots.shortage(name, None, limit) {
+                self.lacks_memory |= matches!(shortage, Shortage::Memory(_));
+                return false;
+            }
+            let next = self.take_dropped(name, |_| true);
+            if let Some((work, deployment)) = next
+                .and_then(|(id, deployment)| Some((self.state.works.get(&id)?.clone(), deployment)))
+            {
+                self.spawn(work, deployment, AttemptPlace::ThisHost, true);
+            }
+        }
+        true
+    }
+
+    /// Removes the first wanted attempt from those that wait without an instance.
+    pub(super) fn take_dropped(
+        &mut self,
+        name: &str,
+        is_wanted: impl Fn(&ActivationId) -> bool,
+    ) -> Option<(ActivationId, Arc<Deployment>)> {
+        let dropped = self.dropped.get_mut(name)?;
+        let taken = dropped.remove(dropped.iter().position(|(id, _)| is_wanted(id))?)?;
+        if dropped.is_empty() {
+            self.dropped.remove(name);
+        }
+        self.state.agents.get_mut(name)?.stop(&taken.0);
+        self.state.mark_busy(name);
+        Some(taken)
     }
 
     /// Returns the deployment under which the agent may start another attempt. This checks only the
@@ -95,7 +135,7 @@ impl Router {
     pub(super) fn shortage(&self, name: &str) -> Option<Shortage> {
         let agent = self.state.agents.get(name)?;
         let limit = agent.concurrency.slots(self.workers.own_cores);
-        self.slots.shortage(name, agent.running, limit)
+        self.slots.shortage(name, Some(agent.running), limit)
     }
 
     /// Chooses the host for another attempt of the agent. `None` if no host has room for it.
@@ -164,7 +204,7 @@ impl Router {
             });
             match work.map(|work| work.start) {
                 // There may be thousands, so they wait in the queue like new work.
-                Some(Some(_)) if self.slots.shortage(&agent, 0, u32::MAX).is_some() => {
+                Some(Some(_)) if self.slots.shortage(&agent, None, u32::MAX).is_some() => {
                     self.state.continue_later(&activation)
                 }
                 Some(Some(_)) => self.resume(activation)?,
@@ -188,10 +228,6 @@ impl Router {
             return Ok(());
         };
         let cancelled = self.state.is_cancelled(&work.flow, work.task);
-        if let Some(deployment) = self.dropped.remove(&id).filter(|_| !cancelled) {
-            self.spawn(work, deployment, AttemptPlace::ThisHost, true);
-            return Ok(());
-        }
         if let Some(deployment) = self.may_resume(&work) {
             tracing::info!(agent = work.agent, "resuming an open attempt");
             self.spawn(work, deployment, AttemptPlace::ThisHost, false);

@@ -75,7 +75,10 @@ impl Router {
                 // it is closed as soon as the router reads it.
                 let _ = attempt.send(());
             }
-            let number = work.attempt;
+            let (number, name) = (work.attempt, work.agent.clone());
+            if self.take_dropped(&name, |dropped| *dropped == id).is_some() {
+                self.resume(id)?;
+            }
             self.workers.cancel(AttemptId {
                 activation: id,
                 number,
