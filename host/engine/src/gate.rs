@@ -150,7 +150,7 @@ impl Gate {
         });
         let pause = wait
             .filter(|wait| !wait.is_zero())
-            .unwrap_or_else(|| match accepted {
+            .unwrap_or(match accepted {
                 // The lower limit is enough: the next request follows the next answer.
                 1.. => Duration::ZERO,
                 0 => refusals.pause,

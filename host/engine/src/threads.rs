@@ -14,6 +14,7 @@
 //! thread for each core. So a short attempt finds a free thread in either group.
 
 use rustix::process::{getpriority_process, setpriority_process};
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::io;
@@ -48,6 +49,9 @@ const PERIOD: Duration = Duration::from_secs(5);
 /// turns. A higher limit lets a flood of short attempts stay longer among the light agents. With a
 /// lower one, an agent with a hundred short attempts per second waits behind all heavy agents.
 const AGENT_TIME_WITHOUT_TURNS: Duration = Duration::from_millis(100);
+/// Reading the computing time of a thread is a system call, and most steps of an attempt are short. So a step may be
+/// counted as this much longer than it was. It is never counted as shorter.
+const CPU_TIME_ERROR_MAX: Duration = Duration::from_micros(250);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// How much an agent has computed recently. This decides which threads run its next attempt.
@@ -150,11 +154,18 @@ fn lower_priority(nice: i32) {
     }
 }
 
-/// The computing time of this thread.
-fn cpu_time() -> Duration {
-    rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)
-        .try_into()
-        .unwrap_or_default()
+/// The computing time of this thread, at most [`CPU_TIME_ERROR_MAX`] before `now`.
+fn recent_cpu_time(now: Instant) -> Duration {
+    thread_local!(static LAST: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) });
+    let recent = LAST
+        .get()
+        .filter(|(at, _)| now.saturating_duration_since(*at) <= CPU_TIME_ERROR_MAX);
+    let last = recent.unwrap_or_else(|| {
+        let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+        (now, time.try_into().unwrap_or_default())
+    });
+    LAST.set(Some(last));
+    last.1
 }
 
 fn cores() -> usize {
@@ -312,14 +323,15 @@ impl AttemptComputeTime {
                 None
             };
             let began = Instant::now();
-            let cpu = cpu_time();
+            let cpu = recent_cpu_time(began);
             let done = work.as_mut().poll(context);
+            let now = Instant::now();
+            let mut time = now.saturating_duration_since(began);
             // Only time on a core counts. The operating system may have given the core to another
             // thread in between.
-            let now = Instant::now();
-            let time = now
-                .saturating_duration_since(began)
-                .min(cpu_time().saturating_sub(cpu));
+            if time > CPU_TIME_ERROR_MAX {
+                time = time.min(recent_cpu_time(now).saturating_sub(cpu));
+            }
             self.time += time;
             self.agent
                 .lock()

@@ -1,6 +1,13 @@
 //! The schemas of tools. Servers write them by hand, for old drafts or with mistakes, and their tools work anyway.
 
+use jsonschema::Validator;
 use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The number of validators that are kept, and the size of their schemas. Agents write schemas too, so both are small.
+const KEPT_MAX: usize = 128;
+const KEPT_SCHEMA_BYTES_MAX: usize = 4 << 10;
 
 /// Keywords whose value is a schema.
 const ONE: [&str; 9] = [
@@ -49,14 +56,37 @@ pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
     if !arguments.is_object() {
         return Err("the arguments are not a JSON object".to_owned());
     }
+    let validator = validator(schema);
+    let checked = validator.map_or(Ok(()), |validator| validator.validate(arguments));
+    checked.map_err(|error| format!("{}: {error}", error.instance_path()))
+}
+
+/// Building a validator takes much longer than using it, so the validators of small schemas are kept.
+fn validator(schema: &str) -> Option<Arc<Validator>> {
+    static KEPT: Mutex<BTreeMap<String, Arc<Validator>>> = Mutex::new(BTreeMap::new());
+    let kept = || KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(validator) = kept().get(schema) {
+        return Some(validator.clone());
+    }
     let written = serde_json::from_str(schema).unwrap_or_default();
     // OpenAPI's `nullable` is no error for a validator, which would ignore it.
     let exact = jsonschema::validator_for(&written)
         .ok()
         .filter(|_| !schema.contains("\"nullable\""));
-    let validator = exact.or_else(|| jsonschema::validator_for(&tidied(written)).ok());
-    let checked = validator.map_or(Ok(()), |validator| validator.validate(arguments));
-    checked.map_err(|error| format!("{}: {error}", error.instance_path()))
+    let validator = Arc::new(exact.or_else(|| jsonschema::validator_for(&tidied(written)).ok())?);
+    // A short pattern can compile to megabytes, and a reference can grow with the data that it checks.
+    if schema.len() <= KEPT_SCHEMA_BYTES_MAX
+        && !["pattern", "Ref\"", "ref\"", "\\u"]
+            .iter()
+            .any(|word| schema.contains(word))
+    {
+        let mut kept = kept();
+        if kept.len() == KEPT_MAX {
+            kept.clear();
+        }
+        kept.insert(schema.to_owned(), validator.clone());
+    }
+    Some(validator)
 }
 
 /// The schema in a form that providers of models accept: an object with `properties`, in the current draft.

@@ -48,6 +48,7 @@ pub mod keystore;
 mod open_segment;
 mod opening;
 mod options;
+mod pace;
 mod positions;
 mod reader;
 pub mod records;

@@ -14,6 +14,7 @@ use crate::index::LedgerIndex;
 use crate::keystore::Keystore;
 use crate::open_segment::{OpenSegment, SegmentError};
 use crate::options::{LedgerOptions, RollbackPolicy};
+use crate::pace::BlockPace;
 use crate::scan::{LedgerEnd, LedgerScan};
 use crate::shared_log::{CommittedLog, SharedLog};
 use crate::snapshot;
@@ -587,6 +588,7 @@ impl LedgerOpener {
             waiting: VecDeque::new(),
             room_checked_ns: 0,
             log_checked_ns: 0,
+            pace: BlockPace::default(),
             bytes_since_snapshot: 0,
             store,
             chain,

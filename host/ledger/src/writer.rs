@@ -3,7 +3,7 @@
 //!
 //! Group commit: while one block is synced, the next batches queue up. Then all waiting batches go
 //! into one block. So under load, many batches share the cost of one signature and one sync.
-//! Without load, a batch does not wait.
+//! Without load, a batch does not wait. [`crate::pace`] makes the groups larger if many flows write.
 //!
 //! Invariant: no record is published, acknowledged or covered by a checkpoint before the sync of
 //! its block has returned.
@@ -14,6 +14,7 @@ use crate::checkpoints::CheckpointSigner;
 use crate::decoded::DecodedBlock;
 use crate::error::LedgerError;
 use crate::open_segment::{OpenSegment, SegmentError};
+use crate::pace::BlockPace;
 use crate::positions::OrderedBatch;
 use crate::shared_log::{CommittedLog, NextBlock, SharedLogError};
 use crate::snapshot;
@@ -104,6 +105,7 @@ pub(super) struct LedgerWriter {
     pub(super) tail: OpenSegment,
     pub(super) heads: CheckpointSigner,
     pub(super) clock: Arc<dyn Clock>,
+    pub(super) pace: BlockPace,
     /// Batches that wait for room, in order.
     pub(super) waiting: VecDeque<PendingBatch>,
     /// When the disk was last checked for room, on the monotonic clock.
@@ -127,12 +129,17 @@ impl LedgerWriter {
     /// Handles messages until the ledger is closed or all senders are dropped. It blocks, so it
     /// needs its own thread.
     pub(super) fn run(mut self, mut messages: WriterInbox) {
-        let mut next = None;
+        let (mut next, mut is_behind) = (None, false);
         while let Some(message) = next.take().or_else(|| self.wait(&mut messages)) {
+            // A message that is left over from the last group shows that the writer is behind.
+            if !is_behind {
+                thread::sleep(self.pace.pause(self.clock.monotonic_ns()));
+            }
             match self.handle_message(message, &mut messages, &mut next) {
                 Some(writer) => self = writer,
                 None => return,
             }
+            is_behind = next.is_some();
         }
     }
 
@@ -172,6 +179,10 @@ impl LedgerWriter {
             WriterMessage::Append(first) => {
                 let is_placed = first.placed.is_some();
                 let group = gather(first, messages, next);
+                let flows = group
+                    .iter()
+                    .filter_map(|batch| batch.records.first()?.decoded()?.flow);
+                self.pace.begin_block(self.clock.monotonic_ns(), flows);
                 if is_placed {
                     self.write_placed(group)
                 } else {

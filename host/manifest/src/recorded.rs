@@ -136,7 +136,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         budget: body.grants.budgets.own,
         config: Arc::new(body.config),
         limits: body.limits,
-        concurrency: concurrency,
+        concurrency,
         attempts: body.attempts,
         hosts: body.hosts,
     }

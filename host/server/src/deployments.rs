@@ -23,22 +23,14 @@ pub(crate) async fn list(
     State(HostState { host, ledger }): State<HostState>,
 ) -> Result<Json<DeploymentsView>, RouteError> {
     let now = host.now_ns();
-    let deployed = ledger.run(move |ledger| Ok(query::deployed(ledger, now)?));
+    let (agents, spending) = (host.agents().await?, host.spending().await?);
+    let deployed =
+        ledger.run(move |ledger| Ok(query::deployed_with(ledger, agents, &spending, now)?));
     let mut deployed = deployed.await?;
-    let working = host.agents().await?.into_iter();
-    let working: HashMap<_, _> = working.map(|agent| (agent.name.clone(), agent)).collect();
     let behaviors = host.behaviors().await?.into_iter();
     let behaviors: HashMap<_, _> = behaviors.map(|one| (one.agent, one.deviation)).collect();
     for AgentWithComponent { agent, .. } in &mut deployed.agents {
-        if let Some(now) = working.get(&agent.name) {
-            agent.queued = now.queued;
-            agent.running = now.running;
-            agent.parked = now.parked;
-            agent.asking = now.asking;
-            agent.waits.clone_from(&now.waits);
-            agent.held_back.clone_from(&now.held_back);
-            agent.deviation = behaviors.get(&agent.name).copied();
-        }
+        agent.deviation = behaviors.get(&agent.name).copied();
     }
     Ok(Json(deployed))
 }

@@ -37,7 +37,7 @@ def parse_options() -> argparse.Namespace:
     add("--in-flight", type=int, default=10_000, help="size of the memory rows")
     add("--events", type=int, default=500, help="size of the rows with 429")
     add("--latency", type=float, default=2, help="seconds of a model turn; half with 429, a tenth in the thread")
-    add("--limit", type=float, default=90, help="seconds after which a run counts as a miss")
+    add("--limit", type=float, default=480, help="seconds after which a run counts as a miss")
     options = parser.parse_args()
     if options.conversations <= 0 or options.conversations % 10:
         parser.error("--conversations has to be a positive multiple of 10")

@@ -70,7 +70,7 @@ async fn agents_take_turns() {
         order.borrow_mut().push_str(agent);
         sleep(SECOND).await;
     };
-    join_all(["a", "a", "a", "a", "b", "b", "c"].map(|agent| call(agent))).await;
+    join_all(["a", "a", "a", "a", "b", "b", "c"].map(call)).await;
     assert_eq!(order.into_inner(), "aabcaba");
 }
 

@@ -21,6 +21,7 @@ use manes_engine::interface::WitError;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
 use manes_engine::providers::host_providers;
 use manes_engine::script::StubScript;
+use manes_engine::spending::SharedSpending;
 use manes_engine::threads::{AgentThreads, use_agent_priority};
 use manes_format::ids::{ActivationId, EventKey, FlowId};
 use manes_ledger::{Ledger, LedgerError};
@@ -592,6 +593,14 @@ impl Host {
     /// [`HostError::Stopped`].
     pub async fn agents(&self) -> Result<Vec<AgentView>, HostError> {
         self.ask(RouterCommand::Agents).await
+    }
+
+    /// Returns what the agents have spent.
+    ///
+    /// # Errors
+    /// [`HostError::Stopped`].
+    pub async fn spending(&self) -> Result<SharedSpending, HostError> {
+        self.ask(RouterCommand::Spending).await
     }
 
     pub(super) async fn send(&self, command: RouterCommand) -> Result<(), HostError> {

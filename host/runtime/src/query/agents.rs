@@ -1,4 +1,4 @@
-//! Agents and capabilities with their load, according to the ledger only.
+//! Agents and capabilities with their load.
 
 use crate::manifest::text;
 use crate::router::RouterSnapshot;
@@ -6,6 +6,7 @@ use manes_api::{
     AgentView, AgentWithComponent, BudgetView, CapabilityWithComponent, DeploymentsView,
 };
 use manes_engine::deploy::{self, ACTIVE, DeploymentBody, REMOVED};
+use manes_engine::spending::SharedSpending;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
@@ -13,13 +14,26 @@ use manes_ledger::{LedgerError, RecordQuery};
 use manes_policy::budget::BudgetUse;
 use std::collections::{BTreeMap, HashMap};
 
-/// Lists the deployed agents and capabilities, and the load of each agent. The budgets are those at the time
+/// Lists the deployed agents and capabilities, and the load of each agent, from the ledger alone. The budgets are those at the time
 /// `now_ns`.
 ///
 /// # Errors
 /// The ledger is damaged, or the disk cannot be read.
 pub fn deployed(records: &impl Records, now_ns: u64) -> Result<DeploymentsView, LedgerError> {
     let state = RouterSnapshot::read(records)?.into_state();
+    deployed_with(records, state.view(), &state.spending, now_ns)
+}
+
+/// Like [`deployed`], with the agents and the spending of a running host. This spares reading the latest records.
+///
+/// # Errors
+/// The ledger is damaged, or the disk cannot be read.
+pub fn deployed_with(
+    records: &impl Records,
+    agents: Vec<AgentView>,
+    spending: &SharedSpending,
+    now_ns: u64,
+) -> Result<DeploymentsView, LedgerError> {
     let mut last: BTreeMap<String, (u64, Digest, DeploymentBody)> = BTreeMap::new();
     let mut names: BTreeMap<Digest, String> = BTreeMap::new();
     records.each_at(&records.positions(&RecordQuery::Deployments)?, |entry| {
@@ -48,7 +62,7 @@ pub fn deployed(records: &impl Records, now_ns: u64) -> Result<DeploymentsView, 
             .collect();
         let budgets = body.map(|body| &body.grants.budgets);
         let budgets = budgets.into_iter().flat_map(|budgets| {
-            state.spending.with(|spending| {
+            spending.with(|spending| {
                 let of_periods = spending.of_periods(budgets, &agent.name, now_ns);
                 of_periods.map(budget_view).collect::<Vec<_>>()
             })
@@ -78,7 +92,7 @@ pub fn deployed(records: &impl Records, now_ns: u64) -> Result<DeploymentsView, 
         grants: grants(body),
     };
     Ok(DeploymentsView {
-        agents: state.view().into_iter().map(agent).collect(),
+        agents: agents.into_iter().map(agent).collect(),
         capabilities: last
             .values()
             .filter(|(_, _, body)| body.role == "capability")

@@ -12,7 +12,7 @@ mod subscriptions;
 mod tests;
 mod view;
 
-pub use agents::{deployed, deployments};
+pub use agents::{deployed, deployed_with, deployments};
 pub use dead_letters::{dead, dead_letter, flows_with_letters, waiting_for_answer};
 pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_from, gather_without_bodies, resolve,

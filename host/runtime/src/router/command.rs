@@ -7,6 +7,7 @@ use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use crate::workers::WorkerEvent;
 use manes_api::AgentView;
 use manes_engine::deploy::Deployment;
+use manes_engine::spending::SharedSpending;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_ledger::LedgerError;
 use manes_policy::topic::{Pattern, Topic};
@@ -49,6 +50,8 @@ pub enum RouterCommand {
     },
     /// Lists the agents.
     Agents(oneshot::Sender<Vec<AgentView>>),
+    /// Returns what the agents have spent.
+    Spending(oneshot::Sender<SharedSpending>),
     /// True if the flow has open work.
     IsOpen {
         flow: FlowId,

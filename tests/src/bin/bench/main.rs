@@ -130,7 +130,7 @@ fn main() -> Result<()> {
         BenchRow::new(
             "activation with one recorded call, in memory",
             "us",
-            Target::AtMost(6.7),
+            Target::AtMost(5.0),
             "instance of the same component, us",
         ),
         BenchRow::new(
