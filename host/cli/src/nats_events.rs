@@ -1,8 +1,11 @@
 //! Exchanges events with other NATS programs, while this host leads a shared ledger.
 
+mod delayed;
+
 use crate::cloud_events::{self, ForeignEvent};
+use delayed::DelayedThreads;
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
-use manes_engine::event::{Event, EventContent, EventData};
+use manes_engine::event::{Event, EventContent, EventData, THREAD};
 use manes_format::ids::{hash, hex};
 use manes_format::record::RecordKind;
 use manes_runtime::host::{Host, HostError, Submission};
@@ -46,12 +49,13 @@ async fn repeat<F: Future<Output = Result<Infallible, ServerError>>>(
 /// Submits the messages of other programs as events.
 async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
     let mut incoming = shared.incoming_events().await?;
+    let mut delayed = DelayedThreads::default();
     loop {
-        submit(host, incoming.next().await?).await;
+        submit(host, incoming.next().await?, &mut delayed).await;
     }
 }
 
-async fn submit(host: &Host, event: IncomingEvent) {
+async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads) {
     let data = match String::from_utf8(event.data.to_vec()) {
         Ok(text) => EventData::Text(text),
         Err(bytes) => EventData::Bytes(bytes.into_bytes()),
@@ -82,14 +86,25 @@ async fn submit(host: &Host, event: IncomingEvent) {
             .iter()
             .any(|pattern| pattern.matches(&topic))
     });
-    let submitted = match ForeignEvent::read(&event.headers, &content) {
+    let foreign = ForeignEvent::read(&event.headers, &content);
+    let thread = foreign
+        .as_ref()
+        .and_then(|foreign| foreign.content.extensions.get(THREAD));
+    let thread = thread.filter(|name| !name.is_empty()).cloned();
+    if thread
+        .as_ref()
+        .is_some_and(|thread| !delayed.join(thread, &event.id))
+    {
+        return event.delay(RETRY).await;
+    }
+    let submitted = match foreign {
         None => submit(&event.id, content).await,
         Some(foreign) => {
             let content = if is_unpacked {
                 foreign.content
             } else {
                 let mut extensions = foreign.content.extensions;
-                extensions.retain(|name, _| name == manes_engine::event::THREAD);
+                extensions.retain(|name, _| name == THREAD);
                 EventContent {
                     extensions,
                     ..content
@@ -106,7 +121,7 @@ async fn submit(host: &Host, event: IncomingEvent) {
         }
     };
     match submitted {
-        Ok(_) => event.confirm().await,
+        Ok(_) => {}
         // These messages can never become events.
         Err(
             error @ (HostError::Topic { .. }
@@ -117,13 +132,16 @@ async fn submit(host: &Host, event: IncomingEvent) {
                 topic = event.topic,
                 "discarding a message from NATS: {error}"
             );
-            event.confirm().await;
         }
         Err(error) => {
             tracing::debug!(%error, "a message from NATS waits");
-            event.delay(RETRY).await;
+            return event.delay(RETRY).await;
         }
     }
+    if let Some(thread) = &thread {
+        delayed.leave(thread);
+    }
+    event.confirm().await;
 }
 
 /// Publishes the events of the ledger, beginning with the first unpublished one.

@@ -31,11 +31,13 @@ pub struct CompiledComponent {
     /// Imports by compatible name.
     pub imports: BTreeMap<String, Interface>,
     /// Exports by compatible name.
-    pub exports: BTreeMap<String, Interface>,
+    pub exports: Arc<BTreeMap<String, Interface>>,
     /// The code, linked to the call path.
     pub pre: InstancePre<StoreData>,
     /// The positions of the agent's exports, if the component is an agent.
     pub agent: Option<AgentIndices>,
+    /// The number of the pool's instances that one of its instances counts as.
+    pub(crate) pool_share: u32,
 }
 
 impl std::fmt::Debug for CompiledComponent {
@@ -73,9 +75,10 @@ impl CompiledComponent {
             digest: Digest::of(bytes),
             bytes: bytes.len(),
             imports,
-            exports,
+            exports: Arc::new(exports),
             pre,
             agent,
+            pool_share: engine::pool_share(&component),
         }))
     }
 

@@ -3,6 +3,9 @@
 //! A call passes the gate before its intent is recorded, so a call in the queue has no unknown outcome after a crash.
 //! If the server refuses a request because of its rate limit, the limit of the gate falls to the number of requests
 //! that the server still works on, and the call waits again. Later answers raise the limit.
+//!
+//! A server may refuse one request for ever, for example because of its size. So a call that is refused again and again
+//! steps aside: it lets the other calls go first, and it no longer slows them down unless the server asks for a pause.
 
 use crate::fair_queue::FairQueue;
 use crate::quota::{Quota, QuotaShare};
@@ -11,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// The first pause of a server that refuses even a single request, and does not say for how long. Each further pause is
 /// twice as long.
@@ -22,6 +25,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 const STEADY_PAUSES: u32 = 10;
 const STEADY_MIN: Duration = Duration::from_secs(2);
 const STEADY_MAX: Duration = Duration::from_secs(60);
+/// The number of refusals after which a call steps aside.
+const REFUSALS_IN_FRONT: u32 = 2;
+/// With this many refusals, a call fails after the patience of its gate, even if the server answers other calls.
+const REFUSALS_MAX: u32 = 20;
 
 /// The queue of one endpoint.
 #[derive(Debug, Clone)]
@@ -123,12 +130,16 @@ impl Gate {
 
     /// Waits until a call of `agent` may send a request, and the process has a descriptor for its connection.
     pub async fn enter(&self, agent: &str, slot: &AttemptSlot, descriptors: &Quota) -> GatePass {
-        let turn = self.state().queue.join(&agent.into());
+        let agent = agent.into();
+        let turn = self.state().queue.join(&agent);
         self.admit();
         let queued = slot.note(Wait::Turn(self.0.name.clone()));
         let place = admitted(turn, descriptors).await;
         drop(queued);
         GatePass {
+            agent,
+            refusals: 0,
+            first_refusal: None,
             place,
             answers: self.state().answers,
             note: slot.note(Wait::Answer(self.0.name.clone())),
@@ -148,13 +159,11 @@ impl Gate {
             until: now,
             pause: FIRST_PAUSE,
         });
-        let pause = wait
-            .filter(|wait| !wait.is_zero())
-            .unwrap_or(match accepted {
-                // The lower limit is enough: the next request follows the next answer.
-                1.. => Duration::ZERO,
-                0 => refusals.pause,
-            });
+        let pause = wait.unwrap_or(match accepted {
+            // The lower limit is enough: the next request follows the next answer.
+            1.. => Duration::ZERO,
+            0 => refusals.pause,
+        });
         if (now - refusals.since).saturating_add(pause) > self.0.patience {
             return false;
         }
@@ -194,6 +203,11 @@ impl Gate {
 #[derive(Debug)]
 pub struct GatePass {
     gate: Gate,
+    agent: Arc<str>,
+    /// The number of this call's refusals.
+    refusals: u32,
+    /// The time of its first refusal, and the number of the endpoint's answers before it.
+    first_refusal: Option<(Instant, u64)>,
     place: Option<(Place, QuotaShare)>,
     /// The number of the endpoint's answers when the call got its place.
     answers: u64,
@@ -223,46 +237,68 @@ impl GatePass {
     }
 
     /// Reports that the server has refused the request because of its load, and waits for the next turn. `wait` is the
-    /// time that the server has asked for. Returns false at once if the server would then have answered nothing for too
-    /// long.
+    /// time that the server has asked for. Returns false at once if the refusals would then have lasted too long.
     pub async fn refused(&mut self, wait: Option<Duration>) -> bool {
-        self.wait_again(|state| Some(state.in_flight - 1), wait)
-            .await
+        let wait = wait.filter(|wait| !wait.is_zero());
+        let answers = self.gate.state().answers;
+        let (since, answers_before) = *self.first_refusal.get_or_insert((Instant::now(), answers));
+        self.refusals += 1;
+        let own_pause = match wait {
+            None if self.refusals > REFUSALS_IN_FRONT => {
+                Some((FIRST_PAUSE * 2_u32.saturating_pow(self.refusals - 1)).min(PAUSE_MAX))
+            }
+            _ => None,
+        };
+        let is_late = since.elapsed() + own_pause.unwrap_or_default() > self.gate.0.patience;
+        if is_late && (answers == answers_before || self.refusals >= REFUSALS_MAX) {
+            return false;
+        }
+        if own_pause.is_none() {
+            let mut state = self.gate.state();
+            let accepted = state.in_flight - 1;
+            if !self.gate.slow_down(&mut state, accepted, wait) {
+                return false;
+            }
+        }
+        self.wait_again(own_pause).await;
+        true
     }
 
     /// Reports that the server has left the request in a queue of its own for too long, and waits for the next turn. Returns
     /// false at once unless the server has answered others meanwhile, and the number of requests can be the reason.
     pub async fn starved(&mut self) -> bool {
-        let before = self.answers;
-        let accepted = |state: &GateState| {
-            let answered = u32::try_from(state.answers - before).unwrap_or(u32::MAX);
-            let has_others = state.in_flight > 1 && answered > 0;
-            has_others.then(|| answered.div_ceil(2).min(state.in_flight - 1))
-        };
-        self.wait_again(accepted, None).await
-    }
-
-    async fn wait_again(
-        &mut self,
-        accepted: impl FnOnce(&GateState) -> Option<u32>,
-        wait: Option<Duration>,
-    ) -> bool {
-        let (sender, turn) = oneshot::channel();
         {
             let mut state = self.gate.state();
-            let accepted = accepted(&state);
-            if !accepted.is_some_and(|accepted| self.gate.slow_down(&mut state, accepted, wait)) {
+            let answered = u32::try_from(state.answers - self.answers).unwrap_or(u32::MAX);
+            let accepted = answered.div_ceil(2).min(state.in_flight - 1);
+            if accepted == 0 || !self.gate.slow_down(&mut state, accepted, None) {
                 return false;
             }
-            state.refused.push_back(sender);
         }
+        self.wait_again(None).await;
+        true
+    }
+
+    /// Gives up the place, and waits for the next one after a pause that only this call makes.
+    async fn wait_again(&mut self, own_pause: Option<Duration>) {
         let name = &self.gate.0.name;
         self.note = self.slot.note(Wait::Turn(name.clone()));
+        if let Some(pause) = own_pause {
+            self.place = None;
+            sleep(pause).await;
+        }
+        let turn = if self.refusals > REFUSALS_IN_FRONT {
+            self.gate.state().queue.join(&self.agent)
+        } else {
+            let (sender, turn) = oneshot::channel();
+            self.gate.state().refused.push_back(sender);
+            turn
+        };
         self.place = None;
+        self.gate.admit();
         self.place = admitted(turn, &self.descriptors).await;
         self.note = self.slot.note(Wait::Answer(name.clone()));
         self.answers = self.gate.state().answers;
-        true
     }
 }
 

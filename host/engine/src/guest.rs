@@ -33,7 +33,12 @@ pub async fn instantiate(
     call_path: CallPath,
     limits: &Limits,
 ) -> Result<(Store<StoreData>, Instance)> {
-    call_path.journal().subject().shared.slot.add_instance();
+    call_path
+        .journal()
+        .subject()
+        .shared
+        .slot
+        .add_instances(loaded.pool_share);
     let meter = Meter::new(limits, call_path.section());
     let clock = call_path.journal().system().clock.clone();
     let mut store = Store::new(loaded.pre.engine(), StoreData { call_path, meter });

@@ -143,8 +143,7 @@ async fn call_export(
         let (store, instance) = guest::instantiate(loaded, call_path, &limits)
             .await
             .map_err(|error| error.to_string())?;
-        let mut instance =
-            ComponentInstance::new(name, store, instance, Arc::new(loaded.exports.clone()));
+        let mut instance = ComponentInstance::new(name, store, instance, loaded.exports.clone());
         let function = FunctionId {
             interface: interface.to_owned(),
             name: function.to_owned(),

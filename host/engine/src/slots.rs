@@ -12,7 +12,7 @@ use crate::capacity::{Capacity, MemoryUse};
 use crate::fair_queue::FairQueue;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, SetOnce};
 
 /// The number of slots that all agents share.
 pub const SLOTS_SHARED: u32 = 64;
@@ -60,6 +60,7 @@ struct SharedSlots {
     capacity: Capacity,
     state: Mutex<SlotState>,
     freed: Notify,
+    closed: SetOnce<()>,
 }
 
 #[derive(Debug, Default)]
@@ -144,6 +145,7 @@ impl Slots {
             capacity,
             state: Mutex::default(),
             freed: Notify::new(),
+            closed: SetOnce::new(),
         }))
     }
 
@@ -214,6 +216,11 @@ impl Slots {
     /// Returns when work that was held back may fit. Memory that becomes free is not reported.
     pub async fn freed(&self) {
         self.0.freed.notified().await;
+    }
+
+    /// Notes that the host stops. Attempts whose calls wait for their turn are left to the next host.
+    pub fn close(&self) {
+        let _was_closed = self.0.closed.set(());
     }
 
     /// Takes a slot for a new attempt of an agent, which may have `limit` slots.

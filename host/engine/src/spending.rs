@@ -12,6 +12,10 @@ use tokio::sync::Notify;
 /// The time in which a fast model writes no more than the tokens that a call needs. If a call is cancelled later, all that the
 /// budgets have granted to it counts.
 const SHORT_CALL_MS: u64 = 15_000;
+/// The time that an open call takes from budgets in minutes, until its real time is known.
+const RESERVED_TIME_MS: u64 = 15_000;
+/// The shortest period of a budget. The longer ones begin at a full hour too.
+const HOUR_NS: u64 = 3_600_000_000_000;
 
 /// The amounts that the agents of a host have used.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +34,18 @@ struct SpendingState {
     reserving: HashMap<FlowId, u64>,
     /// The number of running attempts with budgets in each flow.
     running: HashMap<FlowId, u64>,
+}
+
+impl SpendingState {
+    /// True if the call could use `most`, but for the reservations of other flows. Its answer might be cut off.
+    fn is_crowded(&self, budgets: &Budgets, charge: &Charge, most: CallCost) -> bool {
+        let fits = |without| {
+            self.spending
+                .check(without, budgets, charge, most.into())
+                .is_ok()
+        };
+        !self.reserving.contains_key(&charge.flow) && !fits(None) && fits(Some(&self.reserved))
+    }
 }
 
 /// Counts down the entry of a flow. Returns true if it was the last one.
@@ -68,6 +84,7 @@ impl SharedSpending {
         budgets: &Budgets,
         call: &CallCharge,
         most: CallCost,
+        reserves_time: bool,
         slot: &AttemptSlot,
     ) -> Result<Reservation, String> {
         let mut note = None;
@@ -76,8 +93,10 @@ impl SharedSpending {
             {
                 let state = &mut *self.state();
                 let CallCharge { charge, amounts } = call;
-                if state.spending.reserve(budgets, charge, *amounts).is_ok() {
-                    return Ok(self.reserve_extra(state, budgets, call, most));
+                if !state.is_crowded(budgets, charge, most)
+                    && state.spending.reserve(budgets, charge, *amounts).is_ok()
+                {
+                    return Ok(self.reserve_extra(state, budgets, call, most, reserves_time));
                 }
                 state
                     .spending
@@ -94,6 +113,7 @@ impl SharedSpending {
         budgets: &Budgets,
         call: &CallCharge,
         most: CallCost,
+        reserves_time: bool,
     ) -> Reservation {
         // The attempts of a flow are about to ask too, and should not have to wait for each other.
         let running = state
@@ -116,6 +136,11 @@ impl SharedSpending {
         let all = Amounts {
             tokens: allowance.tokens.unwrap_or(needed.tokens),
             cost: allowance.money.unwrap_or(needed.cost),
+            time_ms: if reserves_time && !budgets.is_empty() {
+                RESERVED_TIME_MS
+            } else {
+                0
+            },
             ..needed
         };
         if all != needed {
@@ -175,6 +200,20 @@ struct HeldAmounts {
 }
 
 impl Reservation {
+    /// False if the call has to reserve again after a wait: a new period has begun, or other calls have used up a budget in
+    /// minutes.
+    pub(crate) fn holds(&self, budgets: &Budgets, now_ns: u64) -> bool {
+        let Some(held) = self.held.as_ref().filter(|_| !budgets.is_empty()) else {
+            return true;
+        };
+        let (state, charge) = (held.shared.state(), &held.call.charge);
+        let has_time =
+            state
+                .spending
+                .check(Some(&state.reserved), budgets, charge, Amounts::default());
+        has_time.is_ok() && now_ns / HOUR_NS == charge.time_ns / HOUR_NS
+    }
+
     /// Notes that the call may be made from now on. If its cost stays unknown, the amounts that it needs count.
     pub(crate) fn keep(&mut self) {
         if let Some(held) = &mut self.held {
@@ -298,18 +337,25 @@ mod tests {
     use super::*;
     use futures_util::FutureExt as _;
 
-    #[test]
-    fn the_attempts_of_a_flow_share_what_a_budget_has_left() {
-        let budgets = Budgets {
-            own: vec!["30000 tokens per flow".parse().unwrap()],
+    fn budgets(text: &str) -> Budgets {
+        Budgets {
+            own: vec![text.parse().unwrap()],
             shared: Vec::new(),
-        };
+        }
+    }
+
+    /// Reserves 4,000 to 32,000 tokens. `None` if the call has to wait.
+    fn reserve(
+        spending: &SharedSpending,
+        budgets: &Budgets,
+        flow: u8,
+    ) -> Option<Result<Reservation, String>> {
         let cost = |tokens| CallCost {
             tokens,
             money: None,
         };
         let charge = Charge {
-            flow: FlowId::default(),
+            flow: FlowId([flow; 16]),
             activation: manes_format::ids::ActivationId::default(),
             agent: "a".to_owned(),
             target: "default".to_owned(),
@@ -319,16 +365,43 @@ mod tests {
             charge,
             amounts: cost(4_000).into(),
         };
+        spending
+            .reserve(budgets, &call, cost(32_000), true, &AttemptSlot::default())
+            .now_or_never()
+    }
+
+    #[test]
+    fn reservations_of_other_flows_do_not_shorten_an_answer() {
+        let (spending, budgets) = (SharedSpending::default(), budgets("40000 tokens per day"));
+        let first = reserve(&spending, &budgets, 1).unwrap().unwrap();
+        assert!(reserve(&spending, &budgets, 2).is_none());
+        first.settle(None, 1);
+        let second = reserve(&spending, &budgets, 2).unwrap().unwrap();
+        assert_eq!(second.allowance.tokens, Some(32_000));
+        assert!(second.holds(&budgets, HOUR_NS - 1) && !second.holds(&budgets, HOUR_NS));
+    }
+
+    #[test]
+    fn a_budget_in_minutes_bounds_open_calls_and_stops_those_in_a_queue() {
+        let (spending, budgets) = (SharedSpending::default(), budgets("1 minutes per day"));
+        let open = (0..100).map_while(|flow| reserve(&spending, &budgets, flow));
+        let mut open: Vec<_> = open.map(Result::unwrap).collect();
+        assert_eq!(open.len(), 4);
+        assert!(open.iter().all(|call| call.holds(&budgets, 0)));
+        open.remove(0).settle(None, 60_000);
+        assert!(!open.iter().any(|call| call.holds(&budgets, 0)));
+        assert!(reserve(&spending, &budgets, 1).unwrap().is_err());
+    }
+
+    #[test]
+    fn the_attempts_of_a_flow_share_what_a_budget_has_left() {
+        let budgets = budgets("30000 tokens per flow");
         for (attempts, at_once) in [(1, 1), (4, 4)] {
             let spending = SharedSpending::default();
             let _running: Vec<_> = (0..attempts)
                 .map(|_| spending.share(FlowId::default()))
                 .collect();
-            let reserve = |_| {
-                spending
-                    .reserve(&budgets, &call, cost(32_000), &AttemptSlot::default())
-                    .now_or_never()
-            };
+            let reserve = |_| reserve(&spending, &budgets, 0);
             let reserved: Vec<_> = (0..4).map_while(reserve).map(Result::unwrap).collect();
             assert_eq!(reserved.len(), at_once);
             assert!(

@@ -43,13 +43,15 @@ impl Breaker {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = BreakerState::default();
     }
 
-    pub(crate) fn failed(&self, reason: &str) {
+    /// Counts a failure. Returns true if the endpoint gets no requests now.
+    pub(crate) fn failed(&self, reason: &str) -> bool {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         reason.clone_into(&mut state.reason);
         state.failures += 1;
         if state.failures >= FAILURES_MAX {
             state.paused_until = Some(Instant::now() + PAUSE);
         }
+        state.failures >= FAILURES_MAX
     }
 }
 

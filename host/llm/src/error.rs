@@ -134,7 +134,10 @@ impl EndpointError {
                 .iter()
                 .any(|part| kind.contains(part))
         };
-        if kinds(body).any(is_unpaid) || message.to_lowercase().contains("insufficient balance") {
+        let words = message.to_lowercase();
+        // OpenAI answers with status 429 if one request has more tokens than the account may use in a minute.
+        let is_too_large = status == 429 && words.contains("request too large");
+        if kinds(body).any(is_unpaid) || words.contains("insufficient balance") || is_too_large {
             error.may_pass = false;
         }
         error

@@ -55,6 +55,8 @@ pub(crate) struct Model {
     pub(crate) price: Option<ModelPrice>,
     pub(crate) source: ModelSource,
     pub(crate) breaker: Breaker,
+    /// Counts rate limits. It stops only the calls that have a fallback, and the others wait.
+    pub(crate) overflow: Breaker,
     pub(crate) gate: Gate,
 }
 
@@ -331,7 +333,11 @@ impl Model {
                 effort: self.section.reasoning_effort.clone(),
                 is_correction,
             };
-            if let Err(last) = self.breaker.check() {
+            let overflow = share.kept.map(|_| &self.overflow);
+            if let Err(last) = overflow
+                .map_or(Ok(()), Breaker::check)
+                .and_then(|()| self.breaker.check())
+            {
                 let reason = format!("{last} (it gets no requests for 30 seconds)");
                 return Err(EndpointError::unavailable(reason));
             }
@@ -340,6 +346,7 @@ impl Model {
             let error = match timeout_at(share.deadline, sending).await {
                 Ok(Ok(answer)) => {
                     self.breaker.succeeded();
+                    self.overflow.succeeded();
                     share.pass.answered();
                     return Ok((answer, settings.limit));
                 }
@@ -358,14 +365,16 @@ impl Model {
             }
             let refused_at = Instant::now();
             refusals += 1;
-            if share.outwait(&error, refusals).await {
+            let overflow = overflow.filter(|_| error.is_rate_limit());
+            let overflows = overflow.is_some_and(|overflow| overflow.failed(&error.reason));
+            if !overflows && share.outwait(&error, refusals).await {
                 share.deadline += since.elapsed();
                 call.note(self, &error, refused_at.elapsed());
                 continue;
             }
             number += 1;
             broken += u32::from(error.may_have_cost);
-            if error.may_pass {
+            if error.may_pass && overflow.is_none() {
                 self.breaker.failed(&error.reason);
             }
             let wait = error.retry_after.unwrap_or_else(|| {

@@ -94,7 +94,6 @@ impl ModelFactory {
             // The version covers everything that can change an answer, except the credential.
             let section_json = serde_json::to_string(&section).unwrap_or_default();
             identity.push(format!("{name}\n{section_json}\n{content}"));
-            let breaker = Breaker::default();
             let is_local =
                 !manifest.model.contains_key(&name) || section.uses.starts_with("ollama/");
             let is_local = is_local && matches!(source, ModelSource::Endpoint(_));
@@ -109,7 +108,8 @@ impl ModelFactory {
                 label,
                 section,
                 source,
-                breaker,
+                breaker: Breaker::default(),
+                overflow: Breaker::default(),
             };
             models.insert(name, model);
         }

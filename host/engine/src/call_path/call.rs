@@ -170,7 +170,7 @@ impl CallPath {
         };
         // Checked before anything is copied: typed adapters accept arguments far above the limit.
         self.check_size("arguments", args.iter().map(Value::payload_bytes).sum())?;
-        let _copies = self.take_memory(&args)?;
+        let mut copies = self.take_memory(&args)?;
         // Step 1: encode the arguments by type.
         let encoded = encode_args(&args);
         // Step 2: find out which effect the call has and what it touches.
@@ -185,6 +185,9 @@ impl CallPath {
             CallForm::Finish(_) => Some(StartedMark::first(id_in(&args))),
             _ => None,
         };
+        self.check_started_id(&form, &args)?;
+        // Thousands of calls may wait for endpoints. The host bounds their memory by beginning no further attempts.
+        copies.take_if(|_| self.providers.gate(&call.provider, &args).is_some());
         // Step 4: limits.
         self.check_size("arguments", encoded.len())?;
         if !self.journal.is_replaying() {
@@ -228,7 +231,7 @@ impl CallPath {
         let outcome = match form {
             CallForm::Blocking => self.block(function, incoming).await?,
             CallForm::Start(function) => Box::pin(self.start(function, incoming)).await?,
-            CallForm::Finish(function) => Box::pin(self.finish(function, incoming)).await?,
+            CallForm::Finish(_) => Box::pin(self.finish(incoming)).await?,
             CallForm::Next => Box::pin(self.next(incoming)).await?,
             CallForm::Cancel => self.cancel(&incoming)?,
         };

@@ -5,6 +5,7 @@
 //! resumed runs and replays have different journals for recording and replaying. Everything else is
 //! the same.
 
+mod admit;
 mod approval;
 mod call;
 mod follow;

@@ -7,7 +7,7 @@ use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::provider::{ProviderSet, WASI};
 use crate::scope::CallScope;
-use crate::slots::WaitEnd;
+use crate::spending::Reservation;
 use manes_format::value::{Handle, Value};
 use manes_policy::classifier::{Classification, Effect, TASKS};
 use manes_policy::function::FunctionId;
@@ -93,23 +93,18 @@ impl CallPath {
                 Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
             }
         }
-        let mut reservation = match self.check_budgets(&mut call, classification, &args).await {
-            Ok(reservation) => reservation,
+        let target = classification
+            .facts
+            .target()
+            .filter(|_| !self.journal.is_replaying());
+        let admitted = match (target, self.providers.gate(&call.provider, &args)) {
+            (None, None) => Ok((Reservation::default(), None)),
+            (target, gate) => Box::pin(self.admit(&mut call, target, gate, &args)).await,
+        };
+        let (mut reservation, pass) = match admitted {
+            Ok(admitted) => admitted,
             Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
         };
-        let mut pass = None;
-        if let Some(gate) = self.providers.gate(&call.provider, &args) {
-            let attempt = self.journal.subject();
-            let descriptors = &self.providers.guest().host.quotas.descriptors;
-            let entering = gate.enter(&attempt.agent, &attempt.shared.slot, descriptors);
-            pass = Some(
-                Box::pin(
-                    self.absence
-                        .wait(&self.journal, WaitEnd::Endpoint, entering),
-                )
-                .await,
-            );
-        }
         if is_write(classification) && !self.journal.is_replaying() {
             let checked = self.providers.check().await;
             checked.map_err(|failure| blame(failure, &call.provider))?;

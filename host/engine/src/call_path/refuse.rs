@@ -6,8 +6,6 @@ use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
-use crate::slots::WaitEnd;
-use crate::spending::Reservation;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::Classification;
@@ -48,30 +46,6 @@ pub(super) fn call_digest(classification: &Classification, args: &[u8]) -> Optio
 }
 
 impl CallPath {
-    /// Checks whether the budgets of the agent allow the call. Reserves what the call needs, and as much of what it can
-    /// use beyond that as the budgets have left.
-    pub(super) async fn check_budgets(
-        &mut self,
-        call: &mut CallRecord<'_>,
-        classification: &Classification,
-        args: &[Value],
-    ) -> Result<Reservation, Refusal> {
-        let target = classification.facts.target();
-        let Some(target) = target.filter(|_| !self.journal().is_replaying()) else {
-            return Ok(Reservation::default());
-        };
-        let cost = self.providers.cost(&call.provider, &call.function, args);
-        let journal = self.journal().clone();
-        let attempt = journal.subject();
-        let now = journal.system().clock.now_ns();
-        let reserving = attempt.reserve_call(target, cost, call.earlier.is_some(), now);
-        let reserved = Box::pin(self.absence.wait(&journal, WaitEnd::Endpoint, reserving)).await;
-        let (charge, reservation) =
-            reserved.map_err(|why| Refusal::Answer(AbortReason::Budget(why)))?;
-        call.charge = Some(charge);
-        Ok(reservation)
-    }
-
     /// Checks whether the agent is in a loop.
     pub(super) fn check_loop(
         &self,
@@ -114,8 +88,8 @@ impl CallPath {
         refusal: Refusal,
     ) -> Result<Option<Value>, AbortReason> {
         let (Refusal::Answer(reason) | Refusal::Deny(reason) | Refusal::End(reason)) = &refusal;
-        if let AbortReason::Parked = reason {
-            return Err(AbortReason::Parked);
+        if let AbortReason::Parked | AbortReason::Dropped = reason {
+            return Err(reason.clone());
         }
         let text = reason.to_string();
         tracing::warn!(agent = self.journal().subject().agent, function = %function.id, "{text}");

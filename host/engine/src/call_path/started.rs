@@ -9,7 +9,7 @@ use super::open::{CallState, LostCall, OpenCall};
 use super::perform::Begun;
 use super::refuse::call_digest;
 use crate::abort::AbortReason;
-use crate::interface::InterfaceFunction;
+use crate::interface::{CallForm, InterfaceFunction};
 use crate::journal::{CallEnd, CallRecord, JournalAnswer, StartedMark};
 use crate::limits::LimitKey;
 use crate::prior_calls::is_effect;
@@ -41,13 +41,31 @@ fn number_in(value: &Value) -> Option<u64> {
     }
 }
 
-fn unknown_id(id: u64) -> AbortReason {
-    AbortReason::Guest(format!(
-        "the guest has no started call {id} of this kind; an id is invalid after `finish` or `cancel`"
-    ))
-}
-
 impl CallPath {
+    /// Checks the id of `finish` or `cancel`. An invalid one leaves no record, so a replay must find it before it reads any.
+    pub(super) fn check_started_id(
+        &self,
+        form: &CallForm,
+        args: &[Value],
+    ) -> Result<(), AbortReason> {
+        let id = id_in(args);
+        let is_valid = match form {
+            CallForm::Finish(function) => self
+                .open
+                .get(id)
+                .is_some_and(|call| call.function.id == function.id),
+            CallForm::Cancel => self.open.get(id).is_some(),
+            _ => true,
+        };
+        if is_valid {
+            return Ok(());
+        }
+        self.open.failure()?;
+        Err(AbortReason::Guest(format!(
+            "the guest has no started call {id} of this kind; an id is invalid after `finish` or `cancel`"
+        )))
+    }
+
     /// The id of a call that the guest starts.
     pub(super) fn new_started(&mut self) -> Result<StartedMark, AbortReason> {
         let max = self.limits().handles_max;
@@ -186,6 +204,8 @@ impl CallPath {
             {
                 continue;
             }
+            // Without its instance, the attempt would not learn that the call is lost again, and would repeat it for ever.
+            self.journal.subject().shared.slot.pin();
             call.earlier = intent;
             let may_repeat = match intent.is_some() && classification.effect == Effect::Write {
                 true => self.may_repeat(&function.id, &call, classification, UNKNOWN),
@@ -264,18 +284,13 @@ impl CallPath {
         Ok(())
     }
 
-    /// `finish`: returns the result of a call of `function`.
+    /// `finish`: returns the result of a call.
     pub(super) async fn finish(
         &mut self,
-        function: &InterfaceFunction,
         incoming: IncomingCall<'_>,
     ) -> Result<Option<Value>, AbortReason> {
         let awaited = id_in(&incoming.args);
-        let open = self
-            .open
-            .get(awaited)
-            .filter(|call| call.function.id == function.id);
-        if open.ok_or_else(|| unknown_id(awaited))?.is_running() {
+        if self.open.get(awaited).is_some_and(OpenCall::is_running) {
             if self.should_drop_instance(1) {
                 return Err(AbortReason::Dropped);
             }
@@ -302,9 +317,7 @@ impl CallPath {
         &mut self,
         incoming: &IncomingCall<'_>,
     ) -> Result<Option<Value>, AbortReason> {
-        let id = id_in(&incoming.args);
-        self.open.get(id).ok_or_else(|| unknown_id(id))?;
-        self.give_up(id);
+        self.give_up(id_in(&incoming.args));
         self.record_step(incoming, None)?;
         Ok(None)
     }

@@ -52,9 +52,14 @@ impl CallPath {
     /// True if the instance should end now, and the attempt should continue from its records when the call has ended for which it
     /// waits. `awaited` is 1 if that is a started call. With further open calls, it would wait too long.
     pub(super) fn should_drop_instance(&self, awaited: usize) -> bool {
+        self.may_drop_instance(awaited)
+            && self.journal.subject().shared.slot.should_drop_instances()
+    }
+
+    /// True if nothing in this call path needs the instance while it waits for `awaited` started calls.
+    pub(super) fn may_drop_instance(&self, awaited: usize) -> bool {
         self.scope == CallScope::Agent
             && self.open.running().count() == awaited
-            && self.journal.subject().shared.slot.should_drop_instances()
             && self.handles.foreign_handle(BASE).is_none()
             && self.open.running().all(|(_, call)| call.is_at_endpoint())
     }

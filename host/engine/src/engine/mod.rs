@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 use thiserror::Error;
+use wasmtime::component::Component;
 use wasmtime::{
     Cache, CacheConfig, CacheStore, Config, Enabled, Engine, InstanceAllocationStrategy,
     PoolingAllocationConfig,
@@ -51,6 +52,8 @@ const KEPT_STACK_BYTES: usize = 80 << 10;
 /// The number of unused slots that may wait for another instance of the component that used them
 /// last.
 const WARM_SLOTS: u32 = 32;
+/// The tables that the pool has for each of its instances.
+const TABLES_PER_INSTANCE: u32 = 4;
 /// The maximum number of core instances in one component. Language runtimes have up to a dozen.
 const CORE_INSTANCES_MAX: u32 = 64;
 
@@ -220,7 +223,7 @@ fn pool(instances: u32) -> PoolingAllocationConfig {
     pool.total_component_instances(instances);
     pool.total_core_instances(instances * CORE_INSTANCES_MAX);
     pool.total_memories(instances);
-    pool.total_tables(instances * 4);
+    pool.total_tables(instances * TABLES_PER_INSTANCE);
     pool.total_stacks(instances);
     pool.async_stack_keep_resident(KEPT_STACK_BYTES);
     pool.max_unused_warm_slots(WARM_SLOTS);
@@ -238,6 +241,16 @@ fn pool(instances: u32) -> PoolingAllocationConfig {
         pool.linear_memory_keep_resident(KEPT_MEMORY_BYTES);
     }
     pool
+}
+
+/// The number of the pool's instances whose memories or tables one instance of `component` takes.
+pub(crate) fn pool_share(component: &Component) -> u32 {
+    let share = component.resources_required().map(|needs| {
+        needs
+            .num_memories
+            .max(needs.num_tables.div_ceil(TABLES_PER_INSTANCE))
+    });
+    share.unwrap_or_default().max(1)
 }
 
 fn fingerprint(engine: &Engine) -> Digest {
@@ -258,4 +271,26 @@ fn fingerprint(engine: &Engine) -> Digest {
         "engine",
         &[b"wasmtime 48", &sink.0],
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_component_counts_with_all_its_memories_and_tables() {
+        let engine = WasmEngine::with_small_pool(None).unwrap();
+        for (item, count, share) in [
+            ("", 1, 1),
+            ("(memory 1)", 2, 2),
+            ("(table 1 funcref)", 9, 3),
+        ] {
+            let instances = "(core instance (instantiate 0))".repeat(count);
+            let text = format!("(component (core module {item}) {instances})");
+            assert_eq!(
+                pool_share(&Component::new(engine.engine(), text).unwrap()),
+                share
+            );
+        }
+    }
 }

@@ -82,7 +82,47 @@ async fn refusals_without_any_answer_end_as_a_failure() {
     while pass.refused(None).await {}
     assert!((570..=600).contains(&start.elapsed().as_secs()));
     sleep(60 * SECOND).await;
-    assert!(pass.refused(None).await);
+    drop(pass);
+    assert!(enter(&gate, "a").await.refused(None).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_always_refused_fails_alone() {
+    for (wait, delay_max) in [(None, 2 * SECOND), (Some(5 * SECOND), 16 * SECOND)] {
+        let (gate, start) = (gate(u32::MAX), Instant::now());
+        let refused = async {
+            let mut pass = enter(&gate, "a").await;
+            while pass.refused(wait).await {
+                sleep(ROUND_TRIP).await;
+            }
+            assert!((570..=620).contains(&start.elapsed().as_secs()));
+        };
+        let others = async {
+            while start.elapsed() < 700 * SECOND {
+                let pass = tokio::time::timeout(delay_max, enter(&gate, "a"))
+                    .await
+                    .unwrap();
+                sleep(SECOND).await;
+                pass.answered();
+            }
+        };
+        tokio::join!(refused, others);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_of_requests_is_emptied_as_it_fills() {
+    for wait in [None, Some(SECOND)] {
+        let bucket = Cell::new((Instant::now(), 50.0));
+        let refuses = |_| {
+            let (at, before) = bucket.get();
+            let tokens = f64::min(50.0, before + 5.0 * at.elapsed().as_secs_f64());
+            bucket.set((Instant::now(), tokens - f64::from(tokens >= 1.0)));
+            (tokens < 1.0).then_some(wait)
+        };
+        let seconds = seconds(1000, refuses).await;
+        assert!(seconds < 1.3 * 190.0, "{seconds} with {wait:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,41 +1,36 @@
 //! Counts the calls and events of an attempt for its budgets.
 
-use super::{AttemptContext, SharedState};
+use super::AttemptContext;
 use crate::abort::AbortReason;
 use crate::limits::LimitKey;
-use crate::spending::{CallCharge, CostRange, Reservation};
+use crate::spending::{CallCharge, CostRange};
 use manes_policy::budget::{Amounts, Charge};
 
 impl AttemptContext {
-    /// Reserves the cost of a call of `target`. A repeated call counts once, and can cost money again.
+    /// The amounts that a call of `target` needs. A repeated call counts once, and can cost money again.
     ///
     /// # Errors
     /// Returns the reason if a budget does not allow the call.
-    pub async fn reserve_call(
+    pub(crate) fn call_charge(
         &self,
         target: &str,
         cost: CostRange,
         is_repeated: bool,
         now_ns: u64,
-    ) -> Result<(CallCharge, Reservation), String> {
+    ) -> Result<CallCharge, String> {
         if cost.needed.money.is_none() && self.budgets.need_price(target) {
             return Err(format!(
                 "a budget limits the money for {target}, but its price is not known; add `price` to the section \
                  of the model, and to those of its fallbacks"
             ));
         }
-        let call = CallCharge {
+        Ok(CallCharge {
             charge: self.charge(target, now_ns),
             amounts: Amounts {
                 calls: (!is_repeated).into(),
                 ..cost.needed.into()
             },
-        };
-        let SharedState { spending, slot, .. } = &self.shared;
-        let reservation = spending
-            .reserve(&self.budgets, &call, cost.most, slot)
-            .await?;
-        Ok((call, reservation))
+        })
     }
 
     /// Checks the size of an outcome while it is put together.

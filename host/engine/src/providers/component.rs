@@ -128,7 +128,7 @@ impl ComponentCapability {
                 }
                 _ => blame.assign(error.into()),
             })?;
-        let exports = Arc::new(self.component.exports.clone());
+        let exports = self.component.exports.clone();
         Ok(Box::new(CapabilityInstance {
             instance: ComponentInstance::new(&self.name, store, instance, exports),
             blame,

@@ -151,7 +151,7 @@ impl WasiBridge {
             .as_ref()
             .map_err(|error| fault(error.to_string()))?;
         let state = WasiState::new(guest, self.wasm.quotas())?;
-        guest.journal.subject().shared.slot.add_instance();
+        guest.journal.subject().shared.slot.add_instances(1);
         let mut store = Store::new(self.wasm.engine(), state);
         // The bridge itself only copies data, and the limits of each call bound the amount.
         store.set_fuel(u64::MAX)?;

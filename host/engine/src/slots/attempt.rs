@@ -84,9 +84,9 @@ impl AttemptSlot {
         }
     }
 
-    /// Counts a new instance. A guest that runs creates it.
-    pub(crate) fn add_instance(&self) {
-        self.change(|state| state.instances += 1);
+    /// Counts new instances of the pool. A guest that runs creates them.
+    pub(crate) fn add_instances(&self, count: u32) {
+        self.change(|state| state.instances += count);
     }
 
     /// Counts a further guest. A guest that runs starts it, and [`AttemptSlot::leave`] ends it.
@@ -159,6 +159,14 @@ impl AttemptSlot {
         !is_pinned
             && (attempt.slots.state().kept_instances >= capacity.instances / 4 * 3
                 || capacity.memory_use() != MemoryUse::Low)
+    }
+
+    /// Returns when the host stops, if another host could continue the attempt without its instances.
+    pub(crate) async fn closed(&self) {
+        match self.0.as_ref().filter(|attempt| !attempt.state().is_pinned) {
+            Some(attempt) => *attempt.slots.0.closed.wait().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Notes that the attempt waits without instances. With a full memory it keeps its slot, because its calls take memory too.

@@ -12,7 +12,7 @@ fn slots(instances: u32) -> Slots {
 
 fn begin(slots: &Slots, agent: &str, limit: u32) -> AttemptSlot {
     let slot = slots.begin(agent, limit);
-    slot.add_instance();
+    slot.add_instances(1);
     slot
 }
 

@@ -4,7 +4,7 @@ use crate::activation::emitted_event;
 use crate::attempt_record::AttemptRecord;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
-use manes_engine::bodies::MemoryBody;
+use manes_engine::bodies::{CallBody, MemoryBody};
 use manes_engine::event::Event;
 use manes_engine::journal::Journal;
 use manes_format::cbor::Item;
@@ -84,7 +84,16 @@ fn compare_memory(recorded: &AttemptRecord, journal: &Journal) -> Option<Diverge
 /// fault comes from the host itself, for example because it had no room for the instance. The same holds for
 /// a question to the operator.
 pub(super) fn is_imposed(recorded: &AttemptRecord, status: EndStatus) -> bool {
-    let answered = |entry: &Entry| entry.envelope.status == Some(CallStatus::Ended.number());
+    let was_cancelled = |entry: &Entry| {
+        let ended = entry
+            .body
+            .as_deref()
+            .and_then(|body| CallBody::decode(body).ok()?.ended);
+        ended.is_some_and(|text| AbortReason::from_text(&text).is_cancellation())
+    };
+    let answered = |entry: &Entry| {
+        entry.envelope.status == Some(CallStatus::Ended.number()) && !was_cancelled(entry)
+    };
     status.is_imposed_by_host()
         || (matches!(status, EndStatus::Fault | EndStatus::Unknown)
             && !recorded.calls.iter().any(answered))

@@ -26,17 +26,15 @@ pub enum Concurrency {
 
 impl Concurrency {
     pub(super) fn of(body: &DeploymentBody) -> Self {
-        // A role only appends entries.
         let is_role = body
             .config
             .get(SECTION_SETTING)
             .is_some_and(|kind| kind == "role");
-        match body.waiting_is_free {
-            false => Self::Fixed(body.concurrency),
-            true if body.grants.may_change_shared_memory() && !is_role => {
-                Self::FreeInThreads(body.concurrency)
-            }
-            true => Self::Free(body.concurrency),
+        match (body.waiting_is_free, body.grants.may_change_shared_memory()) {
+            (true, false) => Self::Free(body.concurrency),
+            (true, true) if !is_role => Self::FreeInThreads(body.concurrency),
+            // All threads of a role share one summary of its memory, and each open attempt would pay for writing it.
+            _ => Self::Fixed(body.concurrency),
         }
     }
 
@@ -226,7 +224,7 @@ impl AgentQueue {
         let Some(work) = works.get_mut(id) else {
             return;
         };
-        let Some(thread) = work.thread.filter(|_| !work.is_in_line) else {
+        let Some(thread) = work.thread else {
             return;
         };
         work.is_in_line = true;
@@ -236,6 +234,11 @@ impl AgentQueue {
             .lines
             .entry(thread)
             .or_default();
+        match line.iter().position(|known| known == id) {
+            Some(0) => return,
+            Some(place) => drop(line.remove(place)),
+            None => {}
+        }
         let second = line.front().and_then(|first| works.get_mut(first));
         if let Some(second) = second.filter(|second| second.phase == ActivationPhase::Ready) {
             second.phase = ActivationPhase::WaitsForThread;
@@ -270,6 +273,14 @@ impl AgentQueue {
             threads.turns.push_back(first.id);
             true
         })
+    }
+
+    /// The activations that wait in the line of `first`.
+    pub(super) fn behind(&self, first: &OpenActivation) -> impl Iterator<Item = &ActivationId> {
+        let line = first
+            .thread
+            .and_then(|thread| self.threads.as_ref()?.lines.get(&thread));
+        line.into_iter().flatten().skip(1)
     }
 
     /// Removes the turns that earlier hosts have used.

@@ -595,7 +595,7 @@ impl RouterState {
         self.flows.root(flow)
     }
 
-    /// True if the flow is open, and all of its work waits for people, or for tasks that do.
+    /// True if the flow is open, and all of its work waits for people, or for tasks or earlier events of its thread that do.
     #[must_use]
     pub fn waits_for_people(&mut self, flow: &FlowId) -> bool {
         let works = &self.works;
@@ -604,10 +604,22 @@ impl RouterState {
             work.is_some_and(|work| work.phase.waits_for_people())
         });
         let asking = self.asking.iter().filter_map(|id| works.get(id));
-        let waiting = asking.filter(|work| work.flow == *flow).count();
-        let joining = self.tasks.with(|tasks| {
+        let is_in_flow = |work: &&OpenActivation| work.flow == *flow;
+        let with_line = |work: &OpenActivation| {
+            let behind = self
+                .agents
+                .get(&work.agent)
+                .into_iter()
+                .flat_map(|agent| agent.behind(work));
+            1 + behind
+                .filter_map(|id| works.get(id))
+                .filter(is_in_flow)
+                .count()
+        };
+        let waiting: usize = asking.filter(is_in_flow).map(with_line).sum();
+        let joining: usize = self.tasks.with(|tasks| {
             let owners = tasks.waiting().filter_map(|id| works.get(id));
-            owners.filter(|work| work.flow == *flow).count()
+            owners.filter(is_in_flow).map(with_line).sum()
         });
         waiting > 0 && self.flows.work(flow) == (waiting + joining) as u64
     }

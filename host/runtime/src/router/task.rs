@@ -263,7 +263,7 @@ async fn run(
                         router.advance()?;
                         router.command(command)?;
                     }
-                    None => router.stopping = Some(tokio::time::Instant::now()),
+                    None => router.command(RouterCommand::Stop)?,
                 }
             }
             Some(piece) = pieces.recv(), if !is_stopping => shared.lock()?.refill(piece)?,
@@ -495,6 +495,7 @@ impl Router {
             }
             RouterCommand::Stop => {
                 self.stopping = Some(tokio::time::Instant::now());
+                self.slots.close();
                 // Callers that wait for a flow get the error that the host has stopped.
                 self.waiters.clear();
             }

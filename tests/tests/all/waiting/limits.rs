@@ -1,7 +1,7 @@
 //! Rate limits and reservations delay calls, and fail none.
 
 use super::{Counter, agent_until, dead_letters, submit, waiting};
-use crate::cli::cmd::Cmd;
+use crate::cli::cmd::{Cmd, until};
 use crate::models::mock::{Mock, Reply, ask, clerk, mcp};
 use serde_json::json;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -140,5 +140,67 @@ fn a_call_waits_for_reservations_and_is_refused_only_for_real_costs() {
         (19..=20).contains(&answered) && dead == 30 - answered,
         "{answered} answers, {dead} dead letters"
     );
+    up.terminate();
+}
+
+#[test]
+fn a_fallback_takes_the_calls_of_a_model_that_refuses_all_of_them() {
+    let arrived = Counter::default();
+    let model = Mock::new(move |_| {
+        arrived.add().reach(40);
+        Reply {
+            headers: "retry-after: 2\r\n".to_owned(),
+            ..Reply::error(429, "slow down")
+        }
+    });
+    let spare = Mock::new(|_| Reply::say("ok"));
+    let desk = clerk(&[
+        &model.section("fallback = [\"spare\"]"),
+        &spare.model("spare", "openai/m", ""),
+    ]);
+    let up = desk.up();
+    (0..40).for_each(|number| drop(submit(&up.control, &question(number))));
+    assert_eq!((dead_letters(&desk), spare.requests().len()), (0, 40));
+    assert!(model.requests().len() < 50, "{}", model.requests().len());
+    up.terminate();
+}
+
+#[test]
+fn a_request_that_is_larger_than_the_rate_limit_does_not_wait() {
+    let model = Mock::new(|_| {
+        Reply::error(
+            429,
+            "Request too large for m on tokens per min (TPM): Limit 30, Requested 90",
+        )
+    });
+    ask(&clerk(&[&model.section("")]), "hello").refuses(3, &["Request too large"]);
+}
+
+#[test]
+fn a_host_that_stops_leaves_the_calls_in_queues_to_the_next_host() {
+    let released = Counter::default();
+    let held = released.clone();
+    let model = Mock::new(move |_| {
+        held.reach(1);
+        std::thread::sleep(Duration::from_millis(300));
+        Reply::say("ok")
+    });
+    let desk = clerk(&[&model.section("concurrency = 2")]);
+    let up = desk.up();
+    (0..40).for_each(|number| drop(submit(&up.control, &question(number))));
+    agent_until(&desk, "all calls wait", |agent| {
+        waiting(agent, "turn") == 38
+    });
+    let control = up.control.clone();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            until("the host stops", || (!control.exists()).then_some(()));
+            released.add();
+        });
+        up.terminate();
+    });
+    assert!(model.requests().len() < 40);
+    let up = desk.up();
+    assert_eq!((dead_letters(&desk), model.requests().len()), (0, 40));
     up.terminate();
 }

@@ -3,7 +3,7 @@
 use super::{Counter, agent_until, dead_letters, juggler, prompt, replays, submit, waiting};
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::Up;
-use crate::models::mock::{Mock, Reply, clerk};
+use crate::models::mock::{Mock, Reply, clerk, mcp};
 use serde_json::json;
 
 /// A model that repeats each text once `released` has a count.
@@ -109,4 +109,70 @@ fn with_a_full_memory_the_host_says_why_it_waits_and_finishes_everything() {
         .args(["up"])
         .env("MANES_MEMORY_MIB", "2G")
         .refuses(2, &["MANES_MEMORY_MIB", "4096"]);
+}
+
+#[test]
+fn a_role_with_a_memory_has_few_attempts_that_could_write_its_summary() {
+    let released = Counter::default();
+    let model = holding(&released);
+    let desk = clerk(&["memory = true", &model.section("")]);
+    let up = desk.up();
+    for thread in 0..10 {
+        submit(
+            &up.control,
+            &json!({ "topic": "clerk", "data": "1", "thread": thread.to_string() }),
+        );
+    }
+    agent_until(&desk, "four attempts wait", |agent| {
+        waiting(agent, "answer") == 4 && agent["queued"] == 6
+    });
+    released.add();
+    assert_eq!(dead_letters(&desk), 0);
+    up.terminate();
+}
+
+#[test]
+fn large_prompts_wait_outside_the_quota_for_copies() {
+    let released = Counter::default();
+    let model = holding(&released);
+    let prompt = format!("prompt = \"{}\"", "x".repeat(1 << 20));
+    let desk = clerk(&[&model.section("concurrency = 1")]);
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&manifest.replace("prompt = \"Help.\"", &prompt));
+    let up = desk.up();
+    // The quota has room for 64 of them.
+    for _ in 0..70 {
+        submit(&up.control, &json!({ "topic": "clerk", "data": "1" }));
+    }
+    agent_until(&desk, "all calls wait", |agent| {
+        waiting(agent, "turn") == 69
+    });
+    up.kill();
+    released.add();
+}
+
+#[test]
+fn a_call_that_is_always_lost_uses_up_the_attempts_also_without_an_instance() {
+    let tools = json!([{ "name": "pay", "description": "", "inputSchema": { "type": "object" } }]);
+    let server = Mock::new(
+        move |request| match request.body["method"] == "tools/call" {
+            true => Reply {
+                hangs: true,
+                ..Reply::events::<&str>(&[])
+            },
+            false => mcp(request, &tools, &|_| String::new()),
+        },
+    );
+    let model = holding(&Counter::default());
+    let desk = juggler(&[
+        "attempts = 1",
+        &model.section(""),
+        &server.server("bank"),
+        "timeout_s = 3\nrepeats = [\"pay\"]",
+    ]);
+    Cmd::manes(&desk)
+        .args(["run", "go", r#"[["tool", "bank/pay"], ["all"]]"#])
+        .env("MANES_MEMORY_MIB", "1")
+        .exits(3);
+    assert_eq!(server.calls().len(), 2);
 }

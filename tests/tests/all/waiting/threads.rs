@@ -147,3 +147,16 @@ fn following_events_and_tasks_have_the_thread_of_their_cause() {
             .refuses(2, &["1 to 256 bytes"]);
     }
 }
+
+#[test]
+fn a_flow_waits_for_people_if_its_other_events_stand_behind_the_question() {
+    let (model, server) = (Mock::calling("bank__pay", "{}"), Mock::obliging(&["pay"]));
+    let clerk = "[role.clerk]\nprompt = \"Help.\"\ntools = [\"bank/pay ask\"]";
+    let desk = juggler(&[clerk, &model.section(""), &server.server("bank")]);
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&manifest.replace("publish = [", "publish = [\"clerk\", "));
+    Cmd::manes(&desk)
+        .args(["run", "go", r#"[["scatter", 2, "clerk"]]"#, "--thread", "t"])
+        .exits(6);
+    assert_eq!(model.requests().len(), 1);
+}

@@ -1,0 +1,54 @@
+//! Keeps the messages of a thread in order while the server has to deliver some of them again.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A message that has not come again for this long was removed from the server.
+const ABSENCE_MAX: Duration = Duration::from_secs(120);
+
+/// The unconfirmed messages of each thread: their ids, and the times of their last deliveries. The server limits their number.
+#[derive(Debug, Default)]
+pub(super) struct DelayedThreads(HashMap<String, VecDeque<(String, Instant)>>);
+
+impl DelayedThreads {
+    /// Notes a delivery. Returns true if the message is the first one of its thread.
+    pub(super) fn join(&mut self, thread: &str, id: &str) -> bool {
+        let now = Instant::now();
+        let line = self.0.entry(thread.to_owned()).or_default();
+        match line.iter_mut().find(|(known, _)| known == id) {
+            Some((_, at)) => *at = now,
+            None => line.push_back((id.to_owned(), now)),
+        }
+        line.retain(|(_, at)| now - *at < ABSENCE_MAX);
+        line.front().is_some_and(|(first, _)| first == id)
+    }
+
+    /// Removes the first message of a thread.
+    pub(super) fn leave(&mut self, thread: &str) {
+        if let Some(line) = self.0.get_mut(thread)
+            && line.pop_front().is_some()
+            && line.is_empty()
+        {
+            self.0.remove(thread);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_waits_only_for_earlier_ones_of_its_thread() {
+        let mut delayed = DelayedThreads::default();
+        assert!(delayed.join("a", "1") && delayed.join("b", "2"));
+        assert!(!delayed.join("a", "3") && !delayed.join("a", "4") && delayed.join("a", "1"));
+        delayed.leave("a");
+        assert!(!delayed.join("a", "4") && delayed.join("a", "3"));
+        ["a", "a", "b"]
+            .into_iter()
+            .for_each(|thread| delayed.leave(thread));
+        assert!(delayed.0.is_empty());
+    }
+}

@@ -1,0 +1,64 @@
+//! Lets a call wait until its budgets and its endpoint have room for it.
+
+use super::call::CallPath;
+use super::refuse::Refusal;
+use crate::abort::AbortReason;
+use crate::gate::{Gate, GatePass};
+use crate::journal::{CallRecord, SharedState};
+use crate::slots::WaitEnd;
+use crate::spending::Reservation;
+use manes_format::value::Value;
+
+impl CallPath {
+    /// Reserves the cost of a call if it has a tool or a model as its `target`, and waits for a turn at its `gate`.
+    pub(super) async fn admit(
+        &mut self,
+        call: &mut CallRecord<'_>,
+        target: Option<&str>,
+        gate: Option<Gate>,
+        args: &[Value],
+    ) -> Result<(Reservation, Option<GatePass>), Refusal> {
+        let may_leave = self.may_drop_instance(0);
+        let cost = self.providers.cost(&call.provider, &call.function, args);
+        let descriptors = &self.providers.guest().host.quotas.descriptors;
+        let (attempt, clock) = (self.journal.subject(), &self.journal.system().clock);
+        let SharedState { slot, spending, .. } = &attempt.shared;
+        let admitting = async {
+            loop {
+                let mut reservation = Reservation::default();
+                let mut charge = None;
+                if let Some(target) = target {
+                    let needed = charge.insert(attempt.call_charge(
+                        target,
+                        cost,
+                        call.earlier.is_some(),
+                        clock.now_ns(),
+                    )?);
+                    // A component may make calls itself, which must not wait for the time that it has reserved.
+                    let reserves_time = gate.is_some();
+                    reservation = spending
+                        .reserve(&attempt.budgets, needed, cost.most, reserves_time, slot)
+                        .await?;
+                }
+                let pass = match &gate {
+                    Some(gate) => Some(gate.enter(&attempt.agent, slot, descriptors).await),
+                    None => None,
+                };
+                if reservation.holds(&attempt.budgets, clock.now_ns()) {
+                    call.charge = charge;
+                    return Ok((reservation, pass));
+                }
+            }
+        };
+        let admitting = async {
+            tokio::select! {
+                biased;
+                admitted = admitting => admitted.map_err(|why| Refusal::Answer(AbortReason::Budget(why))),
+                () = slot.closed(), if may_leave => Err(Refusal::End(AbortReason::Dropped)),
+            }
+        };
+        self.absence
+            .wait(&self.journal, WaitEnd::Endpoint, admitting)
+            .await
+    }
+}
