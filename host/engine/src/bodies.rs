@@ -24,7 +24,12 @@ pub fn call_body(
     args: Option<StoredArgs<'_>>,
     parts: &[(&str, Vec<u8>)],
 ) -> Vec<u8> {
-    let mut w = CborWriter::new();
+    let values = parts.iter().map(|(_, value)| value.len());
+    let stored = args
+        .as_ref()
+        .map(|(StoredArgs::Whole(bytes) | StoredArgs::Edits(bytes))| bytes.len());
+    // The names of the parts and the idempotency key fit into 80 bytes.
+    let mut w = CborWriter::with_capacity(80 + values.chain(stored).sum::<usize>());
     w.map(usize::from(key.is_some()) + usize::from(args.is_some()) + parts.len());
     // The canonical order is by length first: `key`, `args`, then `edits`, `ended`, `notes`,
     // `denied`, `outcome`. The callers pass `parts` in this order.

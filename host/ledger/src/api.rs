@@ -239,8 +239,8 @@ pub trait Ledger: RecordSink {
     fn durable(&self) -> tokio::sync::watch::Receiver<u64>;
 
     /// Number of records that have their position, durable or not. [`RecordSink::append_in_background`] does
-    /// not wake the receiver; its caller must notify the readers. The receiver closes when the ledger
-    /// accepts no more appends.
+    /// not wake the receiver; its caller must notify the readers. Starts, intents and outcomes give the router no work, so they
+    /// may not wake it either. The receiver closes when the ledger accepts no more appends.
     fn ordered(&self) -> tokio::sync::watch::Receiver<u64> {
         self.durable()
     }

@@ -11,8 +11,8 @@ use std::time::Duration;
 const RECENT_NS: u64 = 20_000_000;
 /// The time between two blocks grows by this much with each further recent flow.
 const FLOW_NS: u64 = 50_000;
-/// With this many recent flows, the time has reached its maximum of 2 ms.
-const FLOWS_MAX: usize = 41;
+/// With this many recent flows, the time has reached its maximum of 4 ms.
+const FLOWS_MAX: usize = 81;
 
 /// The flows that have written recently. All times are those of the monotonic clock.
 #[derive(Debug, Default)]
@@ -56,8 +56,8 @@ mod tests {
         let pace = &mut BlockPace::default();
         assert_eq!(pause_us(pace, 0, [1; 100]), 0);
         assert_eq!(pause_us(pace, 1, [2, 3]), 100);
-        assert_eq!(pause_us(pace, 2, 0..200), 2000);
-        assert_eq!(pace.pause(3_000_000), Duration::ZERO);
+        assert_eq!(pause_us(pace, 2, 0..200), 4000);
+        assert_eq!(pace.pause(5_000_000), Duration::ZERO);
         assert_eq!(pause_us(pace, 2 + RECENT_NS, [1]), 0);
     }
 }

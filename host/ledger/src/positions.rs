@@ -11,13 +11,15 @@
 
 use crate::chain::frame_bytes_max;
 use crate::decoded::DecodedBlock;
-use manes_format::record::Record;
+use manes_format::record::{Record, RecordKind};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use tokio::sync::watch;
 
 /// Memory for the latest records. Records that are not durable stay in memory in any case.
 const RECENT_BYTES_MAX: usize = 8 << 20;
+/// The number of records after which readers are woken, even if all of them only report the progress of attempts.
+const QUIET_RECORDS_MAX: u64 = 64;
 
 /// Assigns positions to records, and keeps the latest records in memory.
 #[derive(Debug)]
@@ -107,7 +109,14 @@ impl RecordPositions {
         next.needed += bytes;
         next.record += records.len() as u64;
         self.remember(placed.clone(), durable);
-        next.publish(quietly);
+        let is_progress = placed.lines.iter().all(|line| {
+            matches!(
+                line.envelope.kind(),
+                RecordKind::Start | RecordKind::Intent | RecordKind::Outcome
+            )
+        });
+        let is_due = placed.first / QUIET_RECORDS_MAX != next.record / QUIET_RECORDS_MAX;
+        next.publish(quietly || (is_progress && !is_due));
         Some(OrderedBatch {
             records: placed,
             bytes,

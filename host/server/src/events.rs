@@ -18,7 +18,7 @@ use manes_engine::event::{EventContent, EventData, RECIPIENT, THREAD};
 use manes_format::ids::{ActivationId, PublicKey, hex, unhex};
 use manes_runtime::host::{ApprovalAnswer, Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
-use manes_runtime::router::{AgentView, Routes};
+use manes_runtime::router::Routes;
 use manes_system::System;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -35,7 +35,7 @@ pub(crate) async fn submit(
     Extension(Principal(submitter)): Extension<Principal>,
     Json(request): Json<SubmitRequest>,
 ) -> Result<(StatusCode, Json<SubmitReply>), RouteError> {
-    let routes = routes(&host).await?;
+    let routes = host.routes().await?;
     check_subscribed(&host, &request.topic, &routes).await?;
     if let Some(to) = &request.to {
         check_recipient(&request.topic, to, &routes)?;
@@ -290,22 +290,6 @@ async fn outcome(
 
 /// The subscriptions of all agents. They do not change while the host runs: loading a component
 /// changes which agents can work, not which events they receive.
-async fn routes(host: &Host) -> Result<Routes, HostError> {
-    let patterns = |agent: &AgentView| {
-        agent
-            .subscribe
-            .iter()
-            .filter_map(|pattern| pattern.parse().ok())
-            .collect()
-    };
-    Ok(host
-        .agents()
-        .await?
-        .into_iter()
-        .map(|agent| (agent.name.clone(), patterns(&agent)))
-        .collect())
-}
-
 /// Refuses an event that no agent subscribes to, because this is a mistake of the client.
 async fn check_subscribed(host: &Host, topic: &str, routes: &Routes) -> Result<(), RouteError> {
     let parsed = topic.parse().map_err(|error| {

@@ -22,7 +22,7 @@ use manes_policy::grants::{EffectClaims, Rule};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The contract.
 const WIT: &str = include_str!("../../../../wit/tools/tools.wit");
@@ -39,7 +39,12 @@ pub struct ToolCapability {
     version: Digest,
     /// By the name of the server.
     servers: Arc<BTreeMap<String, Arc<dyn ProviderFactory>>>,
+    fixed_lists: FixedLists,
 }
+
+/// The tools of each component that has listed them without any call of its own. Every fresh instance would list the same
+/// tools, so an attempt needs no instance until it calls one.
+type FixedLists = Arc<BTreeMap<String, OnceLock<Arc<[Value]>>>>;
 
 impl ToolCapability {
     /// Combines those of the capabilities that export `manes:tools/toolbox`.
@@ -62,7 +67,12 @@ impl ToolCapability {
             effects = effects.and(server.effects().of_server(TOOLS, name, toolbox));
             versions.push(format!("{name} {}", server.identity().version));
         }
+        let components = servers
+            .iter()
+            .filter(|(_, server)| server.identity().component.is_some());
+        let fixed_lists = components.map(|(name, _)| (name.clone(), OnceLock::new()));
         Ok(Self {
+            fixed_lists: Arc::new(fixed_lists.collect()),
             interfaces,
             effects,
             version: Digest(hash("tools", &[versions.join("\n").as_bytes()])),
@@ -109,6 +119,7 @@ impl ProviderFactory for ToolCapability {
         let instance: Box<dyn Provider> = Box::new(ToolInstance {
             guest: guest.clone(),
             servers: self.servers.clone(),
+            fixed_lists: self.fixed_lists.clone(),
             used: Arc::default(),
         });
         Box::pin(ready(Ok(instance)))
@@ -132,6 +143,7 @@ impl ProviderFactory for ToolCapability {
 struct ToolInstance {
     guest: GuestContext,
     servers: Arc<BTreeMap<String, Arc<dyn ProviderFactory>>>,
+    fixed_lists: FixedLists,
     /// The servers that earlier calls used. Calls that cannot share a server get it in the order of their starts.
     used: Arc<Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<UsedServer>>>>>,
 }
@@ -245,9 +257,11 @@ impl ToolInstance {
         used: &mut UsedServer,
         call: &ProviderCall<'_>,
     ) -> Result<Arc<[Value]>, ProviderFailure> {
-        if let Some(tools) = &used.tools {
+        let fixed = self.fixed_lists.get(server);
+        if let Some(tools) = used.tools.as_ref().or_else(|| fixed?.get()) {
             return Ok(tools.clone());
         }
+        let calls_before = self.guest.journal.calls();
         let instance = self.instance(server, used, call.agent_call).await?;
         let listing = ProviderCall {
             function: &FunctionId::new(TOOLBOX, "list-tools"),
@@ -259,7 +273,11 @@ impl ToolInstance {
             Some(Value::List(tools)) => tools,
             _ => Vec::new(),
         };
-        Ok(used.tools.insert(tools.into()).clone())
+        let tools = used.tools.insert(tools.into());
+        if let Some(fixed) = fixed.filter(|_| self.guest.journal.calls() == calls_before) {
+            fixed.get_or_init(|| tools.clone());
+        }
+        Ok(tools.clone())
     }
 
     async fn call_tool(

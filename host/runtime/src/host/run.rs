@@ -11,7 +11,9 @@ use crate::behavior::Behaviors;
 use crate::manifest::{Manifest, NativeCapabilities};
 use crate::native;
 use crate::proving::TaskReplayer;
-use crate::router::{self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot};
+use crate::router::{
+    self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot, Routes,
+};
 use crate::workers::{self, LeaderError, WorkerEvent};
 use manes_api::TextChunk;
 use manes_engine::engine::LoadError;
@@ -593,6 +595,14 @@ impl Host {
     /// [`HostError::Stopped`].
     pub async fn agents(&self) -> Result<Vec<AgentView>, HostError> {
         self.ask(RouterCommand::Agents).await
+    }
+
+    /// Returns the subscriptions of the agents. Unlike [`Host::agents`], this takes no longer if much work is open.
+    ///
+    /// # Errors
+    /// [`HostError::Stopped`].
+    pub async fn routes(&self) -> Result<Routes, HostError> {
+        self.ask(RouterCommand::Routes).await
     }
 
     /// Returns what the agents have spent.

@@ -1,5 +1,6 @@
 //! Commands to the router, and its errors.
 
+use super::routes::Routes;
 use super::state::FullQueue;
 use super::view::Peer;
 use crate::open_activations::OpenActivation;
@@ -50,6 +51,8 @@ pub enum RouterCommand {
     },
     /// Lists the agents.
     Agents(oneshot::Sender<Vec<AgentView>>),
+    /// Returns the subscriptions of the agents.
+    Routes(oneshot::Sender<Routes>),
     /// Returns what the agents have spent.
     Spending(oneshot::Sender<SharedSpending>),
     /// True if the flow has open work.

@@ -445,6 +445,7 @@ impl Router {
             }
             // The caller may have stopped waiting. That is not an error.
             RouterCommand::Agents(reply) => drop(reply.send(self.view())),
+            RouterCommand::Routes(reply) => drop(reply.send(self.state.routes.clone())),
             RouterCommand::Spending(reply) => drop(reply.send(self.state.spending.clone())),
             RouterCommand::Prove { tasks, reply } => self.workers.prove(tasks, reply),
             RouterCommand::Peers { topic, reply } => {
