@@ -29,6 +29,9 @@ const STEADY_MAX: Duration = Duration::from_secs(60);
 const REFUSALS_IN_FRONT: u32 = 2;
 /// With this many refusals, a call fails after the patience of its gate, even if the server answers other calls.
 const REFUSALS_MAX: u32 = 20;
+/// The time for which a host that stops lets refused calls wait. They have an intent, so the next host could not tell
+/// that they were not made.
+const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
 /// The queue of one endpoint.
 #[derive(Debug, Clone)]
@@ -255,13 +258,12 @@ impl GatePass {
         }
         if own_pause.is_none() {
             let mut state = self.gate.state();
-            let accepted = state.in_flight - 1;
+            let accepted = state.in_flight.saturating_sub(1);
             if !self.gate.slow_down(&mut state, accepted, wait) {
                 return false;
             }
         }
-        self.wait_again(own_pause).await;
-        true
+        self.wait_again(own_pause).await
     }
 
     /// Reports that the server has left the request in a queue of its own for too long, and waits for the next turn. Returns
@@ -270,17 +272,26 @@ impl GatePass {
         {
             let mut state = self.gate.state();
             let answered = u32::try_from(state.answers - self.answers).unwrap_or(u32::MAX);
-            let accepted = answered.div_ceil(2).min(state.in_flight - 1);
+            let accepted = answered.div_ceil(2).min(state.in_flight.saturating_sub(1));
             if accepted == 0 || !self.gate.slow_down(&mut state, accepted, None) {
                 return false;
             }
         }
-        self.wait_again(None).await;
-        true
+        self.wait_again(None).await
+    }
+
+    /// Returns false if the host stops before the call has its next place.
+    async fn wait_again(&mut self, own_pause: Option<Duration>) -> bool {
+        let slot = self.slot.clone();
+        tokio::select! {
+            biased;
+            () = async { sleep_until(slot.closed().await + STOP_PATIENCE).await } => false,
+            () = self.queue_again(own_pause) => true,
+        }
     }
 
     /// Gives up the place, and waits for the next one after a pause that only this call makes.
-    async fn wait_again(&mut self, own_pause: Option<Duration>) {
+    async fn queue_again(&mut self, own_pause: Option<Duration>) {
         let name = &self.gate.0.name;
         self.note = self.slot.note(Wait::Turn(name.clone()));
         if let Some(pause) = own_pause {

@@ -13,6 +13,7 @@ use crate::fair_queue::FairQueue;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, SetOnce};
+use tokio::time::Instant;
 
 /// The number of slots that all agents share.
 pub const SLOTS_SHARED: u32 = 64;
@@ -60,7 +61,8 @@ struct SharedSlots {
     capacity: Capacity,
     state: Mutex<SlotState>,
     freed: Notify,
-    closed: SetOnce<()>,
+    /// The time at which the host began to stop.
+    closed: SetOnce<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -220,7 +222,7 @@ impl Slots {
 
     /// Notes that the host stops. Attempts whose calls wait for their turn are left to the next host.
     pub fn close(&self) {
-        let _was_closed = self.0.closed.set(());
+        let _was_closed = self.0.closed.set(Instant::now());
     }
 
     /// Takes a slot for a new attempt of an agent, which may have `limit` slots.

@@ -2,7 +2,7 @@
 
 use crate::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
-use manes_policy::budget::{Amounts, Budgets, Charge, Spending, Unit};
+use manes_policy::budget::{Amounts, BudgetUse, Budgets, Charge, Spending, Unit};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -34,9 +34,34 @@ struct SpendingState {
     reserving: HashMap<FlowId, u64>,
     /// The number of running attempts with budgets in each flow.
     running: HashMap<FlowId, u64>,
+    /// The lines in which calls wait for the budgets of periods, by agent and model.
+    lines: HashMap<(String, String), Arc<tokio::sync::Mutex<()>>>,
 }
 
 impl SpendingState {
+    /// The line for a call of a model. A call whose own flow has reservations takes none, because it may wait for a budget
+    /// that concerns no other flow.
+    fn line(
+        &mut self,
+        budgets: &Budgets,
+        call: &CallCharge,
+    ) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        let Charge {
+            flow,
+            agent,
+            target,
+            ..
+        } = &call.charge;
+        let has_line =
+            !budgets.is_empty() && call.amounts.tokens > 0 && !self.reserving.contains_key(flow);
+        has_line.then(|| {
+            self.lines
+                .entry((agent.clone(), target.clone()))
+                .or_default()
+                .clone()
+        })
+    }
+
     /// True if the call could use `most`, but for the reservations of other flows. Its answer might be cut off.
     fn is_crowded(&self, budgets: &Budgets, charge: &Charge, most: CallCost) -> bool {
         let fits = |without| {
@@ -67,6 +92,27 @@ impl SharedSpending {
         work(&mut self.state().spending)
     }
 
+    /// What an agent has used of its budgets per hour, day and month, without the reservations of open calls.
+    pub fn settled<T>(
+        &self,
+        budgets: &Budgets,
+        agent: &str,
+        now_ns: u64,
+        view: impl Fn(BudgetUse<'_>) -> T,
+    ) -> Vec<T> {
+        let state = self.state();
+        let [all, reserved] = [&state.spending, &state.reserved]
+            .map(|amounts| amounts.of_periods(budgets, agent, now_ns));
+        all.zip(reserved)
+            .map(|(all, reserved)| {
+                view(BudgetUse {
+                    used: all.used.saturating_sub(reserved.used),
+                    ..all
+                })
+            })
+            .collect()
+    }
+
     /// Counts an attempt of `flow` as running, until the result is dropped.
     #[must_use]
     pub fn share(&self, flow: FlowId) -> RunningSpender {
@@ -87,7 +133,12 @@ impl SharedSpending {
         reserves_time: bool,
         slot: &AttemptSlot,
     ) -> Result<Reservation, String> {
-        let mut note = None;
+        let line = self.state().line(budgets, call);
+        let mut note = line.as_ref().map(|_| slot.note(Wait::Budget));
+        let mut first = match &line {
+            Some(line) => Some(line.lock().await),
+            None => None,
+        };
         loop {
             let released = self.released.notified();
             {
@@ -101,6 +152,7 @@ impl SharedSpending {
                 state
                     .spending
                     .check(Some(&state.reserved), budgets, charge, *amounts)?;
+                first.take_if(|_| state.reserving.contains_key(&charge.flow));
             }
             note.get_or_insert_with(|| slot.note(Wait::Budget));
             released.await;
@@ -378,6 +430,10 @@ mod tests {
         first.settle(None, 1);
         let second = reserve(&spending, &budgets, 2).unwrap().unwrap();
         assert_eq!(second.allowance.tokens, Some(32_000));
+        assert_eq!(
+            spending.settled(&budgets, "a", 0, |budget| budget.used),
+            [4_000]
+        );
         assert!(second.holds(&budgets, HOUR_NS - 1) && !second.holds(&budgets, HOUR_NS));
     }
 

@@ -288,8 +288,6 @@ async fn outcome(
     })
 }
 
-/// The subscriptions of all agents. They do not change while the host runs: loading a component
-/// changes which agents can work, not which events they receive.
 /// Refuses an event that no agent subscribes to, because this is a mistake of the client.
 async fn check_subscribed(host: &Host, topic: &str, routes: &Routes) -> Result<(), RouteError> {
     let parsed = topic.parse().map_err(|error| {

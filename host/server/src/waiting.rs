@@ -23,6 +23,18 @@ pub(crate) async fn agents(host: &Host) -> Result<Vec<String>, HostError> {
             1 => lines.push(format!("{name} has 1 running attempt")),
             count => lines.push(format!("{name} has {count} running attempts")),
         }
+        lines.extend(
+            agent
+                .waits
+                .iter()
+                .map(|wait| format!("{name} waits: {wait}")),
+        );
+        lines.extend(
+            agent
+                .held_back
+                .iter()
+                .map(|why| format!("{name} begins no further event now: {why}")),
+        );
         if agent.queued == 0 {
             continue;
         }

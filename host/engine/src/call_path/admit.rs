@@ -54,7 +54,7 @@ impl CallPath {
             tokio::select! {
                 biased;
                 admitted = admitting => admitted.map_err(|why| Refusal::Answer(AbortReason::Budget(why))),
-                () = slot.closed(), if may_leave => Err(Refusal::End(AbortReason::Dropped)),
+                _ = slot.closed(), if may_leave && !slot.is_pinned() => Err(Refusal::End(AbortReason::Dropped)),
             }
         };
         self.absence

@@ -4,6 +4,7 @@ use super::{HeldSlot, Slots, UNLIMITED_WAITS_MAX, Wait};
 use crate::capacity::MemoryUse;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::time::Instant;
 
 /// The slot of an attempt, which it has while any of its guests runs. The default is for attempts that no host counts,
 /// such as replays.
@@ -155,15 +156,21 @@ impl AttemptSlot {
     pub(crate) fn should_drop_instances(&self) -> bool {
         let Some(attempt) = &self.0 else { return false };
         let capacity = &attempt.slots.0.capacity;
-        let is_pinned = attempt.state().is_pinned;
-        !is_pinned
+        !self.is_pinned()
             && (attempt.slots.state().kept_instances >= capacity.instances / 4 * 3
                 || capacity.memory_use() != MemoryUse::Low)
     }
 
-    /// Returns when the host stops, if another host could continue the attempt without its instances.
-    pub(crate) async fn closed(&self) {
-        match self.0.as_ref().filter(|attempt| !attempt.state().is_pinned) {
+    /// True if an instance has state that the records cannot restore.
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|attempt| attempt.state().is_pinned)
+    }
+
+    /// Waits until the host stops, and returns the time at which it began to.
+    pub(crate) async fn closed(&self) -> Instant {
+        match &self.0 {
             Some(attempt) => *attempt.slots.0.closed.wait().await,
             None => std::future::pending().await,
         }

@@ -1,6 +1,6 @@
 //! Rate limits and reservations delay calls, and fail none.
 
-use super::{Counter, agent_until, dead_letters, submit, waiting};
+use super::{Counter, agent_until, dead_letters, prompt, submit, waiting};
 use crate::cli::cmd::{Cmd, until};
 use crate::models::mock::{Mock, Reply, ask, clerk, mcp};
 use serde_json::json;
@@ -202,5 +202,49 @@ fn a_host_that_stops_leaves_the_calls_in_queues_to_the_next_host() {
     assert!(model.requests().len() < 40);
     let up = desk.up();
     assert_eq!((dead_letters(&desk), model.requests().len()), (0, 40));
+    up.terminate();
+}
+
+#[test]
+fn a_host_that_stops_does_not_outwait_a_rate_limit() {
+    let model = Mock::new(|request| match request.number {
+        0 => Reply {
+            headers: "retry-after: 500\r\n".to_owned(),
+            ..Reply::error(429, "slow down")
+        },
+        _ => Reply::say("ok"),
+    });
+    let desk = clerk(&[&model.section("")]);
+    let up = desk.up();
+    submit(&up.control, &question(0));
+    agent_until(&desk, "the call waits again", |agent| {
+        waiting(agent, "turn") == 1 && model.requests().len() == 1
+    });
+    up.terminate();
+    let up = desk.up();
+    assert_eq!((dead_letters(&desk), model.requests().len()), (0, 2));
+    up.terminate();
+}
+
+#[test]
+fn calls_get_a_budget_in_the_order_in_which_they_began_to_wait() {
+    let released = Counter::default();
+    let held = released.clone();
+    let model = Mock::new(move |_| {
+        held.reach(1);
+        Reply::say("ok")
+    });
+    let desk = clerk(&["budget = [\"20000 tokens per day\"]", &model.section("")]);
+    let up = desk.up();
+    for number in 0..10 {
+        submit(&up.control, &question(number));
+        agent_until(&desk, "the call waits", |agent| {
+            waiting(agent, "answer") == 1 && waiting(agent, "budget") == number as u64
+        });
+    }
+    released.add();
+    assert_eq!(dead_letters(&desk), 0);
+    let requests = model.requests();
+    assert!(requests.len() == 10 && requests.iter().map(prompt).is_sorted());
     up.terminate();
 }

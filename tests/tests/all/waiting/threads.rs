@@ -158,5 +158,8 @@ fn a_flow_waits_for_people_if_its_other_events_stand_behind_the_question() {
     Cmd::manes(&desk)
         .args(["run", "go", r#"[["scatter", 2, "clerk"]]"#, "--thread", "t"])
         .exits(6);
+    Cmd::manes(&desk)
+        .args(["run", "clerk", "next", "--thread", "t", "--timeout", "1"])
+        .refuses(6, &["2 behind earlier events of their threads"]);
     assert_eq!(model.requests().len(), 1);
 }
