@@ -5,7 +5,7 @@
 //! that the server still works on, and the call waits again. Later answers raise the limit.
 //!
 //! A server may refuse one request for ever, for example because of its size. So a call that is refused again and again
-//! steps aside: it lets the other calls go first, and it no longer slows them down unless the server asks for a pause.
+//! steps aside: it lets the other calls go first, and it makes its pauses alone unless the server asks for one.
 
 use crate::fair_queue::FairQueue;
 use crate::quota::{Quota, QuotaShare};
@@ -54,8 +54,11 @@ struct GateState {
     in_flight: u32,
     /// No request is sent while this is set. A task clears it at this time.
     paused_until: Option<Instant>,
-    /// The limit does not rise before this time.
+    /// The limit does not rise above `steady_limit` before this time.
     steady_until: Option<Instant>,
+    steady_limit: u32,
+    /// The most requests that were in flight at an answer, since the answers began again.
+    served: u32,
     /// The refusals since the last answer.
     refusals: Option<Refusals>,
     answers: u64,
@@ -170,7 +173,7 @@ impl Gate {
         if (now - refusals.since).saturating_add(pause) > self.0.patience {
             return false;
         }
-        if accepted == 0 {
+        if accepted == 0 && !pause.is_zero() {
             refusals.pause = (refusals.pause * 2).min(PAUSE_MAX);
         }
         refusals.until = refusals.until.max(now + pause);
@@ -179,6 +182,8 @@ impl Gate {
         // A server that refuses a single request counts requests over time, and may take many at once later.
         let steady = (pause * STEADY_PAUSES).clamp(STEADY_MIN, STEADY_MAX);
         state.steady_until = (accepted > 0).then(|| refusals.until + steady);
+        // The same holds for a server that has just worked on many more requests than now.
+        state.steady_limit = state.served / 2;
         if !pause.is_zero() && state.paused_until.replace(refusals.until).is_none() {
             let name = &self.0.name;
             tracing::warn!("[{name}] has reached a rate limit; its calls wait for {pause:.1?}");
@@ -223,11 +228,15 @@ impl GatePass {
     /// Reports that the server has answered.
     pub fn answered(&self) {
         let mut state = self.gate.state();
-        state.refusals = None;
+        if state.refusals.take().is_some() {
+            state.served = 0;
+        }
+        state.served = state.served.max(state.in_flight);
         state.answers += 1;
-        if state
-            .steady_until
-            .is_none_or(|until| until <= Instant::now())
+        if state.limit < state.steady_limit
+            || state
+                .steady_until
+                .is_none_or(|until| until <= Instant::now())
         {
             state.limit = state.limit.saturating_add(1).min(self.gate.0.most);
         }
@@ -256,7 +265,8 @@ impl GatePass {
         if is_late && (answers == answers_before || self.refusals >= REFUSALS_MAX) {
             return false;
         }
-        if own_pause.is_none() {
+        {
+            let wait = own_pause.map_or(wait, |_| Some(Duration::ZERO));
             let mut state = self.gate.state();
             let accepted = state.in_flight.saturating_sub(1);
             if !self.gate.slow_down(&mut state, accepted, wait) {

@@ -62,8 +62,14 @@ fn a_role_starts_the_tools_of_a_turn_together_and_stores_each_result_once() {
     ]);
     let ran = ask(&desk, &"Look. ".repeat(300)).json();
     assert_eq!(ran["results"][0]["data"], "01234", "{ran}");
-    let view = replays(&desk, ran["flow"].as_str().unwrap()).to_string();
-    assert_eq!(view.matches("found 3").count(), 1, "{view}");
+    replays(&desk, ran["flow"].as_str().unwrap());
+    let stored = std::fs::read(desk.ledger().join("segments/00000000.seg")).unwrap();
+    assert_eq!(
+        String::from_utf8_lossy(&stored)
+            .matches(&"x".repeat(1000))
+            .count(),
+        5 * 2
+    );
 }
 
 #[test]
