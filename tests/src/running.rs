@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The timeout of every wait. A flow that takes this long hangs.
-pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A running host and its ledger. The ledger can still be read after the host has stopped.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 11] = [
+    let tested: [(&str, Test); 12] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -29,6 +29,10 @@ fn every_fixture_has_its_test() -> Result<()> {
             "hostile",
             crate::hostile::a_guest_that_only_computes_is_stopped,
         ),
+        ("juggler", || {
+            crate::waiting::overlap::grants_budgets_and_approvals_hold_for_started_calls();
+            Ok(())
+        }),
         ("payer", || {
             crate::models::retries::an_operator_decides_about_an_attempt_that_departs_from_the_record();
             Ok(())

@@ -124,6 +124,8 @@ async fn a_running_attempt_ends_with_the_deployment_it_began_with() -> Result<()
     let server = TestServer::start().await?;
     let folder = tempfile::tempdir()?;
     let host = TestHost::script()
+        // The first attempt waits while two components are compiled.
+        .limits("deadline_ms = 600000")
         .http(&format!("GET {}/", server.authority()))
         .grant_capability("fixture:echo/echo")
         .capability("echo", "echo")

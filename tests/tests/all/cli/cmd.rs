@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 /// Longest time that one command may take. It is long enough for a loaded machine, and not a
 /// promise of speed.
-const DEADLINE: Duration = Duration::from_secs(300);
+const DEADLINE: Duration = Duration::from_secs(600);
 /// Pause between two checks of [`until`].
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 

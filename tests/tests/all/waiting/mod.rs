@@ -4,7 +4,7 @@
 //! servers that hold their answers until the test releases them. So no test measures a time.
 
 mod limits;
-mod overlap;
+pub(crate) mod overlap;
 mod slots;
 mod threads;
 

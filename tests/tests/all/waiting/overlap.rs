@@ -172,7 +172,7 @@ fn a_call_that_is_cancelled_or_left_open_does_not_hold_the_attempt() {
 }
 
 #[test]
-fn grants_budgets_and_approvals_hold_for_started_calls() {
+pub(crate) fn grants_budgets_and_approvals_hold_for_started_calls() {
     let (model, server, web) = (
         echo(),
         Mock::obliging(&["pay", "wipe"]),
