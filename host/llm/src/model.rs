@@ -69,7 +69,7 @@ pub(crate) struct ModelSet(pub(crate) BTreeMap<String, Model>);
 pub(crate) struct FailedTry {
     model: String,
     reason: String,
-    /// Time until the next request in milliseconds.
+    /// The pause before the next request in milliseconds. If the server has named it, a wait in the queue may follow.
     wait_ms: u64,
 }
 
@@ -369,7 +369,8 @@ impl Model {
             let overflows = overflow.is_some_and(|overflow| overflow.failed(&error.reason));
             if !overflows && share.outwait(&error, refusals).await {
                 share.deadline += since.elapsed();
-                call.note(self, &error, refused_at.elapsed());
+                let wait = error.retry_after.unwrap_or_else(|| refused_at.elapsed());
+                call.note(self, &error, wait);
                 continue;
             }
             number += 1;
