@@ -280,7 +280,11 @@ fn metrics_count_attempts_calls_denials_and_tokens() {
         .collect();
     assert_eq!(
         missing,
-        [&"manes_cost_dollars_total", &"manes_dead_letters_total"]
+        [
+            &"manes_cost_dollars_total",
+            &"manes_dead_letters_total",
+            &"manes_waiting"
+        ]
     );
     // The dashboard for Grafana uses only these metrics.
     let grafana = std::fs::read_to_string(repository().join("examples/monitoring/grafana.json"))

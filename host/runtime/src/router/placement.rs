@@ -131,7 +131,7 @@ impl Workers {
         self.by_id.values().any(WorkerState::has_room)
     }
 
-    /// Chooses the host for the next attempt of a deployment. `here` attempts have a slot of this host.
+    /// Chooses the host for the next attempt of a deployment. `here` attempts are open on this host.
     /// `None` if no host has room.
     ///
     /// Asks workers with little work to prepare the deployment, if they do not know it yet.

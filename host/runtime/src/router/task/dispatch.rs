@@ -148,7 +148,7 @@ impl Router {
         match shortage {
             None | Some(Shortage::Slots) => self
                 .workers
-                .choose((self.slots.taken(), shortage.is_none()), deployment),
+                .choose((self.running, shortage.is_none()), deployment),
             Some(Shortage::Memory(bytes)) if !std::mem::replace(&mut self.lacks_memory, true) => {
                 tracing::warn!(
                     agent = name,
