@@ -211,8 +211,13 @@ impl ToolInstance {
             if !grants.tools.iter().any(may_match) {
                 continue;
             }
-            let used = self.used(&server);
-            let tools = self.tools(&server, &mut *used.lock().await, &call).await?;
+            let tools = match self.fixed_lists.get(&server).and_then(OnceLock::get) {
+                Some(tools) => tools.clone(),
+                None => {
+                    let used = self.used(&server);
+                    self.tools(&server, &mut *used.lock().await, &call).await?
+                }
+            };
             for mut tool in tools.iter().cloned() {
                 let name = format!("{server}/{}", tool_name(&tool));
                 let Value::Record(fields) = &mut tool else {
@@ -250,15 +255,14 @@ impl ToolInstance {
         used.instance.as_mut().ok_or_else(missing)
     }
 
-    /// The tools of one server.
+    /// Lets a server list its tools, once for each instance. A component may rely on this before its first call.
     async fn tools(
         &self,
         server: &str,
         used: &mut UsedServer,
         call: &ProviderCall<'_>,
     ) -> Result<Arc<[Value]>, ProviderFailure> {
-        let fixed = self.fixed_lists.get(server);
-        if let Some(tools) = used.tools.as_ref().or_else(|| fixed?.get()) {
+        if let Some(tools) = &used.tools {
             return Ok(tools.clone());
         }
         let calls_before = self.guest.journal.calls();
@@ -274,6 +278,7 @@ impl ToolInstance {
             _ => Vec::new(),
         };
         let tools = used.tools.insert(tools.into());
+        let fixed = self.fixed_lists.get(server);
         if let Some(fixed) = fixed.filter(|_| self.guest.journal.calls() == calls_before) {
             fixed.get_or_init(|| tools.clone());
         }
@@ -338,7 +343,7 @@ impl ToolInstance {
                     && let Some(why) = defect(failure) =>
             {
                 // An instance cannot be entered after a trap.
-                used.instance = None;
+                *used = UsedServer::default();
                 let crashed = error("failed", format!("the tool {name} has crashed: {why}"));
                 answer.outcome = crashed.outcome;
             }
