@@ -26,8 +26,10 @@ use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, Evidence, denial_message};
 use serde_json::Value as Json;
 use std::any::Any;
+use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::{Poll, ready};
 use std::time::Duration;
 use wasmtime::{FrameInfo, Store, WasmBacktrace};
 
@@ -358,17 +360,25 @@ impl<'a> Deadline<'a> {
         let Some(at) = self.at else {
             return Some(work.await);
         };
-        let mut work = std::pin::pin!(work);
-        loop {
-            let until = at.checked_add(self.journal.stuck())?;
-            match tokio::time::timeout_at(until, work.as_mut()).await {
-                Ok(done) => return Some(done),
-                // The ledger was stuck for a part of this time. The attempt may use that part in
-                // addition.
-                Err(_) if tokio::time::Instant::now() < at + self.journal.stuck() => {}
-                Err(_) => return None,
+        let mut work = pin!(work);
+        let mut timer = pin!(tokio::time::sleep_until(at));
+        poll_fn(|context| {
+            if let Poll::Ready(done) = work.as_mut().poll(context) {
+                return Poll::Ready(Some(done));
             }
-        }
+            // The clock decides after each step, because busy threads look at their timers late.
+            loop {
+                let now = tokio::time::Instant::now();
+                if now >= at {
+                    match at.checked_add(self.journal.stuck()) {
+                        Some(until) if now < until => timer.as_mut().reset(until),
+                        _ => return Poll::Ready(None),
+                    }
+                }
+                ready!(timer.as_mut().poll(context));
+            }
+        })
+        .await
     }
 
     fn passed(&self) -> AttemptResult {
