@@ -239,12 +239,6 @@ impl Slots {
         AttemptSlot::new(HeldSlot { slots, agent })
     }
 
-    /// The number of slots in use.
-    #[must_use]
-    pub fn taken(&self) -> u32 {
-        self.state().taken
-    }
-
     /// True if any slot is free. Otherwise [`Slots::freed`] returns when one is.
     #[must_use]
     pub fn has_free(&self) -> bool {

@@ -83,7 +83,8 @@ impl CborWriter {
     /// An empty writer.
     #[must_use]
     pub fn new() -> Self {
-        Self::default()
+        // Growing from nothing would take five allocations for these bytes.
+        Self::with_capacity(128)
     }
 
     /// An empty writer with room for `bytes`.
@@ -106,6 +107,7 @@ impl CborWriter {
         self.out.len()
     }
 
+    #[inline]
     fn head(&mut self, major: u8, value: u64) {
         let major = major << 5;
         let be = value.to_be_bytes();

@@ -13,6 +13,9 @@ use crate::ids::{ActivationId, Digest, EventKey, FlowId, PublicKey, ThreadId};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
+/// Most encoded envelopes are smaller.
+const ENVELOPE_BYTES: usize = 384;
+
 /// The kind of a record. The numbers are part of the format.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
@@ -275,7 +278,7 @@ macro_rules! envelope {
             /// The canonical encoding. It is the content of the Merkle leaf.
             #[must_use]
             pub fn encode(&self) -> Vec<u8> {
-                let mut w = CborWriter::new();
+                let mut w = CborWriter::with_capacity(ENVELOPE_BYTES);
                 w.map(2 $(+ usize::from(self.$name.is_some()))*);
                 w.uint(0);
                 w.uint(self.kind);

@@ -15,17 +15,22 @@ use std::collections::HashMap;
 
 /// Counts equal calls of tools and models with equal results. An agent that makes them is in a loop.
 #[derive(Debug, Default)]
-pub(super) struct EqualCalls(HashMap<Digest, (Digest, u64)>);
+pub(super) struct EqualCalls {
+    counts: HashMap<Digest, (Digest, u64)>,
+    /// The highest count so far. Below the limit, the arguments of a call need not be hashed for the check.
+    highest: u64,
+}
 
 impl EqualCalls {
     /// Counts a call that returned. A call over the limit was refused, and counts too.
     fn count(&mut self, call: Digest, outcome: Digest, max: u64) {
-        let (last, count) = self.0.entry(call).or_insert((outcome, 0));
+        let (last, count) = self.counts.entry(call).or_insert((outcome, 0));
         if *last != outcome && *count < max {
             *last = outcome;
             *count = 0;
         }
         *count += 1;
+        self.highest = self.highest.max(*count);
     }
 }
 
@@ -53,8 +58,11 @@ impl CallPath {
         classification: &Classification,
     ) -> Result<(), Refusal> {
         let max = self.limits().repeats_max;
+        if self.equal_calls.highest < max {
+            return Ok(());
+        }
         let digest = call_digest(classification, &call.args);
-        let known = digest.and_then(|digest| self.equal_calls.0.get(&digest));
+        let known = digest.and_then(|digest| self.equal_calls.counts.get(&digest));
         let count = known.map_or(0, |(_, count)| *count);
         if count < max {
             return Ok(());

@@ -42,12 +42,12 @@ fn without_room_an_attempt_keeps_its_slot_or_drops_its_instances() {
     attempts
         .iter()
         .for_each(|attempt| attempt.leave(WaitEnd::Endpoint));
-    assert_eq!(slots.taken(), 2);
+    assert_eq!(slots.state().taken, 2);
     attempts[4].pin();
     assert!(!attempts[4].should_drop_instances());
     assert!(attempts[5].should_drop_instances());
     attempts[5].release();
-    assert_eq!(slots.taken(), 1);
+    assert_eq!(slots.state().taken, 1);
     drop(attempts);
     let state = slots.state();
     assert_eq!(
@@ -73,7 +73,7 @@ fn a_full_memory_or_a_long_queue_holds_back_only_agents_that_have_attempts() {
     let full = Slots::new(Capacity::of_process(0).with_memory(0).with_instances(100));
     let attempt = begin(&full, "a", 4);
     attempt.leave(WaitEnd::Endpoint);
-    assert_eq!(full.taken(), 1);
+    assert_eq!(full.state().taken, 1);
     assert_eq!(full.shortage("a", None, 4), Some(Shortage::Memory(0)));
     assert_eq!(full.shortage("b", None, 4), None);
 

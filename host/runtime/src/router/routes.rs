@@ -142,15 +142,6 @@ impl Routes {
     }
 }
 
-impl FromIterator<(String, Vec<Pattern>)> for Routes {
-    fn from_iter<I: IntoIterator<Item = (String, Vec<Pattern>)>>(agents: I) -> Self {
-        Self {
-            agents: agents.into_iter().collect(),
-            index: OnceLock::new(),
-        }
-    }
-}
-
 /// The thread in whose line an event waits. An event of a task does not wait, because the first in the line may wait for it.
 pub(super) fn line_of(event: &Envelope) -> Option<manes_format::ids::ThreadId> {
     event.thread.filter(|_| event.task.is_none())
