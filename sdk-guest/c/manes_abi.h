@@ -198,9 +198,10 @@ typedef struct abi_memory_result {
     struct {
       uint8_t is_some;
       abi_entry entry;
-    } found;        /* get */
-    abi_string key; /* append */
-    abi_list list;  /* scan: abi_entry; search: abi_hit */
+    } found;          /* get */
+    abi_string key;   /* append */
+    abi_list list;    /* scan: abi_entry; search: abi_hit */
+    uint64_t version; /* remove-member */
     struct {
       uint8_t kind;
       union {
@@ -233,6 +234,17 @@ void manes_abi_memory_scan(const char *prefix, size_t prefix_size, const char *a
 MANES_IMPORT("manes:memory/memory@0.1.0", "search")
 void manes_abi_memory_search(const char *prefix, size_t prefix_size, const char *words, size_t words_size,
                              uint32_t limit, abi_memory_result *hits);
+
+MANES_IMPORT("manes:memory/memory@0.1.0", "add")
+void manes_abi_memory_add(const char *key, size_t key_size, int64_t amount, abi_memory_result *done);
+
+MANES_IMPORT("manes:memory/memory@0.1.0", "add-member")
+void manes_abi_memory_add_member(const char *prefix, size_t prefix_size, const char *member, size_t member_size,
+                                 abi_memory_result *done);
+
+MANES_IMPORT("manes:memory/memory@0.1.0", "remove-member")
+void manes_abi_memory_remove_member(const char *prefix, size_t prefix_size, const char *member, size_t member_size,
+                                    abi_memory_result *done);
 
 /* ---- manes:flow ---- */
 

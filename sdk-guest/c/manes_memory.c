@@ -90,3 +90,27 @@ const manes_hit *manes_memory_search(const char *prefix, const char *words, uint
     hits[index] = (manes_hit){entry_from_abi(&found[index].entry), manes_from_abi(found[index].excerpt)};
   return hits;
 }
+
+bool manes_memory_add(const char *key, int64_t amount) {
+  const abi_string name = manes_to_abi(key);
+  abi_memory_result answer;
+  manes_abi_memory_add(name.text, name.size, amount, &answer);
+  if (answer.is_error) fail(&answer);
+  return !answer.is_error;
+}
+
+bool manes_memory_add_member(const char *prefix, const char *member) {
+  const abi_string start = manes_to_abi(prefix), text = manes_to_abi(member);
+  abi_memory_result answer;
+  manes_abi_memory_add_member(start.text, start.size, text.text, text.size, &answer);
+  if (answer.is_error) fail(&answer);
+  return !answer.is_error;
+}
+
+bool manes_memory_remove_member(const char *prefix, const char *member) {
+  const abi_string start = manes_to_abi(prefix), text = manes_to_abi(member);
+  abi_memory_result answer;
+  manes_abi_memory_remove_member(start.text, start.size, text.text, text.size, &answer);
+  if (answer.is_error) fail(&answer);
+  return !answer.is_error;
+}

@@ -49,6 +49,15 @@ typedef struct manes_hit {
  * NULL. The list ends with an entry whose key is NULL. Changes of this attempt are not found. */
 const manes_hit *manes_memory_search(const char *prefix, const char *words, uint32_t limit);
 
+/* Adds to a counter, which is an entry with a whole number. A missing entry counts as 0. */
+bool manes_memory_add(const char *key, int64_t amount);
+
+/* Adds a text to the set `prefix`, which ends with a slash. A scan lists the members as JSON strings. */
+bool manes_memory_add_member(const char *prefix, const char *member);
+
+/* Removes a text from a set. If another attempt adds it before this one ends, it stays. */
+bool manes_memory_remove_member(const char *prefix, const char *member);
+
 #ifdef __cplusplus
 }
 #endif

@@ -353,6 +353,52 @@ void manes_abi_memory_search(const char *prefix, size_t prefix_size, const char 
   hits->result.list = find_entries(prefix, "", words, limit);
 }
 
+static void set_invalid(abi_memory_result *done, const char *reason) {
+  enum { INVALID = 2 }; /* position in `error` of memory.wit */
+  done->is_error = true;
+  done->result.error.kind = INVALID;
+  done->result.error.detail.reason = manes_to_abi(reason);
+}
+
+void manes_abi_memory_add(const char *key, size_t key_size, int64_t amount, abi_memory_result *done) {
+  manes_abi_memory_get(key, key_size, done);
+  const char *value = done->result.found.is_some ? done->result.found.entry.value.text : "0";
+  char *end;
+  long long count = strtoll(value, &end, 10);
+  if (end == value || *end)
+    set_invalid(done, manes_format("the value of %s is not a whole number", key));
+  else if (__builtin_add_overflow(count, amount, &count))
+    set_invalid(done, manes_format("the counter %s is out of range", key));
+  else
+    change(key, manes_format("%lld", count), false, 0, done);
+}
+
+/* Sets the value of a member of a set, or removes the member if the value is NULL. */
+static void change_member(const char *prefix, const char *member, const char *value, abi_memory_result *done) {
+  if (!*prefix || prefix[strlen(prefix) - 1] != '/' || !*member) {
+    set_invalid(done, "the prefix of a set must end with a slash, and the member must not be empty");
+    return;
+  }
+  const char *key = prefix;
+  for (const unsigned char *at = (const unsigned char *)member; *at; at++)
+    key = manes_format(iscntrl(*at) || strchr("%/*", *at) ? "%s%%%02X" : "%s%c", key, *at);
+  const char *full = full_key(key);
+  done->result.version = version_at(first_entry(full), full);
+  change(key, value, false, 0, done);
+}
+
+void manes_abi_memory_add_member(const char *prefix, size_t prefix_size, const char *member, size_t member_size,
+                                 abi_memory_result *done) {
+  (void)prefix_size, (void)member_size;
+  change_member(prefix, member, manes_json_write(manes_text(member)), done);
+}
+
+void manes_abi_memory_remove_member(const char *prefix, size_t prefix_size, const char *member, size_t member_size,
+                                    abi_memory_result *done) {
+  (void)prefix_size, (void)member_size;
+  change_member(prefix, member, NULL, done);
+}
+
 /* ---- Schedules: entries of the memory with the keys schedules/AGENT/NAME ---- */
 
 static void change_schedule(const char *name, const char *value, abi_schedule_result *done) {

@@ -73,6 +73,10 @@ class Event {
   // The data as text or bytes.
   std::string_view data() const { return {event_->data, event_->size}; }
   bool is_binary() const { return event_->is_binary; }
+  // The user for whom the agent works.
+  std::optional<std::string_view> user() const { return extension("manesuser"); }
+  // The thread that the event belongs to.
+  std::optional<std::string_view> thread() const { return extension("partitionkey"); }
   // A CloudEvents extension attribute.
   std::optional<std::string_view> extension(const std::string &name) const {
     const char *value = manes_pair_value(event_->extensions, name.c_str());

@@ -80,4 +80,19 @@ inline Result<std::vector<Hit>> search(const std::string &prefix, const std::str
   return hits;
 }
 
+// Adds to a counter, which is an entry with a whole number. A missing entry counts as 0.
+inline Result<std::monostate> add(const std::string &key, std::int64_t amount = 1) {
+  return manes::detail::done(manes_memory_add(key.c_str(), amount));
+}
+
+// Adds a text to the set `prefix`, which ends with a slash. A scan lists the members as JSON strings.
+inline Result<std::monostate> add_member(const std::string &prefix, const std::string &member) {
+  return manes::detail::done(manes_memory_add_member(prefix.c_str(), member.c_str()));
+}
+
+// Removes a text from a set. If another attempt adds it before this one ends, it stays.
+inline Result<std::monostate> remove_member(const std::string &prefix, const std::string &member) {
+  return manes::detail::done(manes_memory_remove_member(prefix.c_str(), member.c_str()));
+}
+
 }  // namespace manes::memory

@@ -28,6 +28,12 @@ type Event struct {
 	Extensions map[string]string
 }
 
+// User returns the user for whom the agent works. It is empty if there is none.
+func (event Event) User() string { return event.Extensions["manesuser"] }
+
+// Thread returns the thread that the event belongs to. It is empty if there is none.
+func (event Event) Thread() string { return event.Extensions["partitionkey"] }
+
 // Decode stores the data in the value that target points to.
 //
 // A *[]byte gets the data as they are. A *string gets plain text, or the text of a JSON string. Everything else is

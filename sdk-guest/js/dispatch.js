@@ -18,6 +18,16 @@ export function dispatch(agent, event) {
   return isPromise(result) ? result.then(drafts) : drafts(result);
 }
 
+/**
+ * Adds `user` and `thread` to an event. They are not enumerable, so they do not change comparisons
+ * or the JSON form of the event.
+ */
+export const withAccessors = (event) =>
+  Object.defineProperties(event, {
+    user: { get: () => event.extensions.manesuser },
+    thread: { get: () => event.extensions.partitionkey },
+  });
+
 function draftsOf(result, topic) {
   const drafts = [result ?? []].flat();
   const wrong = drafts.findIndex((draft) => !draft?.topic || !draft.contentType);

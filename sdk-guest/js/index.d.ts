@@ -77,6 +77,10 @@ export interface Event {
    */
   data: string | Uint8Array;
   extensions: Record<string, string>;
+  /** The user for whom the agent works, if there is one. */
+  readonly user?: string;
+  /** The thread that the event belongs to, if there is one. */
+  readonly thread?: string;
 }
 
 /** An event to emit. `emit` creates it. */

@@ -65,3 +65,20 @@ export function scan<Value = any>(prefix: string): Generator<Entry<Value>, void>
  * @param limit The most entries to return, 10 by default.
  */
 export function search(prefix: string, words: string, limit?: number): Hit[];
+
+/**
+ * Adds to a counter, which is an entry with a whole number. A missing entry counts as 0. Attempts
+ * that add at the same time all count, and none of them starts again.
+ *
+ * @param amount A whole number, 1 by default.
+ */
+export function add(key: string, amount?: number): void;
+
+/** Adds a text to the set `prefix`, which ends with a slash. */
+export function addMember(prefix: string, member: string): void;
+
+/** Removes a text from a set. If another attempt adds it before this one ends, it stays. */
+export function removeMember(prefix: string, member: string): void;
+
+/** Returns the texts in a set, in the order of their keys. */
+export function members(prefix: string): string[];

@@ -3,6 +3,7 @@
 
 import * as host from '#memory';
 import { call } from './errors.js';
+import { brief } from './shape.js';
 
 /** Most entries that `scan` reads at once. */
 const PAGE = 100;
@@ -36,6 +37,32 @@ export const search = (prefix, words, limit = 10) =>
     entry: entryOf(entry),
     excerpt,
   }));
+
+/** Adds to a counter. */
+export function add(key, amount = 1) {
+  if (!Number.isSafeInteger(amount))
+    throw new TypeError(`the amount must be a whole number within ±2 ** 53, not ${brief(amount)}`);
+  call(host.add, key, amount);
+}
+
+/** Adds a text to a set. */
+export function addMember(prefix, member) {
+  call(host.addMember, prefix, memberOf(member));
+}
+
+/** Removes a text from a set. */
+export function removeMember(prefix, member) {
+  call(host.removeMember, prefix, memberOf(member));
+}
+
+/** Returns the texts in a set. */
+export const members = (prefix) =>
+  Array.from(scan(prefix), ({ value }) => value).filter((value) => typeof value === 'string');
+
+function memberOf(member) {
+  if (typeof member === 'string') return member;
+  throw new TypeError(`the member must be a string, not ${brief(member)}`);
+}
 
 function textOf(value) {
   const text = JSON.stringify(value);

@@ -129,7 +129,7 @@ export class Bus {
   run(
     topic: string,
     data: unknown,
-    options?: { contentType?: string; extensions?: Record<string, string> },
+    options?: Pick<RunOptions, 'contentType' | 'extensions' | 'user' | 'thread'>,
   ): Promise<Flow>;
 }
 

@@ -182,6 +182,16 @@ pub const Event = struct {
         return bytesOf(event.data);
     }
 
+    /// Returns the user for whom the agent works.
+    pub fn user(event: Event) ?[]const u8 {
+        return event.extension("manesuser");
+    }
+
+    /// Returns the thread that the event belongs to.
+    pub fn thread(event: Event) ?[]const u8 {
+        return event.extension("partitionkey");
+    }
+
     /// Returns an extension attribute.
     pub fn extension(event: Event, name: []const u8) ?[]const u8 {
         for (event.extensions) |attribute| {

@@ -91,6 +91,21 @@ pub fn search(prefix: []const u8, words: []const u8, limit: u32) Error![]const H
     return call("search", .{ prefix, words, limit });
 }
 
+/// Adds to a counter, which is an entry with a whole number. A missing entry counts as 0.
+pub fn add(key: []const u8, amount: i64) Error!void {
+    return call("add", .{ key, amount });
+}
+
+/// Adds a text to the set `prefix`, which ends with a slash. A scan lists the members as JSON strings.
+pub fn addMember(prefix: []const u8, member: []const u8) Error!void {
+    return call("add-member", .{ prefix, member });
+}
+
+/// Removes a text from a set. If another attempt adds it before this one ends, it stays.
+pub fn removeMember(prefix: []const u8, member: []const u8) Error!void {
+    _ = try call("remove-member", .{ prefix, member });
+}
+
 /// Calls a function of the host. In a native test, `mock` has the function. Its type is the same.
 fn call(comptime name: []const u8, arguments: anytype) Error!Answer(name) {
     const function = @field(mock, name);
@@ -157,4 +172,18 @@ test "entries are found by prefix and by words" {
     try std.testing.expectEqualStrings(last, hits[0].entry.key);
     try remove(last, 1);
     try std.testing.expectEqual(250, (try scan("agent/")).len);
+}
+
+test "counters and sets" {
+    defer manes.testing.reset();
+    try add("user/n", 1);
+    try add("user/n", -3);
+    try std.testing.expectEqualStrings("-2", (try get("user/n")).?.value);
+    try addMember("thread/", "a/%*\n");
+    try std.testing.expectEqualStrings("\"a/%*\\n\"", (try scan("thread/"))[0].value);
+    try std.testing.expectError(error.Invalid, add("thread/a%2F%25%2A%0A", 1));
+    try std.testing.expectError(error.Invalid, addMember("user/s", "a"));
+    try std.testing.expectError(error.Invalid, removeMember("user/", ""));
+    try removeMember("thread/", "a/%*\n");
+    try std.testing.expectEqual(0, (try scan("thread/")).len);
 }

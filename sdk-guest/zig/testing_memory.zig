@@ -3,6 +3,7 @@
 const std = @import("std");
 const manes = @import("manes.zig");
 const allocator = @import("testing.zig").allocator;
+const encode = @import("json.zig").encode;
 const Entry = manes.memory.Entry;
 const Hit = manes.memory.Hit;
 
@@ -73,6 +74,39 @@ pub fn search(prefix: []const u8, words: []const u8, limit: u32) manes.Result([]
         if (hits.items.len < limit) push(Hit, &hits, .{ .entry = entry, .excerpt = entry.value });
     }
     return .{ .ok = hits.items };
+}
+
+pub fn add(key: []const u8, amount: i64) manes.Result(void, Refusal) {
+    const count = std.fmt.parseInt(i64, if (get(key).ok) |entry| entry.value else "0", 10) catch
+        return .{ .err = .{ .invalid = manes.text("the value of `{s}` is not a whole number", .{key}) } };
+    return change(key, manes.text("{d}", .{@as(i128, count) + amount}), null);
+}
+
+pub fn @"add-member"(prefix: []const u8, member: []const u8) manes.Result(void, Refusal) {
+    const key = memberKey(prefix, member) orelse return .{ .err = invalid_member };
+    return change(key, encode(member), null);
+}
+
+pub fn @"remove-member"(prefix: []const u8, member: []const u8) manes.Result(u64, Refusal) {
+    const key = memberKey(prefix, member) orelse return .{ .err = invalid_member };
+    const version = if (get(key).ok) |entry| entry.version else 0;
+    _ = change(key, null, null);
+    return .{ .ok = version };
+}
+
+const invalid_member: Refusal = .{
+    .invalid = "the prefix of a set must end with a slash, and the member must not be empty",
+};
+
+/// Returns the key of a member of a set, or null if the prefix or the member is invalid.
+fn memberKey(prefix: []const u8, member: []const u8) ?[]const u8 {
+    if (!std.mem.endsWith(u8, prefix, "/") or member.len == 0) return null;
+    var key = prefix;
+    for (member) |byte| key = switch (byte) {
+        0...0x1f, 0x7f, '%', '/', '*' => manes.text("{s}%{X:0>2}", .{ key, byte }),
+        else => manes.text("{s}{c}", .{ key, byte }),
+    };
+    return key;
 }
 
 /// Returns the key for all agents: `agent/note` of the agent `hello` is `agents/hello/note`.

@@ -165,6 +165,16 @@ MANES_AGENT(counter_agent) = {
     .on = {{"visit", count_visit}, {"note", write_note}},
 };
 
+static void test_counters_and_sets(void) {
+  manes_check(manes_memory_add("user/n", 1) && manes_memory_add("user/n", -3));
+  manes_check_text(manes_memory_get("user/n")->value, "-2");
+  manes_check(manes_memory_add_member("thread/", "a/%*\n"));
+  manes_check_text(manes_memory_scan("thread/")->value, "\"a/%*\\n\"");
+  manes_check(!manes_memory_add("thread/a%2F%25%2A%0A", 1));
+  manes_check(!manes_memory_add_member("user/s", "a") && !manes_memory_remove_member("user/", ""));
+  manes_check(manes_memory_remove_member("thread/", "a/%*\n") && !manes_memory_scan("thread/")->key);
+}
+
 static void test_memory(void) {
   manes_run(&counter_agent, "visit", "Ada");
   manes_check_text(manes_emitted(manes_run(&counter_agent, "visit", "Ada"), "visit.counted"), "\"2\"");
@@ -373,7 +383,8 @@ static void test_tool_calls(void) {
 
 int main(void) {
   void (*const tests[])(void) = {test_data,   test_wrong_data, test_bus,   test_services, test_memory,
-                                 test_search, test_schedules,  test_tasks, test_toolbox,  test_tool_calls};
+                                 test_search, test_schedules,  test_tasks, test_toolbox,  test_tool_calls,
+                                 test_counters_and_sets};
   for (size_t index = 0; index < sizeof tests / sizeof *tests; index++) {
     tests[index]();
     manes_reset();

@@ -172,6 +172,10 @@ static void test_memory() {
   manes_check(memory::scan("shared/")->front().key == *key);
   manes_check(memory::search("shared/", "Tea", 5)->front().excerpt == "\"green tea\"");
   manes_check(memory::remove(*key) && memory::scan("shared/")->empty());
+
+  manes_check(memory::add("user/n") && memory::add("user/n", -3) && (*memory::get("user/n"))->value == "-2");
+  manes_check(memory::add_member("thread/", "tea") && !memory::add("thread/tea"));
+  manes_check(memory::remove_member("thread/", "tea") && memory::scan("thread/")->empty());
 }
 
 MANES_AGENT(planner_agent) = {

@@ -126,6 +126,24 @@ func TestModelsToolsAndRequestsHaveAnswers(t *testing.T) {
 	}
 }
 
+func TestCountersAndSets(t *testing.T) {
+	manestest.New(t)
+	err := errors.Join(memory.Add("user/n", 1), memory.Add("user/n", -3), memory.AddMember("thread/", "a/%*\n"))
+	if entry, _ := memory.Get("user/n"); err != nil || entry.Value != "-2" {
+		t.Error(entry, err)
+	}
+	const key = "thread/a%2F%25%2A%0A"
+	for _, err := range []error{memory.Add(key, 1), memory.AddMember("user/s", "a"), memory.RemoveMember("user/", "")} {
+		if !errors.Is(err, manes.ErrInvalid) {
+			t.Error(err)
+		}
+	}
+	err = memory.RemoveMember("thread/", "a/%*\n")
+	if entry, _ := memory.Get(key); err != nil || entry != nil {
+		t.Error(entry, err)
+	}
+}
+
 func TestAgentsHaveAMemory(t *testing.T) {
 	bus := manestest.NewBus(t, agent("counter", nil, manes.Handlers{
 		"visit": manes.Handle(func(name string, _ manes.Event) ([]manes.Draft, error) {

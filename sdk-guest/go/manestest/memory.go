@@ -2,10 +2,14 @@ package manestest
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"manes"
 	"manes/internal/wit/manes/memory/memory"
@@ -89,6 +93,55 @@ func (host *Host) replaceMemory() {
 		}
 		return hits, nil
 	})
+	Replace(host.t, &memory.Add, own.add)
+	Replace(host.t, &memory.AddMember, own.addMember)
+	Replace(host.t, &memory.RemoveMember, own.removeMember)
+}
+
+func (own *entries) add(key string, amount int64) error {
+	count, err := strconv.ParseInt(cmp.Or(own.current()[own.full(key)].Value, "0"), 10, 64)
+	if err != nil {
+		reason := fmt.Sprintf("the value of %s is not a whole number", key)
+		return memory.Error{Invalid: &reason}
+	}
+	value := strconv.FormatInt(count+amount, 10)
+	return own.change(key, &value, nil)
+}
+
+func (own *entries) addMember(prefix, member string) error {
+	key, err := memberKey(prefix, member)
+	if err != nil {
+		return err
+	}
+	text, _ := json.Marshal(member) // every string has a JSON form
+	value := string(text)
+	return own.change(key, &value, nil)
+}
+
+func (own *entries) removeMember(prefix, member string) (uint64, error) {
+	key, err := memberKey(prefix, member)
+	if err != nil {
+		return 0, err
+	}
+	version := own.saved[own.full(key)].Version
+	return version, own.change(key, nil, nil)
+}
+
+// memberKey returns the key of a member of a set.
+func memberKey(prefix, member string) (string, error) {
+	if !strings.HasSuffix(prefix, "/") || member == "" {
+		reason := "the prefix of a set must end with a slash, and the member must not be empty"
+		return "", memory.Error{Invalid: &reason}
+	}
+	key := prefix
+	for _, character := range member {
+		if unicode.IsControl(character) || strings.ContainsRune("%/*", character) {
+			key += url.QueryEscape(string(character))
+		} else {
+			key += string(character)
+		}
+	}
+	return key, nil
 }
 
 // full returns the key for all agents: `agent/note` of the agent `hello` is `agents/hello/note`.

@@ -139,6 +139,22 @@ func Search(prefix, words string, limit int) ([]Hit, error) {
 	return hits, errorOf(err)
 }
 
+// Add adds to a counter, which is an entry with a whole number. A missing entry counts as 0.
+func Add(key string, amount int64) error {
+	return errorOf(memory.Add(key, amount))
+}
+
+// AddMember adds a text to the set prefix, which ends with a slash. A scan lists the members as JSON strings.
+func AddMember(prefix, member string) error {
+	return errorOf(memory.AddMember(prefix, member))
+}
+
+// RemoveMember removes a text from a set. If another attempt adds it before this one ends, it stays.
+func RemoveMember(prefix, member string) error {
+	_, err := memory.RemoveMember(prefix, member)
+	return errorOf(err)
+}
+
 func entryOf(found memory.Entry) Entry {
 	changed, _ := time.Parse(time.RFC3339, found.Changed)
 	return Entry{found.Key, found.Value, found.Version, changed}

@@ -27,7 +27,8 @@ export class Bus {
   /** Sends one event, and delivers all events that follow from it. */
   async run(topic, data, options) {
     const flow = { events: [], failures: [] };
-    await finish(this.#deliver(this.#event(emit(topic, data, options)), flow));
+    const { user, thread } = options ?? {};
+    await finish(this.#deliver(this.#event(emit(topic, data, options), { user, thread }), flow));
     return flow;
   }
 
@@ -78,7 +79,8 @@ export class Bus {
 
   /** Adds the event for a draft of an agent to the flow. */
   #publish(draft, { agent, event }, flow) {
-    const next = this.#event(draft, { source: `agent/${agent.name}`, cause: event.id });
+    const { id: cause, user, thread } = event;
+    const next = this.#event(draft, { source: `agent/${agent.name}`, cause, user, thread });
     flow.events.push(readable(next));
     return next;
   }

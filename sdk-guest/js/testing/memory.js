@@ -11,8 +11,20 @@ const fail = (tag, val) => {
 
 /** Returns the key that all agents see: `agents/NAME/…` instead of `agent/…`. */
 function full(key) {
+  const { user, thread } = context.getStore() ?? {};
+  if (key.startsWith('user/')) {
+    if (!user) fail('invalid', `the key "${key}" needs an event with a user`);
+    return `users/${escaped(user)}/${key.slice('user/'.length)}`;
+  }
+  if (key.startsWith('thread/')) {
+    if (!thread) fail('invalid', `the key "${key}" needs an event with a thread`);
+    return `threads/${escaped(user ?? '-')}/${escaped(thread)}/${key.slice('thread/'.length)}`;
+  }
+  // A test can name these keys, but an agent cannot.
+  if (!context.getStore() && /^(users|threads)\//.test(key)) return key;
+  const scopes = 'flow/, agent/, agents/NAME/, user/, thread/ or shared/';
   if (!/^(flow|agents?|shared)\//.test(key))
-    fail('invalid', `the key "${key}" does not begin with flow/, agent/, agents/NAME/ or shared/`);
+    fail('invalid', `the key "${key}" does not begin with ${scopes}`);
   return key.replace(/^agent\//, `agents/${context.getStore()?.agent ?? 'test'}/`);
 }
 
@@ -57,5 +69,29 @@ export function search(prefix, words, limit) {
     .slice(0, limit)
     .map((entry) => ({ entry, excerpt: entry.value }));
 }
+
+export function add(key, amount) {
+  const value = get(key)?.value ?? '0';
+  if (!/^-?\d+$/.test(value)) fail('invalid', `the value of "${key}" is not a whole number`);
+  put(key, String(BigInt(value) + BigInt(amount)));
+}
+
+export const addMember = (prefix, member) => put(memberKey(prefix, member), JSON.stringify(member));
+
+export function removeMember(prefix, member) {
+  const key = memberKey(prefix, member);
+  const before = entries.get(full(key));
+  remove(key);
+  return before?.value === undefined ? 0 : before.version;
+}
+
+function memberKey(prefix, member) {
+  if (!prefix.endsWith('/'))
+    fail('invalid', `the prefix "${prefix}" of a set does not end with a slash`);
+  if (!member) fail('invalid', 'the member is empty');
+  return prefix + escaped(member);
+}
+
+const escaped = (text) => text.replace(/[%/\p{Cc}]/gu, encodeURIComponent).replaceAll('*', '%2A');
 
 const wordsOf = (text) => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];

@@ -20,6 +20,7 @@ export const entries = new Map();
  */
 export function* handle(agent, event, options) {
   const state = { linesBefore: 0, ...options, agent: agent.name, changes: new Map(), lines: 0 };
+  Object.assign(state, { user: event.user, thread: event.thread });
   try {
     const result = context.run(state, () => dispatch(agent, event));
     const drafts = isPromise(result) ? yield result : result;

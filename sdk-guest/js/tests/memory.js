@@ -3,7 +3,7 @@ import { beforeEach, test } from 'node:test';
 import { Agent, Conflict, emit, Reject } from '../index.js';
 import { failure } from '../errors.js';
 import * as memory from '../memory.js';
-import { Bus, reset } from '../testing.js';
+import { Bus, reset, run } from '../testing.js';
 import { put } from '../testing/memory.js';
 
 beforeEach(reset);
@@ -62,4 +62,36 @@ test('a value that is not JSON stays text, and wrong arguments are explained', (
     message: /"visits" does not begin/,
   });
   assert.throws(() => memory.put('shared/a', undefined), /the value has no JSON form: undefined/);
+});
+
+test('counters and sets', () => {
+  memory.add('shared/count');
+  memory.add('shared/count', -3);
+  assert.equal(memory.get('shared/count').value, -2);
+  assert.throws(() => memory.add('shared/count', 0.5), /must be a whole number/);
+  for (const member of ['tea', 'ä/%*\n', 'tea', '7']) memory.addMember('shared/set/', member);
+  assert.equal(memory.removeMember('shared/set/', 'tea'), undefined);
+  assert.deepEqual(memory.members('shared/set/'), ['7', 'ä/%*\n']);
+  assert.throws(() => memory.add('shared/set/ä%2F%25%2A%0A'), { code: 'invalid' });
+  assert.throws(() => memory.addMember('shared/set', 'tea'), { code: 'invalid' });
+  assert.throws(() => memory.addMember('shared/set/', ''), { code: 'invalid' });
+});
+
+test('users and threads have their own keys', async () => {
+  const counter = new Agent({ name: 'counter', publishes: ['counted'] });
+  counter.on('count', (key, { user }) => {
+    memory.add(key);
+    return emit('counted', { user });
+  });
+  for (const user of ['ada', 'bob', 'ada']) {
+    const { events } = await new Bus().add(counter).run('count', 'user/n', { user, thread: 't' });
+    assert.deepEqual([events[0].data, events[0].user, events[0].thread], [{ user }, user, 't']);
+  }
+  await run(counter, 'count', 'thread/n', { thread: 't' });
+  await run(counter, 'count', 'thread/n', { user: 'ada', thread: 't' });
+  assert.equal(memory.get('users/ada/n').value, 2);
+  for (const key of ['users/bob/n', 'threads/-/t/n', 'threads/ada/t/n'])
+    assert.equal(memory.get(key).value, 1);
+  for (const key of ['user/n', 'thread/n', 'users/ada/n'])
+    await assert.rejects(run(counter, 'count', key), { code: 'invalid' });
 });

@@ -5,6 +5,10 @@ from typing import Any
 
 from manes import _data
 
+#: The extension attributes with the user and the thread of an event.
+USER = "manesuser"
+THREAD = "partitionkey"
+
 
 @dataclass(frozen=True)
 class Event:
@@ -24,6 +28,16 @@ class Event:
     cause: str | None = None
     #: CloudEvents extension attributes.
     extensions: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def user(self) -> str | None:
+        """The user for whom the agent works, or None."""
+        return self.extensions.get(USER)
+
+    @property
+    def thread(self) -> str | None:
+        """The thread that the event belongs to, or None."""
+        return self.extensions.get(THREAD)
 
     def json(self) -> Any:
         """Returns the data as a JSON value."""

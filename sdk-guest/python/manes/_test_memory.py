@@ -1,10 +1,13 @@
 """The memory of agents in unit tests: the functions of ``manes:memory/memory`` on a dictionary."""
 
+import json
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from urllib.parse import quote
 
+from manes._event import Event
 from manes._failure import Conflict, Invalid
 
 
@@ -28,19 +31,21 @@ _entries: dict[str, _Entry] = {}
 #: The changes of the current attempt. Changes outside of attempts are visible at once.
 _changes = _entries
 _agent = "test"
+#: The event of the current attempt.
+_event: Event | None = None
 
 
 @contextmanager
-def attempt(agent: str) -> Iterator[None]:
+def attempt(agent: str, event: Event | None = None) -> Iterator[None]:
     """Collects the changes of an attempt. They become visible if it does not fail."""
-    global _agent, _changes
-    outer = _agent, _changes
-    _agent, _changes = agent, {}
+    global _agent, _changes, _event
+    outer = _agent, _changes, _event
+    _agent, _changes, _event = agent, {}, event
     try:
         yield
         _entries.update(_changes)
     finally:
-        _agent, _changes = outer
+        _agent, _changes, _event = outer
 
 
 def reset() -> None:
@@ -83,13 +88,57 @@ def search(prefix: str, words: str, limit: int) -> list[_Hit]:
     return [hit for hit in hits if wanted & _words(hit.excerpt)][:limit]
 
 
+def add(key: str, amount: int) -> None:
+    found = get(key)
+    value = (found.value or "") if found else "0"
+    if not re.fullmatch("-?[0-9]+", value):
+        raise Invalid(f"the value of {key!r} is not a whole number")
+    put(key, str(int(value) + amount), None)
+
+
+def add_member(prefix: str, member: str) -> None:
+    put(_member_key(prefix, member), json.dumps(member, ensure_ascii=False), None)
+
+
+def remove_member(prefix: str, member: str) -> int:
+    key = _member_key(prefix, member)
+    before = _entries.get(_full(key))
+    remove(key, None)
+    return before.version if before and before.value is not None else 0
+
+
+def _member_key(prefix: str, member: str) -> str:
+    if not prefix.endswith("/"):
+        raise Invalid(f"the prefix {prefix!r} of a set does not end with a slash")
+    if not member:
+        raise Invalid("the member is empty")
+    return prefix + _escape(member)
+
+
+def _escape(text: str) -> str:
+    return re.sub(r"[%/*\x00-\x1f\x7f-\x9f]", lambda found: quote(found[0], safe=""), text)
+
+
 def _words(text: str) -> set[str]:
     return set(re.findall(r"\w+", text.lower()))
 
 
 def _full(key: str) -> str:
+    user, thread = (_event.user, _event.thread) if _event else (None, None)
+    if key.startswith("user/"):
+        if not user:
+            raise Invalid(f"the key {key!r} needs an event with a user")
+        return f"users/{_escape(user)}/{key.removeprefix('user/')}"
+    if key.startswith("thread/"):
+        if not thread:
+            raise Invalid(f"the key {key!r} needs an event with a thread")
+        return f"threads/{_escape(user or '-')}/{_escape(thread)}/{key.removeprefix('thread/')}"
+    # A test can name these keys, but an agent cannot.
+    if _changes is _entries and key.startswith(("users/", "threads/")):
+        return key
     if not re.match("(flow|agents?|shared)/", key):
-        raise Invalid(f"the key {key!r} does not begin with flow/, agent/, agents/NAME/ or shared/")
+        scopes = "flow/, agent/, agents/NAME/, user/, thread/ or shared/"
+        raise Invalid(f"the key {key!r} does not begin with {scopes}")
     return re.sub("^agent/", f"agents/{_agent}/", key)
 
 

@@ -101,6 +101,39 @@ def search(prefix: str, words: str, limit: int = 10) -> list[Hit]:
     return [Hit(_entry(hit.entry), hit.excerpt) for hit in hits]
 
 
+def add(key: str, amount: int = 1) -> None:
+    """Adds to a counter, which is an entry with a whole number. A missing entry counts as 0.
+
+    Attempts that add at the same time all count, and none of them starts again.
+    """
+    if isinstance(amount, bool) or not isinstance(amount, int):
+        raise TypeError(f"the amount must be a whole number, not {amount!r:.80}")
+    if not -(2**63) <= amount < 2**63:
+        raise ValueError("the amount must be from -2**63 to 2**63 - 1")
+    call(_memory.add, key, amount)
+
+
+def add_member(prefix: str, member: str) -> None:
+    """Adds a text to the set ``prefix``, which ends with a slash."""
+    call(_memory.add_member, prefix, _member(member))
+
+
+def remove_member(prefix: str, member: str) -> None:
+    """Removes a text from a set. If another attempt adds it before this one ends, it stays."""
+    call(_memory.remove_member, prefix, _member(member))
+
+
+def members(prefix: str) -> list[str]:
+    """Returns the texts in a set, in the order of their keys."""
+    return [entry.value for entry in scan(prefix) if isinstance(entry.value, str)]
+
+
+def _member(member: object) -> str:
+    if not isinstance(member, str):
+        raise TypeError(f"the member must be a text, not {member!r:.80}")
+    return member
+
+
 def _entry(entry: Any) -> Entry:
     try:
         value = _data.parse(entry.value)

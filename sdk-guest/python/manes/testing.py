@@ -38,12 +38,20 @@ ATTEMPTS_MAX = 3
 EVENTS_MAX = 1000
 
 
-def event(topic: str, data: Any = None, **attributes: Any) -> Event:
+def event(
+    topic: str,
+    data: Any = None,
+    *,
+    user: str | None = None,
+    thread: str | None = None,
+    **attributes: Any,
+) -> Event:
     """Creates an event with JSON data, or with binary data if the data are bytes.
 
     The attributes replace fields of the event. With a content type, a text is used as it is::
 
         testing.event("note.written", "Buy milk", content_type="text/plain")
+        testing.event("chat.asked", "Hello", user="ada", thread="trip")
     """
     content_type = "application/json"
     if isinstance(data, bytes):
@@ -59,7 +67,13 @@ def event(topic: str, data: Any = None, **attributes: Any) -> Event:
         "content_type": content_type,
         "data": data,
     }
-    return Event(**values | attributes)
+    return _with_user(Event(**values | attributes), user, thread)
+
+
+def _with_user(event: Event, user: str | None, thread: str | None) -> Event:
+    given = {_event.USER: user, _event.THREAD: thread}
+    added = {name: value for name, value in given.items() if value is not None}
+    return replace(event, extensions=event.extensions | added)
 
 
 def run(
@@ -97,7 +111,7 @@ def _deliver(
     outer = _host.settings, _host.attempts, _event.created[:]
     _host.settings, _host.attempts = dict(config or {}), attempt
     try:
-        with _test_memory.attempt(agent.name), _test_tasks.attempt(tasks):
+        with _test_memory.attempt(agent.name, event), _test_tasks.attempt(tasks):
             return agent.handle(event)
     finally:
         _host.settings, _host.attempts, _event.created[:] = outer
@@ -229,5 +243,6 @@ def _publish(draft: Draft, cause: Event, agent: Agent, flow: Flow) -> Event:
         cause=cause.id,
         extensions=draft.extensions,
     )
+    following = _with_user(following, cause.user, cause.thread)
     flow.events.append(following)
     return following

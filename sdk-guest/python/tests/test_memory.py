@@ -2,7 +2,7 @@
 
 import pytest
 
-from manes import Agent, Conflict, Invalid, Reject, emit, memory, testing
+from manes import Agent, Conflict, Draft, Invalid, Reject, emit, memory, testing
 
 setup_function = testing.reset
 
@@ -54,3 +54,40 @@ def test_a_value_that_is_not_json_stays_text():
     assert memory.get("shared/a").value == "green tea"
     with pytest.raises(Invalid, match="the key 'visits' does not begin with flow/"):
         memory.get("visits")
+
+
+def test_counters_and_sets() -> None:
+    memory.add("shared/count")
+    memory.add("shared/count", -3)
+    assert [entry.value for entry in memory.scan("shared/")] == [-2]
+    with pytest.raises(TypeError, match="whole number"):
+        memory.add("shared/count", True)
+    for member in ["tea", "ä/%*\n", "tea", "7"]:
+        memory.add_member("shared/set/", member)
+    memory.remove_member("shared/set/", "tea")
+    assert memory.members("shared/set/") == ["7", "ä/%*\n"]
+    with pytest.raises(Invalid, match="whole number"):
+        memory.add("shared/set/ä%2F%25%2A%0A")
+    for prefix, member in [("shared/set", "tea"), ("shared/set/", "")]:
+        with pytest.raises(Invalid):
+            memory.add_member(prefix, member)
+
+
+def test_users_and_threads_have_their_own_keys() -> None:
+    counter = Agent("counter", publishes=["counted"])
+
+    @counter.on("count")
+    def add(key: str) -> Draft:
+        memory.add(key)
+        return emit("counted", key)
+
+    for user in ["ada", "bob", "ada"]:
+        flow = testing.Bus(counter).run(testing.event("count", "user/n", user=user, thread="t"))
+        assert (flow.events[1].user, flow.events[1].thread) == (user, "t")
+    assert [entry.value for entry in memory.scan("users/")] == [2, 1]
+    testing.run(counter, testing.event("count", "thread/n", thread="t"))
+    testing.run(counter, testing.event("count", "thread/n", user="ada", thread="t"))
+    assert [entry.key for entry in memory.scan("threads/")] == ["threads/-/t/n", "threads/ada/t/n"]
+    for key in ["user/n", "thread/n", "users/ada/n"]:
+        with pytest.raises(Invalid):
+            testing.run(counter, "count", key)

@@ -6,9 +6,12 @@ package memory
 
 import "manes/abi"
 
+var importAdd = abi.Function{Name: "memory.Add", Interface: "manes:memory/memory"}
+var importAddMember = abi.Function{Name: "memory.AddMember", Interface: "manes:memory/memory"}
 var importAppend = abi.Function{Name: "memory.Append", Interface: "manes:memory/memory"}
 var importGet = abi.Function{Name: "memory.Get", Interface: "manes:memory/memory"}
 var importPut = abi.Function{Name: "memory.Put", Interface: "manes:memory/memory"}
 var importRemove = abi.Function{Name: "memory.Remove", Interface: "manes:memory/memory"}
+var importRemoveMember = abi.Function{Name: "memory.RemoveMember", Interface: "manes:memory/memory"}
 var importScan = abi.Function{Name: "memory.Scan", Interface: "manes:memory/memory"}
 var importSearch = abi.Function{Name: "memory.Search", Interface: "manes:memory/memory"}

@@ -4,6 +4,22 @@ package memory
 
 import "manes/abi"
 
+//go:wasmimport manes:memory/memory@0.1.0 add
+func coreAdd(uint32, uint32, uint64, uint32)
+
+var importAdd = abi.Function{Name: "memory.Add", Interface: "manes:memory/memory", Core: func(a []uint64) uint64 {
+	coreAdd(uint32(a[0]), uint32(a[1]), a[2], uint32(a[3]))
+	return 0
+}}
+
+//go:wasmimport manes:memory/memory@0.1.0 add-member
+func coreAddMember(uint32, uint32, uint32, uint32, uint32)
+
+var importAddMember = abi.Function{Name: "memory.AddMember", Interface: "manes:memory/memory", Core: func(a []uint64) uint64 {
+	coreAddMember(uint32(a[0]), uint32(a[1]), uint32(a[2]), uint32(a[3]), uint32(a[4]))
+	return 0
+}}
+
 //go:wasmimport manes:memory/memory@0.1.0 append
 func coreAppend(uint32, uint32, uint32, uint32, uint32)
 
@@ -33,6 +49,14 @@ func coreRemove(uint32, uint32, uint32, uint64, uint32)
 
 var importRemove = abi.Function{Name: "memory.Remove", Interface: "manes:memory/memory", Core: func(a []uint64) uint64 {
 	coreRemove(uint32(a[0]), uint32(a[1]), uint32(a[2]), a[3], uint32(a[4]))
+	return 0
+}}
+
+//go:wasmimport manes:memory/memory@0.1.0 remove-member
+func coreRemoveMember(uint32, uint32, uint32, uint32, uint32)
+
+var importRemoveMember = abi.Function{Name: "memory.RemoveMember", Interface: "manes:memory/memory", Core: func(a []uint64) uint64 {
+	coreRemoveMember(uint32(a[0]), uint32(a[1]), uint32(a[2]), uint32(a[3]), uint32(a[4]))
 	return 0
 }}
 

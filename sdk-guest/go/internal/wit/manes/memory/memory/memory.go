@@ -8,6 +8,8 @@
 // - `flow/…`: the agents of this flow.
 // - `agent/…`: this agent. For other agents, these are the keys `agents/NAME/…`.
 // - `shared/…`: all agents.
+// - `user/…`, `thread/…`: all agents, while they work for the same user or in the same thread. These keys are invalid if the
+//   event has no user, or no thread.
 //
 // An agent needs a grant for each key. The attempt itself sees its changes at once. All others see them when the
 // attempt ends successfully, together with its events. Other attempts change nothing.
@@ -46,6 +48,24 @@ type Error struct {
 // Error returns the error as text.
 func (e Error) Error() string { return abi.Describe(e) }
 
+// Adds to a counter, which is an entry with a whole number. A missing entry counts as 0. Attempts that add at the same time
+// all count, and none of them starts again.
+var Add = func(key string, amount int64) error {
+	var result abi.Result[struct{}, Error]
+	abi.Call(importAdd, &result, key, amount)
+	_, err := result.Get()
+	return err
+}
+
+// Adds a text to the set `prefix`, which ends with a slash. Each member is an entry below the prefix, and its value is the
+// text as a JSON string. So `scan` lists the set.
+var AddMember = func(prefix string, member string) error {
+	var result abi.Result[struct{}, Error]
+	abi.Call(importAddMember, &result, prefix, member)
+	_, err := result.Get()
+	return err
+}
+
 // Adds an entry with a new key that begins with `prefix`, and returns the key. The key has the time of the call.
 var Append = func(prefix string, value string) (string, error) {
 	var result abi.Result[string, Error]
@@ -75,6 +95,14 @@ var Remove = func(key string, expected *uint64) error {
 	abi.Call(importRemove, &result, key, expected)
 	_, err := result.Get()
 	return err
+}
+
+// Removes a text from a set. If another attempt adds it before this one ends, it stays. Returns the version that the member
+// had without the changes of this attempt, or 0 if the set did not have it.
+var RemoveMember = func(prefix string, member string) (uint64, error) {
+	var result abi.Result[uint64, Error]
+	abi.Call(importRemoveMember, &result, prefix, member)
+	return result.Get()
 }
 
 // The entries whose keys begin with `prefix` and are greater than `after`, in the order of their keys. Returns at most
