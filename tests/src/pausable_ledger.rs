@@ -137,6 +137,9 @@ impl Ledger for PausableLedger {
     fn old_flows(&self, segment: u32, until: u64) -> Result<Option<Vec<FlowRecords>>, LedgerError> {
         self.inner.old_flows(segment, until)
     }
+    fn segments(&self) -> Vec<std::ops::Range<u64>> {
+        self.inner.segments()
+    }
     fn erase(&self, erase: EraseRequest) -> BoxFuture<'_, Result<ErasedBodies, LedgerError>> {
         self.inner.erase(erase)
     }

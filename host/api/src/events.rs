@@ -17,6 +17,9 @@ pub struct SubmitRequest {
     /// The only agent that handles the event. Without it, all subscribers do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// The user for whom the flow runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
     /// The thread of the event. An agent handles the events of one thread one at a time, in order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thread: Option<String>,

@@ -12,6 +12,12 @@ pub struct FlowSummary {
     pub flow: FlowId,
     /// Topic of the root event.
     pub topic: String,
+    /// The name of its user. `None` if it has none, or if its data was erased.
+    #[serde(default)]
+    pub user: Option<String>,
+    /// The name of its thread, likewise.
+    #[serde(default)]
+    pub thread: Option<String>,
     /// Start time, RFC 3339.
     pub time: String,
     /// `done`, `failed` (the last attempt of an agent failed) or `open`.
@@ -68,6 +74,9 @@ pub struct EventView {
     /// Id of the event with which its task began. `None` outside of tasks.
     #[serde(default)]
     pub task: Option<String>,
+    /// The name of its user. `None` if it has none, or if its data was erased.
+    #[serde(default)]
+    pub user: Option<String>,
     /// The name of its thread. `None` if it has none, or if its data was erased.
     #[serde(default)]
     pub thread: Option<String>,
@@ -223,6 +232,15 @@ pub struct FlowsQuery {
     /// Only flows with this status: `done`, `failed` or `open`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,
+    /// Only the flows of this user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// Only the flows in this thread of `user`, or in this thread of events without a user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub thread: Option<String>,
+    /// Only flows that began at this time or later, in nanoseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since_ns: Option<u64>,
     /// Only flows whose root event has a topic that matches this pattern.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,

@@ -18,6 +18,9 @@ pub struct DeadLetter {
     pub flow: FlowId,
     /// Topic of the event that was not handled.
     pub topic: String,
+    /// The name of the user of the flow.
+    #[serde(default)]
+    pub user: Option<String>,
     /// Time of the last attempt's end, RFC 3339.
     pub time: String,
     /// Number of attempts.

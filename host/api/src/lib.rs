@@ -19,6 +19,7 @@ mod memory;
 mod quality;
 mod records;
 mod replay;
+mod users;
 
 pub use deployments::{
     AgentView, AgentWithComponent, ApplyReply, BudgetView, CapabilityView, CapabilityWithComponent,
@@ -47,3 +48,4 @@ pub use replay::{
     FuelComparison, PolicyDifference, PolicyReply, PolicyRequest, ReplayReply, ReplayReport,
     ReplayRequest, SkippedAttempt, SuggestedGrants,
 };
+pub use users::{ForgetReply, ForgetRequest};

@@ -148,7 +148,9 @@ pub(crate) enum CliCommand {
     #[command(after_help = "Example: manes flow 4bf9 --calls")]
     Flow(FlowArgs),
     /// List flows
-    #[command(after_help = "Example: manes flows --last 20")]
+    #[command(
+        after_help = "Example: manes flows --last 20\n         manes flows --user ada --status failed --since 7d"
+    )]
     Flows(FlowsArgs),
     /// List records
     #[command(after_help = "Example: manes log --flow 4bf9 --kind outcome")]
@@ -174,6 +176,9 @@ pub(crate) enum CliCommand {
             Example: manes requeue 7c1e"
     )]
     Requeue(RequeueArgs),
+    /// Give up a dead letter, so that it is no longer listed and its content can be erased
+    #[command(after_help = "Example: manes dismiss 9d02c4")]
+    Dismiss(DismissArgs),
     /// List calls that need an approval and writes that need a decision, show one, or answer
     #[command(
         after_help = "A call needs an approval if its grant ends in `ask`. A write with an unknown \
@@ -192,11 +197,13 @@ pub(crate) enum CliCommand {
     )]
     Fork(ForkArgs),
     /// List what agents remember, search it, or change it
-    #[command(after_help = "Keys begin with agents/NAME/, shared/ or flow/ID/.\n\
+    #[command(
+        after_help = "Keys begin with agents/NAME/, shared/, flow/ID/, users/USER/ or threads/USER/THREAD/.\n\
             Example: manes memory\n         \
             manes memory list agents/desk/\n         \
             manes memory search 'green tea'\n         \
-            manes memory remove agents/desk/customers/ada")]
+            manes memory remove agents/desk/customers/ada"
+    )]
     Memory {
         #[command(subcommand)]
         command: Option<MemoryCommand>,
@@ -248,6 +255,13 @@ pub(crate) enum CliCommand {
             Example: manes compact --older-than 30d --dry-run"
     )]
     Compact(CompactArgs),
+    /// Erase everything about one user; the ledger still verifies
+    #[command(
+        after_help = "The open flows of the user are cancelled. Backups, exports, traces, logs, and entries that agents have \
+            copied to shared keys keep their content.\n\
+            Example: manes forget ada --dry-run"
+    )]
+    Forget(ForgetArgs),
     /// List the keys that may sign this ledger, rotate the key of this host, or revoke a key
     #[command(after_help = "Example: manes key\n         manes key rotate")]
     Key(KeyArgs),

@@ -5,7 +5,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use manes_engine::event::{Event, EventContent, EventData};
+use manes_engine::event::{Event, EventContent, EventData, USER};
 use manes_engine::json_text::{protected, restored};
 use manes_engine::time::rfc3339;
 use serde_json::{Map, Value, json};
@@ -34,14 +34,7 @@ impl ForeignEvent {
             match (is_structured, headers.contains_key("ce-specversion")) {
                 // Senders without headers use the structured mode.
                 (Some(true), _) | (None, false) => structured(body)?,
-                (_, true) => {
-                    let attribute = |(name, value): (&String, &String)| {
-                        let value = percent_encoding::percent_decode_str(value.trim_matches('"'))
-                            .decode_utf8_lossy();
-                        Some((name.strip_prefix("ce-")?.to_owned(), value.into_owned()))
-                    };
-                    (headers.iter().filter_map(attribute).collect(), body.clone())
-                }
+                (_, true) => (attributes(headers).collect(), body.clone()),
                 (Some(false), false) => return None,
             };
         attributes.remove("specversion")?;
@@ -56,7 +49,11 @@ impl ForeignEvent {
             true => (format!("ce{name}"), value),
             false => (name, value),
         };
-        content.extensions = attributes.into_iter().map(renamed).collect();
+        content.extensions = attributes
+            .into_iter()
+            .map(renamed)
+            .chain(body.extensions.clone())
+            .collect();
         Some(Self {
             id: format!(
                 "cloudevent-{}",
@@ -65,6 +62,36 @@ impl ForeignEvent {
             content,
         })
     }
+}
+
+/// The user that a message names, even if it is an incomplete CloudEvent. Without its user, it would use the memory of all events that have none.
+pub(crate) fn user(headers: &BTreeMap<String, String>, body: &EventContent) -> Option<String> {
+    let in_headers = attributes(headers).find_map(|(name, user)| (name == USER).then_some(user));
+    // In the binary mode, or with another content type, the body is data, which may come from a stranger.
+    let is_data = |kind: &String| {
+        !kind
+            .to_ascii_lowercase()
+            .starts_with("application/cloudevents")
+    };
+    if in_headers.is_some()
+        || headers
+            .get("content-type")
+            .map_or(headers.contains_key("ce-specversion"), is_data)
+    {
+        return in_headers;
+    }
+    let (mut in_body, _) = structured(body)?;
+    in_body.get("specversion")?;
+    in_body.remove(USER)
+}
+
+/// The attributes in the headers of a message.
+fn attributes(headers: &BTreeMap<String, String>) -> impl Iterator<Item = (String, String)> {
+    headers.iter().filter_map(|(name, value)| {
+        let value =
+            percent_encoding::percent_decode_str(value.trim_matches('"')).decode_utf8_lossy();
+        Some((name.strip_prefix("ce-")?.to_owned(), value.into_owned()))
+    })
 }
 
 fn structured(body: &EventContent) -> Option<(BTreeMap<String, String>, EventContent)> {
@@ -137,6 +164,21 @@ mod tests {
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         ForeignEvent::read(&headers.collect(), &EventContent::json(body))
+    }
+
+    #[test]
+    fn an_incomplete_event_keeps_its_user_and_data_names_none() {
+        let named = |header: &str, body: &str| {
+            user(
+                &[(header.to_owned(), "a%40b".to_owned())].into(),
+                &EventContent::json(body),
+            )
+        };
+        let event = r#"{"specversion":"1.0","manesuser":"ada"}"#;
+        assert_eq!(named("ce-manesuser", event).as_deref(), Some("a@b"));
+        assert_eq!(named("other", event).as_deref(), Some("ada"));
+        assert_eq!(named("ce-specversion", event), None);
+        assert_eq!(named("other", r#"{"manesuser":"ada"}"#), None);
     }
 
     #[test]

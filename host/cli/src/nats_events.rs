@@ -5,7 +5,7 @@ mod delayed;
 use crate::cloud_events::{self, ForeignEvent};
 use delayed::DelayedThreads;
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
-use manes_engine::event::{Event, EventContent, EventData, THREAD};
+use manes_engine::event::{Event, EventContent, EventData, THREAD, USER};
 use manes_format::ids::{hash, hex};
 use manes_format::record::RecordKind;
 use manes_runtime::host::{Host, HostError, Submission};
@@ -66,11 +66,15 @@ async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads)
         EventData::Bytes(_) => "application/octet-stream",
     };
     let content_type = event.content_type.clone();
-    let content = EventContent {
+    let mut content = EventContent {
         content_type: content_type.unwrap_or_else(|| by_content.to_owned()),
         data,
         extensions: BTreeMap::new(),
     };
+    let user = cloud_events::user(&event.headers, &content);
+    content
+        .extensions
+        .extend(user.map(|user| (USER.to_owned(), user)));
     let submit = |id: &str, content| {
         host.submit(Submission {
             submitter: PRINCIPAL.to_owned(),
@@ -87,10 +91,11 @@ async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads)
             .any(|pattern| pattern.matches(&topic))
     });
     let foreign = ForeignEvent::read(&event.headers, &content);
-    let thread = foreign
-        .as_ref()
-        .and_then(|foreign| foreign.content.extensions.get(THREAD));
-    let thread = thread.filter(|name| !name.is_empty()).cloned();
+    let thread = foreign.as_ref().and_then(|foreign| {
+        let attributes = &foreign.content.extensions;
+        let name = attributes.get(THREAD).filter(|name| !name.is_empty())?;
+        Some(format!("{:?} {name}", attributes.get(USER)))
+    });
     if thread
         .as_ref()
         .is_some_and(|thread| !delayed.join(thread, &event.id))
@@ -104,7 +109,7 @@ async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads)
                 foreign.content
             } else {
                 let mut extensions = foreign.content.extensions;
-                extensions.retain(|name, _| name == THREAD);
+                extensions.retain(|name, _| name == THREAD || name == USER);
                 EventContent {
                     extensions,
                     ..content
@@ -125,6 +130,7 @@ async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads)
         // These messages can never become events.
         Err(
             error @ (HostError::Topic { .. }
+            | HostError::Name(_)
             | HostError::EventSize { .. }
             | HostError::Conflict { .. }),
         ) => {

@@ -171,6 +171,15 @@ pub(crate) fn count(number: u64, word: &str) -> String {
     }
 }
 
+/// The user and the thread of a flow. `None` if it has neither.
+pub(crate) fn audience(user: Option<&str>, thread: Option<&str>) -> Option<String> {
+    let named = |(what, name): (&str, Option<&str>)| Some(format!("{what} {}", plain(name?)));
+    [("user", user), ("thread", thread)]
+        .into_iter()
+        .filter_map(named)
+        .reduce(|user, thread| format!("{user}, {thread}"))
+}
+
 /// A flow as a tree of events and the activations that handled them.
 pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
     let mut out = Vec::new();
@@ -190,6 +199,8 @@ pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
         count(view.activations.len() as u64, "activation"),
         duration(elapsed)
     ));
+    let root = view.events.first();
+    out.extend(root.and_then(|root| audience(root.user.as_deref(), root.thread.as_deref())));
     if let Some(fork) = &view.fork {
         let (flow, call) = (fork.flow.short(), fork.call);
         out.push(style.dim(&format!("fork of {flow} from call {call}")));

@@ -15,6 +15,8 @@ use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use manes_ledger::Entry;
+use manes_policy::classifier::MEMORY;
+use manes_policy::function::unversioned;
 use manes_policy::grants::Grants;
 use manes_policy::host_package::HostPackage;
 use manes_policy::topic::Pattern;
@@ -85,6 +87,18 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    /// The budgets of its attempts. An approved call may wait for the budget of a user, so a change of that budget counts at once.
+    #[must_use]
+    pub fn budgets(&self) -> &manes_policy::budget::Budgets {
+        let is_per_user = self.grants.budgets.count_users_since(0).is_some();
+        &self
+            .active_grants
+            .as_ref()
+            .filter(|_| is_per_user)
+            .unwrap_or(&self.grants)
+            .budgets
+    }
+
     /// The section of the manifest that defines the agent, for advice.
     #[must_use]
     pub fn section(&self) -> String {
@@ -361,6 +375,12 @@ pub fn mismatch(
             wanted.signature
         );
         match offered.functions.get(function) {
+            // Some languages import all functions, and a component that provides the memory may be older than these.
+            None if unversioned(interface) == MEMORY
+                && ["add", "add-member", "remove-member"].contains(&function.as_str()) =>
+            {
+                Vec::new()
+            }
             None => vec![import],
             Some(other) if other.signature == wanted.signature => Vec::new(),
             Some(other) => {

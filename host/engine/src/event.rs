@@ -2,7 +2,7 @@
 
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
-use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, hash};
+use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
 use std::collections::BTreeMap;
 
@@ -25,27 +25,38 @@ pub const RECIPIENT: &str = "toagent";
 /// The extension attribute of CloudEvents with the name of the event's thread.
 pub const THREAD: &str = "partitionkey";
 
-/// The thread of an event. All events that follow from it have the same one.
+/// The extension attribute with the name of the event's user. Only a client can choose it.
+pub const USER: &str = "manesuser";
+
+/// The user or the thread of an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EventThread {
-    /// Envelopes have only this hash, because they cannot be erased.
-    pub id: ThreadId,
+pub struct Named<Id> {
+    /// Envelopes have only this keyed hash, because they cannot be erased.
+    pub id: Id,
     pub name: String,
 }
 
-impl EventThread {
-    /// The thread that the content of a submitted event names.
+/// The user and the thread of a flow. All of its events have the same ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Audience {
+    pub user: Option<Named<UserId>>,
+    pub thread: Option<Named<ThreadId>>,
+}
+
+impl Audience {
     #[must_use]
-    pub fn named_by(content: &EventContent) -> Option<Self> {
-        let name = content
-            .extensions
-            .get(THREAD)
-            .filter(|name| !name.is_empty())?;
-        let id = hash("thread", &[name.as_bytes()]).first_chunk().copied()?;
-        Some(Self {
-            id: ThreadId(id),
-            name: name.clone(),
-        })
+    pub fn user_id(&self) -> Option<UserId> {
+        self.user.as_ref().map(|user| user.id)
+    }
+
+    #[must_use]
+    pub fn user_name(&self) -> Option<&str> {
+        self.user.as_ref().map(|user| user.name.as_str())
+    }
+
+    #[must_use]
+    pub fn thread_name(&self) -> Option<&str> {
+        self.thread.as_ref().map(|thread| thread.name.as_str())
     }
 }
 
@@ -70,6 +81,7 @@ pub struct Event {
     pub content: EventContent,
     /// The first event of the task to which it belongs.
     pub task: Option<EventKey>,
+    pub user: Option<UserId>,
     pub thread: Option<ThreadId>,
     /// The event of which this one is a copy. The agent gets the original attributes, so that it does the same
     /// again.
@@ -176,26 +188,35 @@ impl EventContent {
 }
 
 impl Event {
-    /// Puts the event into the thread of its cause, whatever its own attributes say.
+    /// Gives the event this user and this thread, whatever its own attributes say.
     #[must_use]
-    pub fn in_thread(mut self, thread: Option<&EventThread>) -> Self {
-        if let Some(EventThread { id, name }) = thread {
-            self.thread = Some(*id);
-            self.content
-                .extensions
-                .insert(THREAD.to_owned(), name.clone());
+    pub fn with_audience(mut self, audience: &Audience) -> Self {
+        self.user = audience.user_id();
+        self.thread = audience.thread.as_ref().map(|thread| thread.id);
+        let extensions = &mut self.content.extensions;
+        extensions.remove(USER);
+        for (attribute, name) in [
+            (USER, audience.user_name()),
+            (THREAD, audience.thread_name()),
+        ] {
+            extensions.extend(name.map(|name| (attribute.to_owned(), name.to_owned())));
         }
         self
     }
 
-    /// The thread of the event, if it has one.
     #[must_use]
-    pub fn thread(&self) -> Option<EventThread> {
-        let name = self.content.extensions.get(THREAD)?.clone();
-        Some(EventThread {
-            id: self.thread?,
-            name,
-        })
+    pub fn audience(&self) -> Audience {
+        let name = |attribute| self.content.extensions.get(attribute).cloned();
+        Audience {
+            user: self
+                .user
+                .zip(name(USER))
+                .map(|(id, name)| Named { id, name }),
+            thread: self
+                .thread
+                .zip(name(THREAD))
+                .map(|(id, name)| Named { id, name }),
+        }
     }
 
     /// The body of its record: the CloudEvents attributes and the data, as one canonical map.
@@ -256,6 +277,7 @@ impl Event {
             hops: Some(self.hops),
             not_before_ns: self.not_before_ns,
             task: self.task,
+            user: self.user,
             thread: self.thread,
             agent: self.content.extensions.get(RECIPIENT).cloned(),
             ..Envelope::new(RecordKind::Event, self.time_ns)
@@ -306,6 +328,7 @@ impl Event {
         Some(Self {
             original,
             task: envelope.task,
+            user: envelope.user,
             thread: envelope.thread,
             key: envelope.event?,
             flow: envelope.flow?,

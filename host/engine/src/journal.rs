@@ -24,7 +24,7 @@ pub use call::{
     AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, RecordedPrefix,
     RootEvent, SharedState, StartedMark,
 };
-pub use memory::{MemoryChange, MemoryChanges};
+pub use memory::{MemoryChange, MemoryChanges, Merge};
 pub use observer::{CallObserver, ObservedCall};
 
 use crate::abort::AbortReason;
@@ -460,7 +460,11 @@ impl Journal {
         let charge = call.charge.as_ref();
         let amounts = charge.map(|charge| charge.amounts).unwrap_or_default();
         let some = |amount: u64| Some(amount).filter(|amount| *amount > 0);
+        // The spending of a user is read without the other records of the attempt.
+        let user = charge.and_then(|charge| charge.charge.user);
         Envelope {
+            user,
+            agent: user.map(|_| self.subject.agent.clone()),
             target: charge.map(|charge| charge.charge.target.clone()),
             tokens: some(amounts.tokens),
             cost: some(amounts.cost),
@@ -725,6 +729,12 @@ impl Journal {
         self.with(|mode| mode.live().and_then(|live| live.earlier.answer(key)))
     }
 
+    /// True if people have approved a call of this activation.
+    #[must_use]
+    pub fn has_approval(&self) -> bool {
+        self.with(|mode| mode.live().is_some_and(|live| live.earlier.has_approval()))
+    }
+
     /// Records that `call` waits for people. Returns when the question is durable.
     ///
     /// # Errors
@@ -807,6 +817,7 @@ impl Journal {
             agent: Some(subject.agent.clone()),
             activation: Some(subject.activation),
             attempt: Some(subject.attempt),
+            user: subject.audience.user_id(),
             calls: Some(self.calls()),
             drafts: Some(events.len() as u64),
             ..end

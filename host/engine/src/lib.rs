@@ -23,6 +23,7 @@ pub mod introspection;
 pub mod journal;
 pub mod json_text;
 pub mod limits;
+pub mod memory_keys;
 pub mod pictures;
 pub mod prior_calls;
 pub mod prior_writes;

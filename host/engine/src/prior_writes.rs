@@ -76,6 +76,12 @@ impl PriorWrites {
         earlier
     }
 
+    pub(crate) fn has_approval(&self) -> bool {
+        self.answers
+            .values()
+            .any(|answer| answer.status == AnswerStatus::Approved)
+    }
+
     fn learn(&mut self, entry: &Entry, announced: &mut HashMap<Digest, Digest>) {
         if entry.envelope.kind() == RecordKind::Question {
             let question = QuestionBody::decode(&entry.envelope, entry.body.as_deref());

@@ -1,5 +1,9 @@
 //! The amounts that the agents of a host have used. All attempts share them.
 
+mod users;
+
+pub use users::ActiveUser;
+
 use crate::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
 use manes_policy::budget::{Amounts, BudgetUse, Budgets, Charge, Spending, Unit};
@@ -15,7 +19,7 @@ const SHORT_CALL_MS: u64 = 15_000;
 /// The time that an open call takes from budgets in minutes, until its real time is known.
 const RESERVED_TIME_MS: u64 = 15_000;
 /// The shortest period of a budget. The longer ones begin at a full hour too.
-const HOUR_NS: u64 = 3_600_000_000_000;
+pub const HOUR_NS: u64 = 3_600_000_000_000;
 
 /// The amounts that the agents of a host have used.
 #[derive(Debug, Clone, Default)]
@@ -36,6 +40,7 @@ struct SpendingState {
     running: HashMap<FlowId, u64>,
     /// The lines in which calls wait for the budgets of periods, by agent and model.
     lines: HashMap<(String, String), Arc<tokio::sync::Mutex<()>>>,
+    users: users::CountedUsers,
 }
 
 impl SpendingState {
@@ -48,6 +53,7 @@ impl SpendingState {
     ) -> Option<Arc<tokio::sync::Mutex<()>>> {
         let Charge {
             flow,
+            user,
             agent,
             target,
             ..
@@ -55,6 +61,12 @@ impl SpendingState {
         let has_line =
             !budgets.is_empty() && call.amounts.tokens > 0 && !self.reserving.contains_key(flow);
         has_line.then(|| {
+            // A call that waits for the budget of its user must not hold up other users.
+            if budgets.count_users_since(0).is_some()
+                && let Some(line) = user.and_then(|user| self.users.line(&user))
+            {
+                return line;
+            }
             self.lines
                 .entry((agent.clone(), target.clone()))
                 .or_default()
@@ -111,6 +123,14 @@ impl SharedSpending {
                 })
             })
             .collect()
+    }
+
+    /// Checks whether `budgets` have room for a call, if the open calls cost nothing.
+    pub(crate) fn check(&self, budgets: &Budgets, call: &CallCharge) -> Result<(), String> {
+        let state = self.state();
+        state
+            .spending
+            .check(Some(&state.reserved), budgets, &call.charge, call.amounts)
     }
 
     /// Counts an attempt of `flow` as running, until the result is dropped.
@@ -408,6 +428,7 @@ mod tests {
         };
         let charge = Charge {
             flow: FlowId([flow; 16]),
+            user: None,
             activation: manes_format::ids::ActivationId::default(),
             agent: "a".to_owned(),
             target: "default".to_owned(),

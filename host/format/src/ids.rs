@@ -121,6 +121,8 @@ id!(/** The id of an event. It depends on the submitter, or on the activation th
 id!(/** The id of an activation: one agent handling one event. */ ActivationId, 32);
 id!(/** The id of a flow: a root event and everything that follows from it. It is also the W3C trace id. */ FlowId, 16);
 id!(/** The id of a thread. An agent handles the events of one thread one at a time. */ ThreadId, 16);
+id!(/** The id of a user. Without the user's key, it says nothing about the name. */ UserId, 16);
+id!(/** A random key of one user, with which names are hashed. It is erased with the user. */ UserKey, 32);
 id!(/** An ed25519 public key. */ PublicKey, 32);
 
 impl Digest {
@@ -128,6 +130,27 @@ impl Digest {
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         Self(sha256(bytes))
+    }
+}
+
+impl UserKey {
+    /// The first 16 bytes of `H(domain, key, name)`.
+    #[must_use]
+    pub fn hide(&self, domain: &str, name: &str) -> [u8; 16] {
+        let whole = hash(domain, &[&self.0, name.as_bytes()]);
+        whole.first_chunk().copied().unwrap_or_default()
+    }
+
+    /// The id of the user who has this key and this name.
+    #[must_use]
+    pub fn user(&self, name: &str) -> UserId {
+        UserId(self.hide("user", name))
+    }
+
+    /// The id of one of the user's threads.
+    #[must_use]
+    pub fn thread(&self, name: &str) -> ThreadId {
+        ThreadId(self.hide("thread", name))
     }
 }
 

@@ -102,6 +102,7 @@ impl ActivationState {
     pub fn after(envelope: &Envelope) -> Option<Self> {
         match envelope.kind() {
             RecordKind::Start | RecordKind::Resumed | RecordKind::Requeue => Some(Self::Active),
+            RecordKind::Dismiss => Some(Self::Ended),
             RecordKind::Wait => Some(Self::WaitsForTasks),
             RecordKind::Question => Some(Self::WaitsForApproval),
             RecordKind::Answer => match AnswerStatus::from_number(envelope.status?)? {
@@ -132,6 +133,9 @@ impl ActivationState {
             | RecordKind::Unpause
             | RecordKind::Restore
             | RecordKind::Erasure
+            | RecordKind::User
+            | RecordKind::Forget
+            | RecordKind::Forgotten
             | RecordKind::Lead
             | RecordKind::Fork
             | RecordKind::Memory

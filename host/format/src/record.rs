@@ -9,7 +9,7 @@
 //! or with unknown keys can still be verified as bytes.
 
 use crate::cbor::{CborError, CborReader, CborWriter};
-use crate::ids::{ActivationId, Digest, EventKey, FlowId, PublicKey, ThreadId};
+use crate::ids::{ActivationId, Digest, EventKey, FlowId, PublicKey, ThreadId, UserId};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 
@@ -67,15 +67,23 @@ pub enum RecordKind {
     Fork,
     /// A successful attempt, or an operator, changes the memory of agents.
     Memory,
-    /// An attempt waits for tasks. It has no instance meanwhile.
+    /// An attempt waits for tasks, or for a budget. It has no instance meanwhile.
     Wait,
+    /// A user gets an id. The body has the name and the key from which the id follows.
+    User,
+    /// The name of a user no longer leads to this id, and everything with this id has to be erased.
+    Forget,
+    /// Everything about a user was erased.
+    Forgotten,
+    /// A dead letter is given up.
+    Dismiss,
     /// A kind of a later version.
     Unknown(u64),
 }
 
 impl RecordKind {
     /// All known kinds with their names, in the order of their numbers.
-    const NAMES: [(Self, &'static str); 23] = [
+    const NAMES: [(Self, &'static str); 27] = [
         (Self::Genesis, "genesis"),
         (Self::Key, "key"),
         (Self::Deployment, "deployment"),
@@ -99,6 +107,10 @@ impl RecordKind {
         (Self::Fork, "fork"),
         (Self::Memory, "memory"),
         (Self::Wait, "wait"),
+        (Self::User, "user"),
+        (Self::Forget, "forget"),
+        (Self::Forgotten, "forgotten"),
+        (Self::Dismiss, "dismiss"),
     ];
 
     /// Names of all known kinds, for display.
@@ -133,6 +145,10 @@ impl RecordKind {
             Self::Fork => 20,
             Self::Memory => 21,
             Self::Wait => 22,
+            Self::User => 23,
+            Self::Forget => 24,
+            Self::Forgotten => 25,
+            Self::Dismiss => 26,
             Self::Unknown(number) => number,
         }
     }
@@ -249,7 +265,15 @@ macro_rules! bytes_field {
         }
     )*};
 }
-bytes_field!(ActivationId, Digest, EventKey, FlowId, PublicKey, ThreadId);
+bytes_field!(
+    ActivationId,
+    Digest,
+    EventKey,
+    FlowId,
+    PublicKey,
+    ThreadId,
+    UserId
+);
 
 impl<const N: usize> EnvelopeField for [u8; N] {
     fn put(&self, w: &mut CborWriter) {
@@ -360,6 +384,7 @@ envelope! {
     41 /** Key 41: the first event of the task to which an event belongs. */ task: EventKey,
     42 /** Key 42: the thread of an event. */ thread: ThreadId,
     43 /** Key 43: the id of a call that runs beside its guest; in a local call, the id whose result it takes. */ started: u64,
+    44 /** Key 44: the user to whom an event, a cost or an entry of the memory belongs. */ user: UserId,
 }
 
 impl Envelope {

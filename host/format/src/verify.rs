@@ -781,6 +781,10 @@ impl ChainVerifier {
             | RecordKind::Unpause
             | RecordKind::Restore
             | RecordKind::Erasure
+            | RecordKind::User
+            | RecordKind::Forget
+            | RecordKind::Forgotten
+            | RecordKind::Dismiss
             | RecordKind::Fork => {}
             RecordKind::Lead => self.is_shared = true,
             RecordKind::Key | RecordKind::Unknown(_) => {}

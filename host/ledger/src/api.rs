@@ -2,6 +2,7 @@
 
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
+use crate::index::Tag;
 use bytes::Bytes;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, FlowId, LedgerId, PublicKey, unhex};
@@ -45,8 +46,10 @@ pub enum RecordQuery {
     /// Records about dead letters and unknown outcomes: the ends of these attempts, and the
     /// operator's decisions about them.
     DeadLetters,
-    /// Changes of the memory.
+    /// Changes of the memory, and the records with which users begin and end.
     Memory,
+    /// Records about a user or a thread.
+    Tagged(Tag),
     /// All records of a flow, calls included.
     Flow(FlowId),
     /// The latest root events.
@@ -307,6 +310,9 @@ pub trait Ledger: RecordSink {
     /// # Errors
     /// The disk cannot be read.
     fn old_flows(&self, segment: u32, until: u64) -> Result<Option<Vec<FlowRecords>>, LedgerError>;
+
+    /// The indexes of the durable records in each segment.
+    fn segments(&self) -> Vec<Range<u64>>;
 
     /// Erases bodies permanently, after writing a record that names them. Reads and rewrites the
     /// whole segment on the calling thread.

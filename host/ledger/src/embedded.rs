@@ -359,10 +359,17 @@ impl Ledger for EmbeddedLedger {
         self.store.old_flows(segment, until)
     }
 
+    fn segments(&self) -> Vec<std::ops::Range<u64>> {
+        self.store.segments()
+    }
+
     fn erase(&self, erase: EraseRequest) -> BoxFuture<'_, Result<ErasedBodies, LedgerError>> {
         Box::pin(async move {
             if self.log.is_some() {
                 return Err(LedgerError::SharedErasure);
+            }
+            if erase.records.is_empty() {
+                return Ok(ErasedBodies::default());
             }
             // Two erasures at the same time would write the same new file.
             let _guard = self.erasing.lock().await;

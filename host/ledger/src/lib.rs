@@ -72,6 +72,7 @@ pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;
 pub use error::{LedgerError, OpenError};
+pub use index::Tag;
 pub use options::{LedgerOptions, RollbackPolicy};
 pub use reader::LedgerReader;
 pub use scan::LedgerEnd;

@@ -122,6 +122,10 @@ impl BlockStore {
         self.index().records()
     }
 
+    pub(super) fn segments(&self) -> Vec<Range<u64>> {
+        self.index().segments()
+    }
+
     pub(super) fn block_hashes(&self) -> Result<Vec<Digest>, LedgerError> {
         let (closed, last) = self.index().hashes();
         let mut hashes = Vec::new();

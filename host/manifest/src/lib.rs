@@ -916,11 +916,11 @@ impl Manifest {
 
 /// Checks a rule for the memory.
 fn check_memory_rule(rule: &Rule) -> Result<(), String> {
-    const SCOPES: [&str; 4] = ["flow/", "agent/", "agents/", "shared/"];
+    const SCOPES: [&str; 6] = ["flow/", "agent/", "agents/", "shared/", "user/", "thread/"];
     let name = rule.name();
     if name != "*" && !SCOPES.iter().any(|scope| name.starts_with(scope)) {
         return Err(format!(
-            "{name:?} matches no key; keys begin with flow/, agent/, agents/NAME/ or shared/, as in \"agent/*\""
+            "{name:?} matches no key; keys begin with flow/, agent/, agents/NAME/, shared/, user/ or thread/, as in \"agent/*\""
         ));
     }
     if rule.needs_approval() {

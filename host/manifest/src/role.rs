@@ -14,11 +14,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use toml::de::{DeTable, DeValue};
 
+/// One turn may have half of this size, and has to fit into one entry of the memory.
+const HISTORY_KIB_MAX: u32 = 256;
+
 /// `[role.NAME]`.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleSection {
-    /// The instructions for the model.
+    /// The instructions for the model. If the event has a user, `{user}` stands for the name, in quotes.
     #[schemars(extend("examples" = ["Does the order's history support this refund?"]))]
     pub prompt: String,
     /// The topics that the role answers, if its own name is not enough. The model sees the topic. The answers are
@@ -42,8 +45,13 @@ pub struct RoleSection {
     #[schemars(extend("examples" = [[{ "event": "The parcel came back.", "answer": { "ok": true, "why": "It was returned." } }]]))]
     pub examples: Vec<RoleExample>,
     /// True if the role remembers its questions and answers. The model sees the last ones, and a summary of the others.
+    /// Each [user](users.md) has a memory of their own. All events without a user share one.
     #[serde(default)]
     pub memory: bool,
+    /// The size of the earlier turns of a thread that the model sees, in KiB. With 0, the role keeps no turns.
+    #[serde(default = "default_history")]
+    #[schemars(range(max = HISTORY_KIB_MAX))]
+    pub history_kib: u32,
     /// The most that the role may use.
     #[serde(default)]
     pub budget: Vec<Budget>,
@@ -63,6 +71,10 @@ pub struct RoleExample {
     pub event: Json,
     /// The answer.
     pub answer: Json,
+}
+
+const fn default_history() -> u32 {
+    16
 }
 
 fn default_model() -> String {
@@ -91,8 +103,16 @@ impl RoleSection {
         let mut memory = Vec::new();
         if self.memory {
             config.push(("memory", "true".to_owned()));
-            memory.push("agent/*".parse().map_err(|error| format!("{error}"))?);
+            memory.extend(["agent/*".to_owned(), format!("user/roles/{name}/*")]);
         }
+        if self.history_kib > HISTORY_KIB_MAX {
+            return Err(format!("history_kib must be from 0 to {HISTORY_KIB_MAX}"));
+        }
+        if self.history_kib > 0 {
+            config.push(("history", (self.history_kib << 10).to_string()));
+            memory.push(format!("thread/roles/{name}/*"));
+        }
+        config.push(("name", name.to_owned()));
         let mut agent = AgentSection::of_program(("role", name), ROLE_COMPONENT, config)?;
         if !self.subscribe.is_empty() {
             let answer = |topic: &Pattern| format!("{topic}.done").parse();
@@ -105,7 +125,11 @@ impl RoleSection {
         Ok(AgentSection {
             models: vec![self.model.parse().map_err(|error| format!("{error}"))?],
             tools: self.tools.clone(),
-            memory,
+            memory: memory
+                .iter()
+                .map(|rule| rule.parse())
+                .collect::<Result<_, _>>()
+                .map_err(|error| format!("{error}"))?,
             budget: self.budget.clone(),
             limits: self.limits.clone(),
             concurrency: self.concurrency,

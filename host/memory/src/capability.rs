@@ -2,11 +2,12 @@
 //!
 //! An attempt sees its own changes together with the entries of the memory.
 
-use crate::entries::{MemoryEntry, MemoryError};
+use crate::entries::{Entries, MemoryEntry, MemoryError};
 use crate::memory::Memory;
 use manes_engine::abort::AbortReason;
 use manes_engine::interface::{WitError, parse_wit};
-use manes_engine::journal::{AttemptContext, MemoryChange};
+use manes_engine::journal::{AttemptContext, MemoryChange, Merge};
+use manes_engine::memory_keys;
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
@@ -93,6 +94,20 @@ pub fn check_change(key: &str, value: Option<&str>) -> Result<(), MemoryError> {
         Some(("agent", rest)) => Err(format!(
             "write agents/NAME/{rest}, with the name of the agent"
         )),
+        Some(("user" | "thread", rest)) => Err(format!(
+            "write users/USER/{rest} or threads/USER/THREAD/{rest}, with the names"
+        )),
+        Some((scope @ ("users" | "threads"), rest)) => {
+            let has_user = memory_keys::owner(key).is_some() || key.starts_with("threads/-/");
+            let names = if scope == "users" { 1 } else { 2 };
+            match rest.splitn(names + 1, '/').nth(names).filter(|_| has_user) {
+                Some(rest) => check_key(&format!("user/{rest}"), false)
+                    .and_then(|()| check_size(value.unwrap_or_default())),
+                None => Err(format!(
+                    "{key:?} is not a key; write users/USER/… or threads/USER/THREAD/…, with %25, %2F and %2A for %, / and * in a name"
+                )),
+            }
+        }
         Some(("schedules", _)) if value.is_none() => Ok(()),
         Some(("schedules", _)) => {
             Err("only agents set these schedules; use [schedule.NAME] in the manifest".to_owned())
@@ -111,10 +126,10 @@ pub fn check_change(key: &str, value: Option<&str>) -> Result<(), MemoryError> {
 
 /// Checks a key, or the beginning of one.
 fn check_key(key: &str, is_prefix: bool) -> Result<(), String> {
-    let scopes = ["flow/", "agent/", "agents/", "shared/"];
+    let scopes = ["flow/", "agent/", "agents/", "shared/", "user/", "thread/"];
     let Some(rest) = scopes.iter().find_map(|scope| key.strip_prefix(scope)) else {
         return Err(format!(
-            "{key:?} is not a key; a key begins with flow/, agent/, agents/NAME/ or shared/"
+            "{key:?} is not a key; a key begins with flow/, agent/, agents/NAME/, shared/, user/ or thread/"
         ));
     };
     if rest.is_empty() && !is_prefix {
@@ -153,6 +168,18 @@ fn shown(prefix: &str, full: &str, key: &str) -> String {
     format!("{prefix}{}", key.strip_prefix(full).unwrap_or_default())
 }
 
+/// The value that an attempt sees after its own change.
+fn value_after(
+    entries: &Entries,
+    key: &str,
+    change: &MemoryChange,
+) -> Result<Option<String>, MemoryError> {
+    match change.merge {
+        Some(Merge::Add { amount, .. }) => entries.sum(key, amount),
+        _ => Ok(change.value.clone()),
+    }
+}
+
 impl MemoryInstance {
     fn attempt(&self) -> &AttemptContext {
         self.guest.journal.subject()
@@ -170,12 +197,12 @@ impl MemoryInstance {
 
     async fn get(&self, key: &str) -> Result<Json, Refusal> {
         check_key(key, false)?;
-        let full = self.attempt().full_memory_key(key);
+        let full = self.attempt().full_memory_key(key)?;
         let entries = self.memory.entries().await?;
         if let Some(change) = self.changed(&full) {
             let (version, _) = entries.version(&full)?;
-            let value = change.value.as_deref();
-            return Ok(value.map_or(Json::Null, |value| {
+            let value = value_after(&entries, &full, &change)?;
+            return Ok(value.as_deref().map_or(Json::Null, |value| {
                 entry(key, value, version + 1, self.now_ns())
             }));
         }
@@ -194,12 +221,15 @@ impl MemoryInstance {
     ) -> Result<Json, Refusal> {
         check_key(key, false)?;
         self.check_value(value.unwrap_or_default())?;
-        let full = self.attempt().full_memory_key(key);
+        let full = self.attempt().full_memory_key(key)?;
         let Some(expected) = expected else {
             return Ok(Json::Null);
         };
         let (version, exists) = self.memory.entries().await?.version(&full)?;
         let found = match self.changed(&full) {
+            Some(MemoryChange { merge: Some(_), .. }) => {
+                return Err(format!("this attempt has changed {key:?} as a counter or a set, so it cannot expect a version").into());
+            }
             Some(change) => change.value.map_or(0, |_| version + 1),
             None if exists => version,
             None => 0,
@@ -208,6 +238,37 @@ impl MemoryInstance {
             true => Ok(Json::Null),
             false => Err(Refusal::Conflict(found)),
         }
+    }
+
+    async fn add(&self, key: &str) -> Result<Json, Refusal> {
+        let found = self.get(key).await?;
+        match Merge::sum(found.get("value").and_then(Json::as_str), 0) {
+            Some(_) => Ok(Json::Null),
+            None => Err(format!(
+                "{key:?} is not a counter, because its value is not a whole number"
+            )
+            .into()),
+        }
+    }
+
+    /// Checks a change of a set, and returns the version that the member has outside of this attempt.
+    async fn change_set(&self, prefix: &str, member: &str) -> Result<u64, Refusal> {
+        check_key(prefix, true)?;
+        if !prefix.ends_with('/') || member.is_empty() {
+            return Err(
+                "a set needs a prefix that ends with a slash, and a member that is not empty"
+                    .to_owned()
+                    .into(),
+            );
+        }
+        let key = memory_keys::of_member(prefix, member);
+        self.change(&key, Some(member), None).await?;
+        let found = self
+            .memory
+            .entries()
+            .await?
+            .get(&self.attempt().full_memory_key(&key)?)?;
+        Ok(found.map_or(0, |entry| entry.version))
     }
 
     fn check_value(&self, value: &str) -> Result<(), Refusal> {
@@ -232,7 +293,7 @@ impl MemoryInstance {
         let key = |ns: u64| format!("{prefix}{}-{activation}", rfc3339(ns));
         let mut ns = self.now_ns();
         while self
-            .changed(&self.attempt().full_memory_key(&key(ns)))
+            .changed(&self.attempt().full_memory_key(&key(ns))?)
             .is_some()
         {
             ns += 1;
@@ -245,8 +306,8 @@ impl MemoryInstance {
     async fn scan(&self, prefix: &str, after: &str, limit: u32) -> Result<Json, Refusal> {
         check_key(prefix, true)?;
         let limit = (limit as usize).min(ENTRIES_MAX);
-        let full = self.attempt().full_memory_key(prefix);
-        let mut after = self.attempt().full_memory_key(after);
+        let full = self.attempt().full_memory_key(prefix)?;
+        let mut after = self.attempt().full_memory_key(after)?;
         let entries = self.memory.entries().await?;
         let changes: Vec<(String, MemoryChange)> = self.attempt().memory.with(|changes| {
             let later = changes.range(full.clone()..);
@@ -268,10 +329,10 @@ impl MemoryInstance {
             let is_here = |key: &String| is_last || last.as_ref().is_some_and(|last| key <= last);
             for (key, change) in changes.iter().filter(|(key, _)| is_here(key)) {
                 found.remove(key);
-                if let Some(value) = &change.value {
+                if let Some(value) = value_after(&entries, key, change)? {
                     let entry = MemoryEntry {
                         key: key.clone(),
-                        value: value.clone(),
+                        value,
                         version: entries.version(key)?.0 + 1,
                         changed_ns: self.now_ns(),
                     };
@@ -297,7 +358,7 @@ impl MemoryInstance {
     async fn search(&self, prefix: &str, words: &str, limit: u32) -> Result<Json, Refusal> {
         check_key(prefix, true)?;
         let limit = (limit as usize).min(HITS_MAX);
-        let full = self.attempt().full_memory_key(prefix);
+        let full = self.attempt().full_memory_key(prefix)?;
         let searching = self.memory.search(full.clone(), words.to_owned(), limit);
         let found = tokio::time::timeout(SEARCH_TIME_MAX, searching).await;
         let found =
@@ -337,6 +398,9 @@ impl MemoryInstance {
             "put" => self.change(text(0), Some(text(1)), version(2)).await,
             "append" => self.append(text(0), text(1)),
             "remove" => self.change(text(0), None, version(1)).await,
+            "add" => self.add(text(0)).await,
+            "add-member" => self.change_set(text(0), text(1)).await.map(|_| Json::Null),
+            "remove-member" => self.change_set(text(0), text(1)).await.map(Json::from),
             "scan" => self.scan(text(0), text(1), limit).await,
             "search" => self.search(text(0), text(1), limit).await,
             _ => return Err(trap("the function does not exist")),
@@ -375,16 +439,12 @@ impl Provider for MemoryInstance {
                 .iter()
                 .filter(|(_, change)| change.expected.is_some() && change.calls.0 >= own);
             let expecting = own.map(|(key, change)| {
-                let MemoryChange {
-                    expected, calls, ..
-                } = *change;
-                let value = None;
                 (
                     key.clone(),
                     MemoryChange {
-                        value,
-                        expected,
-                        calls,
+                        value: None,
+                        merge: None,
+                        ..*change
                     },
                 )
             });

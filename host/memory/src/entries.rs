@@ -1,55 +1,52 @@
 //! The current entries in a SQLite database, with an index of their words.
 
-use crate::keys::SCORES;
+use crate::users::User;
 use manes_api::MemoryEntryView;
 use manes_engine::bodies::MemoryBody;
+use manes_engine::journal::Merge;
 use manes_engine::time::rfc3339;
-use manes_format::ids::{Digest, FlowId};
-use manes_format::record::RecordKind;
+use manes_format::ids::Digest;
+use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
-use rusqlite::{Connection, InterruptHandle, OptionalExtension as _, Row, params};
-use std::collections::{BTreeSet, HashMap};
+use rusqlite::{Connection, OptionalExtension as _, Row, params};
 use std::fs::{DirBuilder, OpenOptions};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use thiserror::Error;
 
 /// The version of the tables. A file with another version is created again.
-const VERSION: i64 = 2;
-/// Number of words in the excerpt of a found value.
-const EXCERPT_WORDS: usize = 32;
-/// The most words of one search. More words are ignored.
-const WORDS_MAX: usize = 32;
+const VERSION: i64 = 3;
 /// The number of records that are read at once to rebuild the entries.
 const RECORDS_AT_ONCE: usize = 1_024;
 
-/// The beginnings of keys whose entries are erased with their flow. The id of the flow follows.
-const OF_FLOWS: [&str; 2] = ["flow/", SCORES];
-
 /// `value` is null after the entry was removed. The row stays, so that its version continues to grow.
 ///
-/// Only the first characters of a value can be found, because no other call can use the memory while the index changes.
+/// Only the first characters of a value can be found, because no other call can use the memory while the index changes. The entries of
+/// users are not in the index, see `search.rs`.
 const TABLES: &str = "
     CREATE TABLE entries(
         id INTEGER PRIMARY KEY,
         key TEXT NOT NULL UNIQUE,
         value TEXT,
         version INTEGER NOT NULL,
-        changed_ns INTEGER NOT NULL
+        changed_ns INTEGER NOT NULL,
+        user BLOB
     );
-    CREATE VIEW searched AS SELECT id, substr(value, 1, 16384) AS start FROM entries;
+    CREATE INDEX owned ON entries(user) WHERE user IS NOT NULL;
+    CREATE TABLE users(id BLOB PRIMARY KEY, name TEXT NOT NULL UNIQUE, key BLOB NOT NULL) WITHOUT ROWID;
+    CREATE VIEW searched AS SELECT id, substr(value, 1, 16384) AS start FROM entries WHERE user IS NULL;
     CREATE VIRTUAL TABLE words USING fts5(
         start, content='searched', content_rowid='id', tokenize='unicode61 remove_diacritics 2'
     );
-    CREATE TRIGGER added AFTER INSERT ON entries BEGIN
+    CREATE TRIGGER added AFTER INSERT ON entries WHEN new.user IS NULL BEGIN
         INSERT INTO words(rowid, start) VALUES (new.id, substr(new.value, 1, 16384));
     END;
-    CREATE TRIGGER replaced AFTER UPDATE ON entries BEGIN
+    CREATE TRIGGER replaced AFTER UPDATE ON entries WHEN old.user IS NULL BEGIN
         INSERT INTO words(words, rowid, start) VALUES ('delete', old.id, substr(old.value, 1, 16384));
         INSERT INTO words(rowid, start) VALUES (new.id, substr(new.value, 1, 16384));
     END;
-    CREATE TRIGGER removed AFTER DELETE ON entries BEGIN
+    CREATE TRIGGER removed AFTER DELETE ON entries WHEN old.user IS NULL BEGIN
         INSERT INTO words(words, rowid, start) VALUES ('delete', old.id, substr(old.value, 1, 16384));
     END;
     CREATE TABLE applied(records INTEGER NOT NULL, last BLOB NOT NULL);
@@ -70,6 +67,14 @@ pub enum MemoryError {
     /// The key or the value is invalid.
     #[error("{0}")]
     Invalid(String),
+    /// `manes forget` has begun for the user to whom the work belongs.
+    #[error("the user of this work was forgotten")]
+    Forgotten,
+    /// Erased content is still in SQLite's log.
+    #[error(
+        "another program is reading memory.sqlite, so its log cannot be cleared; repeat this command"
+    )]
+    Busy,
     /// Another attempt has changed an entry first.
     #[error("another attempt has changed the memory {key} first")]
     Conflict {
@@ -102,7 +107,7 @@ impl From<MemoryEntry> for MemoryEntryView {
 }
 
 impl MemoryEntry {
-    fn of(row: &Row<'_>) -> rusqlite::Result<Self> {
+    pub(crate) fn of(row: &Row<'_>) -> rusqlite::Result<Self> {
         Ok(Self {
             key: row.get(0)?,
             value: row.get(1)?,
@@ -113,14 +118,14 @@ impl MemoryEntry {
 }
 
 /// The end of the range of keys that begin with `prefix`.
-fn end_of(prefix: &str) -> String {
+pub(crate) fn end_of(prefix: &str) -> String {
     format!("{prefix}{}", char::MAX)
 }
 
 /// The current entries.
 #[derive(Debug)]
 pub struct Entries {
-    database: Connection,
+    pub(crate) database: Connection,
 }
 
 impl Entries {
@@ -178,25 +183,11 @@ impl Entries {
     /// are derived again: a crash may have lost the end of the ledger, or the ledger was restored from a copy.
     fn follow(mut self, ledger: &impl Records) -> Result<Self, MemoryError> {
         let positions = ledger.positions(&RecordQuery::Memory)?;
-        let (applied, last): (usize, Vec<u8>) =
-            self.database
-                .query_row("SELECT records, last FROM applied", [], |row| {
-                    Ok((row.get(0)?, row.get(1)?))
-                })?;
-        let known = match applied.checked_sub(1).map(|place| positions.get(place)) {
-            None => true,
-            Some(None) => false,
-            Some(Some(position)) => {
-                let entries = ledger.window(*position, 1)?;
-                entries
-                    .first()
-                    .is_some_and(|entry| entry.leaf.0[..] == last)
-            }
-        };
-        let from = if known { applied } else { 0 };
-        if !known {
-            self.database
-                .execute_batch("DELETE FROM entries; UPDATE applied SET records = 0;")?;
+        let from = self.applied(ledger, &positions)?;
+        if from == 0 {
+            self.database.execute_batch(
+                "DELETE FROM entries; DELETE FROM users; UPDATE applied SET records = 0;",
+            )?;
         }
         for positions in positions
             .get(from..)
@@ -206,11 +197,13 @@ impl Entries {
             let transaction = self.database.transaction()?;
             let mut applied = Ok(());
             ledger.each_at(positions, |entry| {
-                if applied.is_ok() && entry.envelope.kind() == RecordKind::Memory {
-                    // `manes compact` erases a body only if its entry was changed later.
-                    let body = entry.body.as_deref().and_then(MemoryBody::decode);
-                    let time_ns = entry.envelope.time_ns;
-                    applied = apply(&transaction, entry.leaf, time_ns, body.as_ref());
+                if applied.is_ok() {
+                    applied = apply(
+                        &transaction,
+                        entry.leaf,
+                        &entry.envelope,
+                        entry.body.as_deref(),
+                    );
                 }
             })?;
             applied?;
@@ -219,27 +212,58 @@ impl Entries {
         Ok(self)
     }
 
-    /// Applies the changes of new records, which have these leaf hashes.
-    pub(crate) fn apply(
-        &mut self,
-        leaves: &[Digest],
-        time_ns: u64,
-        changes: &[MemoryBody],
-    ) -> Result<(), MemoryError> {
+    /// The number of the ledger's changes, at `positions`, that the database has. It is 0 if the database has others.
+    pub(crate) fn applied(
+        &self,
+        ledger: &impl Records,
+        positions: &[u64],
+    ) -> Result<usize, MemoryError> {
+        let (applied, last): (usize, Vec<u8>) =
+            self.database
+                .query_row("SELECT records, last FROM applied", [], |row| {
+                    Ok((row.get(0)?, row.get(1)?))
+                })?;
+        let Some(position) = applied
+            .checked_sub(1)
+            .and_then(|place| positions.get(place))
+        else {
+            return Ok(0);
+        };
+        let is_known = ledger
+            .window(*position, 1)?
+            .iter()
+            .any(|entry| entry.leaf.0[..] == last);
+        Ok(if is_known { applied } else { 0 })
+    }
+
+    /// Applies new records.
+    pub(crate) fn apply(&mut self, records: &[Record]) -> Result<(), MemoryError> {
         let transaction = self.database.transaction()?;
-        for (leaf, change) in leaves.iter().zip(changes) {
-            apply(&transaction, *leaf, time_ns, Some(change))?;
+        for record in records {
+            let body = record.body.as_ref().map(|(_, body)| &body[..]);
+            if let Some(envelope) = record.decoded() {
+                apply(&transaction, record.leaf(), envelope, body)?;
+            }
         }
         transaction.commit()?;
         Ok(())
     }
 
     /// The version of an entry, and whether it exists. The version of a removed entry continues to grow.
-    pub(crate) fn version(&self, key: &str) -> Result<(u64, bool), MemoryError> {
+    ///
+    /// # Errors
+    /// The database failed.
+    pub fn version(&self, key: &str) -> Result<(u64, bool), MemoryError> {
         let sql = "SELECT version, value IS NOT NULL FROM entries WHERE key = ?";
         let mut statement = self.database.prepare_cached(sql)?;
         let found = statement.query_row([key], |row| Ok((row.get(0)?, row.get(1)?)));
         Ok(found.optional()?.unwrap_or_default())
+    }
+
+    /// The value of a counter after an addition. `None` if the entry is no counter.
+    pub(crate) fn sum(&self, key: &str, amount: i128) -> Result<Option<String>, MemoryError> {
+        let value = self.get(key)?.map(|entry| entry.value);
+        Ok(Merge::sum(value.as_deref(), amount))
     }
 
     /// The entry with this key.
@@ -280,139 +304,47 @@ impl Entries {
         }
         Ok(found)
     }
-
-    /// At most `limit` entries that begin with `prefix` and have one of the words, best first, with an excerpt.
-    ///
-    /// # Errors
-    /// The database failed.
-    pub fn search(
-        &self,
-        prefix: &str,
-        words: &str,
-        limit: usize,
-    ) -> Result<Vec<(MemoryEntry, String)>, MemoryError> {
-        let words = words.split(|c: char| !c.is_alphanumeric());
-        let words: Vec<&str> = words
-            .filter(|word| !word.is_empty())
-            .take(WORDS_MAX)
-            .collect();
-        if words.is_empty() {
-            return Ok(Vec::new());
-        }
-        let sql = "SELECT key, entries.value, version, changed_ns FROM words JOIN entries ON entries.id = words.rowid
-            WHERE words MATCH ?1 AND key >= ?2 AND key < ?3 ORDER BY rank LIMIT ?4";
-        let mut statement = self.database.prepare_cached(sql)?;
-        let quoted: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
-        let found = statement.query_map(
-            params![quoted.join(" OR "), prefix, end_of(prefix), limit],
-            MemoryEntry::of,
-        )?;
-        let found = found.map(|entry| {
-            let entry = entry?;
-            let excerpt = excerpt(&entry.value, &words);
-            Ok((entry, excerpt))
-        });
-        found.collect()
-    }
-
-    /// Stops a query that another thread runs.
-    pub(crate) fn interrupt_handle(&self) -> InterruptHandle {
-        self.database.get_interrupt_handle()
-    }
 }
 
-/// The text around the first of these words. SQLite has a function for it, which takes very long for a text that repeats a
-/// word.
-fn excerpt(text: &str, words: &[&str]) -> String {
-    let words: Vec<String> = words.iter().map(|word| word.to_lowercase()).collect();
-    let is_separator = |c: char| !c.is_alphanumeric();
-    // The place where each word begins, up to the end of the excerpt.
-    let mut starts = Vec::new();
-    let mut next = 0;
-    let mut found = None;
-    for word in text.split_inclusive(is_separator) {
-        if found.is_none() && words.contains(&word.trim_end_matches(is_separator).to_lowercase()) {
-            found = Some(starts.len());
-        }
-        starts.push(next);
-        next += word.len();
-        if found.is_some_and(|found| starts.len() > found + EXCERPT_WORDS) {
-            break;
-        }
-    }
-    let from = found.unwrap_or_default().saturating_sub(EXCERPT_WORDS / 4);
-    let start = starts.get(from).copied().unwrap_or_default();
-    let end = starts.get(from + EXCERPT_WORDS).copied();
-    let end = end.unwrap_or(text.len());
-    let part = text.get(start..end).unwrap_or_default();
-    let mark = |is_cut| if is_cut { "…" } else { "" };
-    format!("{}{part}{}", mark(start > 0), mark(end < text.len()))
-}
-
+/// Applies a record. Its body is missing only if a later record has replaced or removed its content.
 fn apply(
     database: &Connection,
     leaf: Digest,
-    time_ns: u64,
-    change: Option<&MemoryBody>,
+    envelope: &Envelope,
+    body: Option<&[u8]>,
 ) -> rusqlite::Result<()> {
-    if let Some(MemoryBody {
-        key,
-        value,
-        version,
-    }) = change
-    {
-        let mut statement = database.prepare_cached(
-            "INSERT INTO entries(key, value, version, changed_ns) VALUES (?1, ?2, ?3, ?4)
-             ON CONFLICT(key) DO UPDATE SET value = ?2, version = ?3, changed_ns = ?4",
-        )?;
-        statement.execute(params![key, value, version, time_ns])?;
+    let user = envelope.user.map(|user| user.0);
+    match envelope.kind() {
+        RecordKind::Memory => {
+            if let Some(MemoryBody {
+                key,
+                value,
+                version,
+            }) = body.and_then(MemoryBody::decode)
+            {
+                let mut statement = database.prepare_cached(
+                    "INSERT INTO entries(key, value, version, changed_ns, user) VALUES (?1, ?2, ?3, ?4, ?5)
+                     ON CONFLICT(key) DO UPDATE SET value = ?2, version = ?3, changed_ns = ?4",
+                )?;
+                statement.execute(params![key, value, version, envelope.time_ns, user])?;
+            }
+        }
+        RecordKind::User => {
+            if let Some(User { name, key }) = body.and_then(User::decode) {
+                let mut statement =
+                    database.prepare_cached("INSERT INTO users VALUES (?, ?, ?)")?;
+                statement.execute(params![user, name, key.0])?;
+            }
+        }
+        RecordKind::Forget => {
+            database.execute("DELETE FROM entries WHERE user = ?", [user])?;
+            database.execute("DELETE FROM users WHERE id = ?", [user])?;
+        }
+        _ => return Ok(()),
     }
     let mut applied =
         database.prepare_cached("UPDATE applied SET records = records + 1, last = ?")?;
     applied.execute([&leaf.0[..]])?;
-    Ok(())
-}
-
-/// The positions of the records that have current entries. They must keep their bodies. The entries of a flow are not
-/// counted, because they end with the content of the flow.
-///
-/// # Errors
-/// The ledger cannot be read.
-pub fn current_records(ledger: &impl Records) -> Result<BTreeSet<u64>, LedgerError> {
-    let mut current = HashMap::new();
-    ledger.each_at(&ledger.positions(&RecordQuery::Memory)?, |entry| {
-        let body = entry.body.as_deref().and_then(MemoryBody::decode);
-        let is_memory = entry.envelope.kind() == RecordKind::Memory;
-        let is_of_flow = |key: &str| OF_FLOWS.iter().any(|prefix| key.starts_with(prefix));
-        let body = body.filter(|body| is_memory && !is_of_flow(&body.key));
-        current.extend(body.map(|body| (body.key, entry.index)));
-    })?;
-    Ok(current.into_values().collect())
-}
-
-/// Removes the entries of these flows from the file, because their content was erased in the ledger. A host may use the
-/// file at the same time.
-///
-/// # Errors
-/// The database failed.
-pub fn forget_flows<'a>(
-    file: &Path,
-    flows: impl IntoIterator<Item = &'a FlowId>,
-) -> Result<(), MemoryError> {
-    if !file.exists() {
-        return Ok(());
-    }
-    let mut entries = Entries::connect(Some(file))?;
-    let transaction = entries.database.transaction()?;
-    let flows = flows.into_iter();
-    for (flow, beginning) in flows.flat_map(|flow| OF_FLOWS.map(|beginning| (flow, beginning))) {
-        let prefix = format!("{beginning}{flow}/");
-        let range = params![prefix, end_of(&prefix)];
-        transaction.execute("DELETE FROM entries WHERE key >= ? AND key < ?", range)?;
-    }
-    // Otherwise the index would keep the words of replaced and removed values.
-    transaction.execute("INSERT INTO words(words) VALUES ('rebuild')", [])?;
-    transaction.commit()?;
     Ok(())
 }
 

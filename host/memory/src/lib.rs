@@ -6,13 +6,18 @@
 
 mod capability;
 mod entries;
+mod erase;
 mod keys;
 mod memory;
+mod search;
+mod users;
 
 pub use capability::{capability, check_change};
-pub use entries::{Entries, MemoryEntry, MemoryError, current_records, forget_flows};
+pub use entries::{Entries, MemoryEntry, MemoryError};
+pub use erase::{current_records, forget_flows};
 pub use keys::{BASELINES, SCHEDULES, SCORES};
 pub use memory::{Memory, PreparedChanges};
+pub use users::User;
 
 /// The name of the file with the current entries, among the derived files.
 pub const FILE: &str = "memory.sqlite";

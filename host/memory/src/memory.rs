@@ -6,8 +6,9 @@
 use crate::entries::{Entries, MemoryEntry, MemoryError};
 use crate::keys::SCHEDULES;
 use manes_engine::bodies::MemoryBody;
-use manes_engine::journal::MemoryChange;
-use manes_format::ids::Digest;
+use manes_engine::journal::{MemoryChange, Merge};
+use manes_format::ids::UserId;
+use manes_format::record::{Record, RecordKind};
 use manes_ledger::{Ledger, LedgerError, RecordQuery};
 use rusqlite::InterruptHandle;
 use std::collections::BTreeMap;
@@ -68,7 +69,10 @@ impl Memory {
     }
 
     /// The entries, for reading.
-    pub(crate) async fn entries(&self) -> Result<MappedMutexGuard<'_, Entries>, MemoryError> {
+    ///
+    /// # Errors
+    /// The memory cannot be read.
+    pub async fn entries(&self) -> Result<MappedMutexGuard<'_, Entries>, MemoryError> {
         let entries = self.current().await?;
         MutexGuard::try_map(entries, Option::as_mut).map_err(|_| LedgerError::Closed.into())
     }
@@ -141,6 +145,18 @@ impl Memory {
         found
     }
 
+    /// Clears the file of old values, see [`Entries::scrub`]. Searches and changes wait meanwhile.
+    ///
+    /// # Errors
+    /// The database failed, or another program uses it.
+    pub async fn scrub(&self) -> Result<(), MemoryError> {
+        let _no_search = self.searched.lock().await;
+        match self.is_used().await? {
+            true => self.entries().await?.scrub(),
+            false => Ok(()),
+        }
+    }
+
     /// Waits until all records are durable.
     ///
     /// # Errors
@@ -160,17 +176,19 @@ impl Memory {
         numbered(&*self.entries().await?, changes).map(drop)
     }
 
-    /// Checks the changes of an attempt. No other change happens before the result is dropped.
+    /// Checks the changes of an attempt for `user`. No other change happens before the result is dropped.
     ///
     /// # Errors
     /// [`MemoryError::Conflict`] if an entry does not have the expected version.
     pub async fn prepare(
         &self,
         changes: BTreeMap<String, MemoryChange>,
+        user: Option<UserId>,
     ) -> Result<PreparedChanges<'_>, MemoryError> {
         let mut current = self.current().await?;
         let entries = current.take().ok_or(LedgerError::Closed)?;
-        match numbered(&entries, changes) {
+        let checked = user.map_or(Ok(()), |user| entries.check_user(user));
+        match checked.and_then(|()| numbered(&entries, changes)) {
             Ok(bodies) => Ok(PreparedChanges {
                 bodies,
                 entries,
@@ -191,18 +209,21 @@ fn numbered(
     changes: BTreeMap<String, MemoryChange>,
 ) -> Result<Vec<MemoryBody>, MemoryError> {
     let mut bodies = Vec::new();
-    for (
-        key,
-        MemoryChange {
-            value, expected, ..
-        },
-    ) in changes
-    {
+    for (key, change) in changes {
         let (version, exists) = entries.version(&key)?;
         let found = if exists { version } else { 0 };
-        if expected.is_some_and(|expected| expected != found) {
+        if change.expected.is_some_and(|expected| expected != found) {
             return Err(MemoryError::Conflict { key });
         }
+        let value = match change.merge {
+            Some(Merge::Add { amount, .. }) => match entries.sum(&key, amount)? {
+                // Another attempt has put a text in the place of the counter.
+                None => return Err(MemoryError::Conflict { key }),
+                sum => sum,
+            },
+            Some(Merge::Remove { seen }) if seen != found => continue,
+            Some(Merge::Remove { .. }) | None => change.value,
+        };
         // A schedule that is set again keeps its beginning.
         let is_same =
             key.starts_with(SCHEDULES) && entries.get(&key)?.map(|entry| entry.value) == value;
@@ -238,16 +259,24 @@ impl PreparedChanges<'_> {
         &self.bodies
     }
 
-    /// Makes the changes visible. Their records have these leaf hashes, and must have their places in the ledger.
-    pub fn apply(mut self, leaves: &[Digest], time_ns: u64) {
-        match self.entries.apply(leaves, time_ns, &self.bodies) {
+    /// The entries before the changes.
+    #[must_use]
+    pub const fn entries(&self) -> &Entries {
+        &self.entries
+    }
+
+    /// Makes the changes in these records visible. They must have their places in the ledger.
+    pub fn apply(mut self, records: &[Record]) {
+        match self.entries.apply(records) {
             Ok(()) => *self.current = Some(self.entries),
             Err(error) => tracing::warn!("{error}"),
         }
-        if self
-            .bodies
-            .iter()
-            .any(|body| body.key.starts_with(SCHEDULES))
+        let mut envelopes = records.iter().filter_map(Record::decoded);
+        if envelopes.any(|envelope| envelope.kind() == RecordKind::Forget)
+            || self
+                .bodies
+                .iter()
+                .any(|body| body.key.starts_with(SCHEDULES))
         {
             self.schedules.fetch_add(1, Ordering::Relaxed);
         }

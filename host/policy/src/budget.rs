@@ -2,21 +2,21 @@
 //!
 //! `"$0.50 per flow"` limits money, and `"3 calls of bank/pay per flow"` limits the calls of one tool.
 
+mod periods;
+
+pub use periods::Periods;
+
 use crate::wildcard::matches_text;
-use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::ids::{ActivationId, Digest, FlowId, UserId};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::str::FromStr;
 use thiserror::Error;
 
-const HOUR_NS: u64 = 3_600_000_000_000;
-const DAY_NS: u64 = 24 * HOUR_NS;
 /// One US dollar in the unit of [`Amounts::cost`].
 const DOLLAR: u64 = 1_000_000;
 const MINUTE_MS: u64 = 60_000;
-/// Number of hours, days and months whose amounts are kept.
-const PERIODS_MAX: usize = 3;
 /// Number of tools and models that are counted separately for an agent. An agent can invent names.
 const TARGETS_MAX: usize = 1_000;
 
@@ -29,6 +29,8 @@ pub struct Budget {
     /// The tools or models that count, with wildcards. `None`: all of them.
     target: Option<String>,
     period: Period,
+    /// True if each user has this amount. The events without a user share one amount.
+    is_per_user: bool,
 }
 
 /// The quantity that a budget limits.
@@ -76,7 +78,7 @@ const PERIODS: [(&str, Period); 5] = [
 #[error(
     "{0:?} is not a budget; write for example \"$0.50 per flow\", \"100000 tokens per day\" or \
      \"3 calls of bank/pay per flow\"; units: $, tokens, calls, events, minutes; periods: activation, flow, \
-     hour, day, month"
+     hour, day, month; \"$1 per user per day\" gives each user an amount per hour, day or month"
 )]
 pub struct BudgetError(String);
 
@@ -86,7 +88,12 @@ impl FromStr for Budget {
     fn from_str(text: &str) -> Result<Self, BudgetError> {
         let parse = || {
             let (what, period) = text.split_once(" per ")?;
-            let period = PERIODS.iter().find(|(name, _)| *name == period.trim())?.1;
+            let of_user = period.trim().strip_prefix("user per ");
+            let period = of_user.unwrap_or(period).trim();
+            let period = PERIODS.iter().find(|(name, _)| *name == period)?.1;
+            if of_user.is_some() && matches!(period, Period::Activation | Period::Flow) {
+                return None;
+            }
             let (what, target) = match what.split_once(" of ") {
                 Some((what, target)) => (what, Some(target.trim())),
                 None => (what, None),
@@ -114,6 +121,7 @@ impl FromStr for Budget {
                 unit,
                 target: target.map(str::to_owned),
                 period,
+                is_per_user: of_user.is_some(),
             })
         };
         parse().ok_or_else(|| BudgetError(text.to_owned()))
@@ -174,6 +182,9 @@ impl fmt::Display for Budget {
         f.write_str(&self.unit.text(self.amount))?;
         if let Some(target) = &self.target {
             write!(f, " of {target}")?;
+        }
+        if self.is_per_user {
+            f.write_str(" per user")?;
         }
         write!(f, " per {}", name(&PERIODS, &self.period))
     }
@@ -358,6 +369,8 @@ pub struct Charge {
     pub flow: FlowId,
     /// The activation.
     pub activation: ActivationId,
+    /// The user of the flow.
+    pub user: Option<UserId>,
     /// The agent.
     pub agent: String,
     /// `SERVER/TOOL`, or the name of a model. Empty for events.
@@ -381,6 +394,31 @@ impl Budgets {
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.own.is_empty() && self.shared.is_empty()
+    }
+
+    /// Divides the budgets into those that each user has, and the others.
+    #[must_use]
+    pub fn by_user(&self) -> [Self; 2] {
+        [true, false].map(|wanted| {
+            let part = |all: &[Budget]| {
+                all.iter()
+                    .filter(|budget| budget.is_per_user == wanted)
+                    .cloned()
+                    .collect()
+            };
+            Self {
+                own: part(&self.own),
+                shared: part(&self.shared),
+            }
+        })
+    }
+
+    /// The earliest time whose calls count now for a budget of a user. `None` without such a budget.
+    #[must_use]
+    pub fn count_users_since(&self, now_ns: u64) -> Option<u64> {
+        let all = self.own.iter().chain(&self.shared);
+        let of_users = all.filter(|budget| budget.is_per_user);
+        of_users.map(|budget| budget.period.beginning(now_ns)).min()
     }
 
     /// True if a budget limits the money for this model. Its price has to be known then.
@@ -409,15 +447,47 @@ pub struct Spending {
     activations: BTreeMap<(FlowId, ActivationId), Usage>,
     /// The amounts of the other activations of open flows.
     flows: HashMap<FlowId, Usage>,
-    /// By hour, day and month, because the clock of a host can be wrong for a while.
-    hours: BTreeMap<u64, Usage>,
-    days: BTreeMap<u64, Usage>,
-    months: BTreeMap<u64, Usage>,
+    periods: Periods,
+    /// The part of `periods` that flows without a user have used.
+    without_user: Periods,
+    /// The amounts of the users who are being counted. Those of the others are only in the ledger.
+    #[serde(skip)]
+    users: HashMap<UserId, UserPeriods>,
     /// Recorded calls without an outcome, by the leaf hash of their intent.
     open: HashMap<Digest, (Charge, Amounts)>,
 }
 
+#[derive(Debug, Default)]
+struct UserPeriods {
+    /// The amounts from before the counting began.
+    recorded: Periods,
+    counted: Periods,
+}
+
 impl Spending {
+    /// Counts the amounts of a user from now on.
+    pub fn count_user(&mut self, user: UserId) {
+        self.users.entry(user).or_default();
+    }
+
+    /// Sets the amounts that a user had used before [`Spending::count_user`].
+    pub fn set_recorded(&mut self, user: &UserId, recorded: Periods) {
+        if let Some(periods) = self.users.get_mut(user) {
+            periods.recorded = recorded;
+        }
+    }
+
+    /// Stops counting the amounts of a user.
+    pub fn drop_user(&mut self, user: &UserId) {
+        self.users.remove(user);
+    }
+
+    /// All amounts by hour, day and month.
+    #[must_use]
+    pub fn into_periods(self) -> Periods {
+        self.periods
+    }
+
     /// Reserves `amounts`, unless a budget would then be exceeded.
     ///
     /// # Errors
@@ -462,10 +532,10 @@ impl Spending {
                 _ => wanted == 0 || used.saturating_add(wanted) <= budget.amount,
             };
             if !is_within {
-                let who = if agent.is_some() {
-                    ""
-                } else {
-                    " for all agents"
+                let who = match (budget.is_per_user, charge.user, agent) {
+                    (true, None, _) => " for all events without a user",
+                    (false, _, None) => " for all agents",
+                    _ => "",
                 };
                 let most = match budget.unit {
                     Unit::Tokens | Unit::Money => {
@@ -499,7 +569,7 @@ impl Spending {
             .min()
     }
 
-    /// The amounts that count now for the budgets per hour, day and month of an agent.
+    /// The amounts that count now for the budgets per hour, day and month of an agent, without the budgets of users.
     pub fn of_periods<'a>(
         &'a self,
         budgets: &'a Budgets,
@@ -509,7 +579,10 @@ impl Spending {
         let own = budgets.own.iter().map(|budget| (budget, false));
         let shared = budgets.shared.iter().map(|budget| (budget, true));
         own.chain(shared).filter_map(move |(budget, is_shared)| {
-            let usage = self.period(budget.period, now_ns)?;
+            let usage = self
+                .periods
+                .at(budget.period, now_ns)
+                .filter(|_| !budget.is_per_user)?;
             let agent = (!is_shared).then_some(agent);
             Some(BudgetUse {
                 budget,
@@ -524,25 +597,13 @@ impl Spending {
         let activation = (charge.flow, charge.activation);
         let activation = self.activations.entry(activation).or_default();
         activation.add(&charge.agent, &charge.target, reserved, used);
-        let [hour, day, month] = periods(charge.time_ns);
-        for (periods, number) in [
-            (&mut self.hours, hour),
-            (&mut self.days, day),
-            (&mut self.months, month),
-        ] {
-            let usage = periods.entry(number).or_default();
-            usage.add(&charge.agent, &charge.target, reserved, used);
-            let farthest = || {
-                periods
-                    .keys()
-                    .copied()
-                    .max_by_key(|other| other.abs_diff(number))
-            };
-            if periods.len() > PERIODS_MAX
-                && let Some(farthest) = farthest()
-            {
-                periods.remove(&farthest);
-            }
+        self.periods.replace(charge, reserved, used);
+        let own = match &charge.user {
+            Some(user) => self.users.get_mut(user).map(|user| &mut user.counted),
+            None => Some(&mut self.without_user),
+        };
+        if let Some(own) = own {
+            own.replace(charge, reserved, used);
         }
     }
 
@@ -618,44 +679,27 @@ impl Spending {
                 all.map(used).fold(0, u64::saturating_add)
             }
             Period::Hour | Period::Day | Period::Month => {
-                let usage = self.period(budget.period, charge.time_ns).flatten();
-                usage.map_or(0, used)
+                let used = |periods: &Periods| {
+                    periods
+                        .at(budget.period, charge.time_ns)
+                        .flatten()
+                        .map_or(0, used)
+                };
+                let of_user =
+                    |user: &UserPeriods| used(&user.recorded).saturating_add(used(&user.counted));
+                match &charge.user {
+                    _ if !budget.is_per_user => used(&self.periods),
+                    Some(user) => self.users.get(user).map_or(0, of_user),
+                    None => used(&self.without_user),
+                }
             }
         }
     }
-
-    /// The usage in the hour, day or month of a time. `None` for other periods.
-    fn period(&self, period: Period, time_ns: u64) -> Option<Option<&Usage>> {
-        let [hour, day, month] = periods(time_ns);
-        match period {
-            Period::Activation | Period::Flow => None,
-            Period::Hour => Some(self.hours.get(&hour)),
-            Period::Day => Some(self.days.get(&day)),
-            Period::Month => Some(self.months.get(&month)),
-        }
-    }
-}
-
-/// The numbers of the hour, the day and the month of a time, in UTC.
-const fn periods(time_ns: u64) -> [u64; 3] {
-    let day = time_ns / DAY_NS;
-    [time_ns / HOUR_NS, day, month(day)]
-}
-
-/// The number of months from March of the year 0 to this day after 1970, in the Gregorian calendar. Years
-/// begin in March here, so the leap day is the last day of a year.
-const fn month(day: u64) -> u64 {
-    const DAYS_IN_400_YEARS: u64 = 146_097;
-    const DAYS_BEFORE_1970: u64 = 719_468;
-    let day = day + DAYS_BEFORE_1970;
-    let (era, day) = (day / DAYS_IN_400_YEARS, day % DAYS_IN_400_YEARS);
-    let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let day_of_year = day - (365 * year + year / 4 - year / 100);
-    (era * 400 + year) * 12 + (5 * day_of_year + 2) / 153
 }
 
 #[cfg(test)]
 mod tests {
+    use super::periods::*;
     use super::*;
 
     fn budget(text: &str) -> Budget {
@@ -666,6 +710,7 @@ mod tests {
         Charge {
             flow: FlowId([1; 16]),
             activation: ActivationId([2; 32]),
+            user: None,
             agent: "desk".to_owned(),
             target: target.to_owned(),
             time_ns,

@@ -8,11 +8,14 @@ use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::background::Background;
+use manes_engine::bodies::MemoryBody;
 use manes_engine::deploy::Deployment;
 use manes_engine::event::Event;
 use manes_engine::journal::{
-    AttemptContext, EffectCounter, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
+    AttemptContext, EffectCounter, ForkedCalls, Journal, MemoryChanges, Merge, RecordedPrefix,
+    SharedState,
 };
+use manes_engine::memory_keys;
 use manes_engine::pictures::Pictures;
 use manes_engine::prior_writes::PriorWrites;
 use manes_engine::provider::{Capabilities, HostProviders};
@@ -232,14 +235,14 @@ pub async fn execute(
         flow: event.flow,
         event: event.key,
         hops: event.hops,
-        thread: event.thread(),
+        audience: event.audience(),
         activation: task.activation,
         attempt: task.attempt,
         cause: entry.leaf,
         deployment: deployment.leaf,
         generation: task.generation,
         root,
-        budgets: deployment.grants.budgets.clone(),
+        budgets: deployment.budgets().clone(),
         flow_events_max: deployment.limits.flow_events_max,
         call_kib: deployment.limits.call_kib,
         shared: task.shared,
@@ -465,16 +468,15 @@ impl Commit<'_> {
         let memory: Vec<Record> = changes
             .iter()
             .flat_map(|changes| changes.bodies())
-            .map(|body| self.memory_record(now, body.encode()))
+            .map(|body| self.memory_record(now, body))
             .collect();
         if !Journal::fits(&memory, &events) {
             let oversized = AttemptResult::oversized();
             return self.append(&oversized, Vec::new(), Vec::new(), now).await;
         }
-        let leaves: Vec<Digest> = memory.iter().map(Record::leaf).collect();
-        self.append(run, memory, events, now).await?;
+        self.append(run, memory.clone(), events, now).await?;
         if let Some(changes) = changes {
-            changes.apply(&leaves, now);
+            changes.apply(&memory);
         }
         Ok(())
     }
@@ -498,12 +500,24 @@ impl Commit<'_> {
             let old = changes
                 .values_mut()
                 .filter(|change| change.calls.0 < copied.before);
-            old.for_each(|change| change.expected = None);
+            for change in old {
+                change.expected = None;
+                if let (
+                    Some(Merge::Add {
+                        amount,
+                        copied: counted,
+                    }),
+                    true,
+                ) = (&mut change.merge, copied.were_done)
+                {
+                    *amount -= *counted;
+                }
+            }
         }
         if changes.is_empty() {
             return Ok(None);
         }
-        match memory.prepare(changes).await {
+        match memory.prepare(changes, self.event.user).await {
             Ok(changes) => Ok(Some(changes)),
             Err(error @ MemoryError::Conflict { .. }) => {
                 Err(AttemptResult::outdated(&error.to_string()))
@@ -512,7 +526,7 @@ impl Commit<'_> {
         }
     }
 
-    fn memory_record(&self, now: u64, body: Vec<u8>) -> Record {
+    fn memory_record(&self, now: u64, body: &MemoryBody) -> Record {
         let subject = self.journal.subject();
         let envelope = Envelope {
             cause: Some(self.journal.start()),
@@ -520,9 +534,13 @@ impl Commit<'_> {
             agent: Some(subject.agent.clone()),
             activation: Some(subject.activation),
             attempt: Some(subject.attempt),
+            user: self
+                .event
+                .user
+                .filter(|_| memory_keys::owner(&body.key).is_some()),
             ..Envelope::new(RecordKind::Memory, now)
         };
-        Record::new(envelope, Some((self.system.salt(), body)), true)
+        Record::new(envelope, Some((self.system.salt(), body.encode())), true)
     }
 
     async fn append(
@@ -608,7 +626,8 @@ pub(crate) fn emitted_event(
         not_before_ns: (emitted.delay_ms > 0)
             .then(|| now.saturating_add(emitted.delay_ms * 1_000_000)),
         content: emitted.content.clone(),
+        user: None,
         thread: None,
     }
-    .in_thread(subject.thread.as_ref())
+    .with_audience(&subject.audience)
 }

@@ -29,16 +29,16 @@ pub struct AttemptRecord {
     pub emitted: Vec<Entry>,
     /// The first events of the tasks that the attempt has started.
     pub tasks: Vec<Entry>,
-    /// True if the attempt waits for tasks.
-    pub waits_for_tasks: bool,
+    /// The record with which the attempt waits for tasks or for a budget.
+    pub wait: Option<Entry>,
     /// The event that the attempt handled.
     pub event: Option<Entry>,
     /// The event that started the flow.
     pub root: Option<Entry>,
     /// The question for which the attempt waits.
     pub question: Option<OpenQuestion>,
-    /// True if the attempt has asked people.
-    pub has_asked: bool,
+    /// The questions that were decided, each with its last answer.
+    pub decided: Vec<(Entry, Entry)>,
     /// The call in which the attempt has waited last, for people or for tasks.
     pub parked: Option<ParkedCall>,
     /// The changes of the memory that became visible with the end.
@@ -128,11 +128,11 @@ impl AttemptRecord {
             end: None,
             emitted: Vec::new(),
             tasks: Vec::new(),
-            waits_for_tasks: false,
+            wait: None,
             event: None,
             root: None,
             question: None,
-            has_asked: false,
+            decided: Vec::new(),
             parked: None,
             memory: Vec::new(),
             deployment: None,
@@ -312,6 +312,7 @@ pub(crate) fn root_event(record: &Entry) -> Option<Arc<RootEvent>> {
     Some(Arc::new(RootEvent {
         topic: record.envelope.topic.clone().unwrap_or_default(),
         data,
+        user: event.audience().user.map(|user| user.name),
     }))
 }
 

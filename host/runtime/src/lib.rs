@@ -21,6 +21,7 @@ mod prior_attempts;
 pub mod proof;
 pub mod proving;
 pub mod query;
+mod recorded_spending;
 pub mod replay;
 pub mod router;
 pub mod schedules;

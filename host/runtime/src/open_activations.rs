@@ -86,6 +86,10 @@ pub struct OpenActivation {
     pub is_in_line: bool,
     /// Position of the event that started the flow. It is set when an attempt starts.
     pub root: Option<u64>,
+    /// True if that event has a user.
+    pub has_user: bool,
+    /// True from a wait for a budget until the attempt records something else.
+    pub lacks_budget: bool,
     /// Number of times that the event was requeued for this agent.
     pub generation: u64,
     /// Number of the running attempt, or of the next one.
@@ -125,6 +129,8 @@ impl OpenActivation {
             thread: None,
             is_in_line: false,
             root: None,
+            has_user: false,
+            lacks_budget: false,
             generation: 0,
             resumed: 0,
             attempt: 1,
@@ -145,6 +151,7 @@ impl OpenActivation {
     /// Prepares the next attempt after one has ended.
     pub(super) fn next_attempt(&mut self) {
         self.attempt += 1;
+        self.lacks_budget = false;
         self.start = None;
         self.resumed = 0;
         let calls = std::mem::take(&mut self.calls);

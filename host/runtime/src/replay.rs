@@ -190,7 +190,7 @@ impl Replayer {
             flow: event.flow,
             event: event.key,
             hops: event.hops,
-            thread: event.thread(),
+            audience: event.audience(),
             activation: envelope.activation.unwrap_or_default(),
             attempt: envelope.attempt.unwrap_or(1),
             cause: envelope.cause.unwrap_or_default(),

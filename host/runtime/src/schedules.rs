@@ -4,14 +4,15 @@
 //! manifest needs no other state. The planned time of an event is a part of its key. So an event happens once, even if two
 //! hosts submit it, and a host finds the last submitted event in the ledger. After a downtime, it submits the missing ones.
 
-use crate::host::{Host, HostError, Submission};
+use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
 use crate::native::schedules::{read, write};
-use manes_engine::event::EventContent;
+use manes_engine::event::{EventContent, USER};
+use manes_engine::memory_keys::{self, Owner};
 use manes_engine::time::rfc3339;
-use manes_format::ids::EventKey;
+use manes_format::ids::hex;
 use manes_ledger::{LedgerError, RecordQuery};
-use manes_memory::{MemoryEntry, SCHEDULES};
+use manes_memory::{MemoryEntry, MemoryError, SCHEDULES, User};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,10 +31,12 @@ const MANIFEST: &str = "host";
 /// A schedule, and what it has to do.
 #[derive(Debug)]
 struct Schedule {
-    /// The entry of the memory with this version has the schedule.
-    version: u64,
+    /// The entry of the memory with this version and time has the schedule. The versions of a forgotten user begin again.
+    version: (u64, u64),
     /// `schedule/NAME`, or `schedule/AGENT/NAME` for the schedule of an agent.
     submitter: String,
+    /// The user in whose flow an agent has set the schedule.
+    user: Option<User>,
     section: ScheduleSection,
     /// The next planned time, if the schedule has one.
     next: Option<u64>,
@@ -69,6 +72,7 @@ pub async fn run(host: &Host) {
                     schedule.next = schedule.section.next(time);
                     is_late |= schedule.next.is_some_and(|next| next <= now);
                 }
+                Err(HostError::Memory(MemoryError::Forgotten)) => schedule.next = None,
                 Err(HostError::Stopped) => return,
                 Err(error) => {
                     let name = &schedule.submitter;
@@ -119,16 +123,30 @@ async fn load(
             host.write_memory(entry.key, None, None, MANIFEST).await?;
             continue;
         }
-        let submitter = match is_own {
-            true => format!("schedule/{name}"),
-            false => format!("schedule/{owner}/{name}"),
-        };
+        let owner = owner.split_once(':').map_or(owner, |(agent, _)| agent);
         let known = left
             .remove(&entry.key)
-            .filter(|known| known.version == entry.version);
+            .filter(|known| known.version == (entry.version, entry.changed_ns));
+        let mut user = None;
+        if known.is_none()
+            && let Some(Owner::User(name)) = memory_keys::owner(&entry.key)
+        {
+            let current = host.memory().entries().await?;
+            // The user may have been forgotten since the scan.
+            if current.get(&entry.key)?.as_ref() != Some(&entry) {
+                continue;
+            }
+            user = current.user(&name)?;
+        }
+        let submitter = match &user {
+            // The submitter cannot be erased, and the name may say something about the user.
+            Some(user) => format!("schedule/{owner}/{}", hex(&user.key.hide("schedule", name))),
+            None if is_own => format!("schedule/{name}"),
+            None => format!("schedule/{owner}/{name}"),
+        };
         let schedule = match known {
             Some(known) => Some(known),
-            None => begin(host, &entry, submitter)?,
+            None => begin(host, &entry, submitter, user)?,
         };
         // A removed agent, or one without the grant, has no events. It may come back.
         let may_publish = |section: &ScheduleSection| {
@@ -151,13 +169,19 @@ fn begin(
     host: &Host,
     entry: &MemoryEntry,
     submitter: String,
+    user: Option<User>,
 ) -> Result<Option<Schedule>, LedgerError> {
     let Ok(section) = read(&entry.value) else {
         return Ok(None);
     };
     let ledger = host.ledger();
     let is_submitted = |time| {
-        let key = EventKey::external(&ledger.id(), &submitter, &submitter, &rfc3339(time));
+        let key = event_key(
+            &ledger.id(),
+            &submitter,
+            user.as_ref().map(User::id),
+            &rfc3339(time),
+        );
         Ok(!ledger.positions(&RecordQuery::Flow(key.flow()))?.is_empty())
     };
     let last = last_submitted(
@@ -168,9 +192,10 @@ fn begin(
         is_submitted,
     )?;
     Ok(Some(Schedule {
-        version: entry.version,
+        version: (entry.version, entry.changed_ns),
         next: section.next(last),
         submitter,
+        user,
         section,
     }))
 }
@@ -208,13 +233,19 @@ async fn submit(host: &Host, schedule: &Schedule, time_ns: u64) -> Result<(), Ho
     let section = &schedule.section;
     let mut content = EventContent::json(section.data.to_string());
     content.extensions.insert(PLANNED.to_owned(), time.clone());
+    let user = schedule.user.as_ref();
+    content
+        .extensions
+        .extend(user.map(|user| (USER.to_owned(), user.name.clone())));
     let submission = Submission {
         submitter: schedule.submitter.clone(),
         id: time,
         topic: section.topic.to_string(),
         content,
     };
-    host.submit(submission).await.map(drop)
+    host.submit_for(submission, user.map(User::id))
+        .await
+        .map(drop)
 }
 
 #[cfg(test)]

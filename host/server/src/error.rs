@@ -55,7 +55,7 @@ impl From<HostError> for RouteError {
 
 const fn code(error: &HostError) -> ErrorCode {
     match error {
-        HostError::Topic { .. } => ErrorCode::Malformed,
+        HostError::Topic { .. } | HostError::Name(_) => ErrorCode::Malformed,
         HostError::Unknown { .. } | HostError::NotLoaded { .. } | HostError::NoAgent { .. } => {
             ErrorCode::NotFound
         }
@@ -64,6 +64,8 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::WouldStop { .. }
         | HostError::Ended { .. }
         | HostError::AlreadyInState { .. }
+        | HostError::NotDismissed { .. }
+        | HostError::Memory(MemoryError::Forgotten)
         | HostError::NotDead { .. }
         | HostError::NotWaiting { .. }
         | HostError::OtherAnswer { .. } => ErrorCode::WrongState,

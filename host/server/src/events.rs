@@ -14,7 +14,7 @@ use manes_api::{
     RequeueRequest, SubmitReply, SubmitRequest,
 };
 use manes_engine::bodies::CallBody;
-use manes_engine::event::{EventContent, EventData, RECIPIENT, THREAD};
+use manes_engine::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
 use manes_format::ids::{ActivationId, PublicKey, hex, unhex};
 use manes_runtime::host::{ApprovalAnswer, Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
@@ -56,10 +56,14 @@ pub(crate) async fn submit(
         content: EventContent {
             content_type: request.content_type,
             data: EventData::Text(request.data),
-            extensions: [(RECIPIENT, request.to), (THREAD, request.thread)]
-                .into_iter()
-                .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-                .collect(),
+            extensions: [
+                (RECIPIENT, request.to),
+                (THREAD, request.thread),
+                (USER, request.user),
+            ]
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), value?)))
+            .collect(),
         },
     };
     let receipt = host.submit(submission).await?;
@@ -98,6 +102,16 @@ pub(crate) async fn requeue(
     let activation = activation(&state, id).await?;
     let receipt = state.host.requeue(activation, &principal).await?;
     finish(&state, &receipt, wait_ms).await
+}
+
+pub(crate) async fn dismiss(
+    State(state): State<HostState>,
+    Extension(Principal(principal)): Extension<Principal>,
+    Path(id): Path<String>,
+) -> Result<StatusCode, RouteError> {
+    let activation = activation(&state, id).await?;
+    state.host.dismiss(activation, &principal).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 pub(crate) async fn decide(
@@ -278,11 +292,12 @@ async fn outcome(
     // The last attempt still names its next step after a person has given up or cancelled it.
     if end != WaitEnd::Ended {
         waiting.extend(waiting::answers(&flow));
+        waiting.extend(waiting::budgets(&flow));
         waiting.extend(waiting::retries(&flow));
     }
     Ok(FlowOutcome {
         ended: end == WaitEnd::Ended,
-        needs_answer: end == WaitEnd::NeedsAnswer,
+        needs_answer: end == WaitEnd::NeedsAnswer && waiting::budgets(&flow).next().is_none(),
         waiting,
         flow,
     })

@@ -6,10 +6,10 @@ use crate::json::{Json, Query};
 use crate::state::LedgerState;
 use axum::extract::{Path, State};
 use manes_api::{ErrorCode, FlowQuery, FlowSummary, FlowView, FlowsQuery};
-use manes_ledger::LedgerError;
-use manes_ledger::records::Records;
+use manes_memory::User;
 use manes_policy::topic::{Pattern, Topic};
-use manes_runtime::query;
+use manes_runtime::host::check_name;
+use manes_runtime::query::{self, FlowSelection};
 
 /// Number of flows in a list, if the request does not say it.
 const LAST: usize = 100;
@@ -42,7 +42,28 @@ pub(crate) async fn list(
         return Err(RouteError::new(ErrorCode::Malformed, message));
     }
     let text = query.text.as_deref().map(str::to_lowercase);
-    let before = query.before.unwrap_or(u64::MAX);
+    let mut tags = None;
+    if query.user.is_some() || query.thread.is_some() {
+        query.user.as_deref().map_or(Ok(()), check_name)?;
+        let name = query.user.unwrap_or_default();
+        let user = match &state.memory {
+            Some(memory) => memory.entries().await?.user(&name)?,
+            None => User::find(&state.ledger, &name)?,
+        };
+        tags = Some(FlowSelection::tags_of(
+            &name,
+            user.as_ref(),
+            query.thread.as_deref(),
+        ));
+    }
+    let selection = FlowSelection {
+        searched_max: tags.is_none().then_some(SEARCHED_MAX),
+        tags,
+        status: query.status,
+        since_ns: query.since_ns,
+        before: query.before,
+        last: Some(last),
+    };
     let matches = move |flow: &FlowSummary| {
         let has_text = |text: &String| {
             let data = flow.data.as_deref().unwrap_or_default();
@@ -53,40 +74,15 @@ pub(crate) async fn list(
             let topic = flow.topic.parse::<Topic>();
             topic.is_ok_and(|topic| pattern.matches(&topic))
         };
-        query
-            .status
-            .as_ref()
-            .is_none_or(|status| *status == flow.status)
-            && topic.as_ref().is_none_or(on_topic)
+        topic.as_ref().is_none_or(on_topic)
             && query
                 .denied
                 .is_none_or(|denied| denied == (flow.denied > 0))
             && text.as_ref().is_none_or(has_text)
     };
     state
-        .run(move |ledger| Ok(Json(newest(ledger, last, before, matches)?)))
+        .run(move |ledger| Ok(Json(query::select(ledger, &selection, matches)?)))
         .await
-}
-
-/// The newest matching flows, in the order of the ledger. Looks at more and more of the newest
-/// flows until enough of them match.
-fn newest(
-    records: &impl Records,
-    last: usize,
-    before: u64,
-    matches: impl Fn(&FlowSummary) -> bool,
-) -> Result<Vec<FlowSummary>, LedgerError> {
-    let mut searched = last;
-    loop {
-        let mut flows = query::last_flows(records, searched, before)?;
-        let is_all = flows.len() < searched || searched >= SEARCHED_MAX;
-        flows.retain(&matches);
-        if is_all || flows.len() >= last {
-            flows.drain(..flows.len().saturating_sub(last));
-            return Ok(flows);
-        }
-        searched = searched.saturating_mul(4).min(SEARCHED_MAX);
-    }
 }
 
 pub(crate) async fn show(

@@ -77,10 +77,18 @@ pub(crate) async fn compact(
         from,
     };
     let folders = state.folders.clone();
+    let memory = state.memory.clone().unwrap_or_else(|| {
+        let file = state
+            .ledger
+            .derived()
+            .and_then(|derived| derived.foreign_file(manes_memory::FILE));
+        manes_memory::Memory::new(state.ledger.clone(), file).into()
+    });
     let runtime = Handle::current();
     let erase = move |ledger: &_| {
         let mut step = runtime.block_on(compaction::compact(ledger, &compaction))?;
         if step.next.is_none() && !dry_run {
+            runtime.block_on(memory.scrub())?;
             step.bytes += remove_unnamed_blobs(&folders.ledger)?;
         }
         Ok(Json(step))

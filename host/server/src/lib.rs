@@ -32,6 +32,7 @@ mod select;
 pub mod socket;
 mod state;
 mod stream;
+mod users;
 pub mod verification;
 mod waiting;
 

@@ -5,7 +5,7 @@ use crate::principal;
 use crate::state::{HostState, LedgerFolders, LedgerState};
 use crate::{
     dashboard, deployments, events, flow_stream, flows, host, keys, ledger, letters, memory,
-    model_text, quality, records, replay, stream,
+    model_text, quality, records, replay, stream, users,
 };
 use axum::Router;
 use axum::handler::Handler;
@@ -77,6 +77,7 @@ fn host_routes() -> Vec<Route<HostState>> {
         post("/v1/flows/{flow}/policy", replay::policy),
         get("/v1/flows/{flow}/grants", replay::suggest),
         post("/v1/dead-letters/{activation}/requeue", events::requeue),
+        post("/v1/dead-letters/{activation}/dismiss", events::dismiss),
         post("/v1/decisions/{activation}", events::decide),
         post("/v1/forks/{activation}", events::fork),
         post("/v1/flows/{flow}/score", quality::score),
@@ -84,6 +85,7 @@ fn host_routes() -> Vec<Route<HostState>> {
         post("/v1/baselines/{agent}", quality::set_baseline),
         get("/v1/memory", memory::list),
         post("/v1/memory", memory::change),
+        post("/v1/forget", users::forget),
     ]
 }
 
@@ -119,7 +121,10 @@ fn finished(router: Router) -> Router {
 /// The complete API of a host. Each listener adds a layer that authenticates its clients: see
 /// [`crate::Principal`].
 pub fn host_api(host: Arc<Host>, folders: LedgerFolders) -> Router {
-    let ledger = LedgerState::new(host.ledger().clone(), folders);
+    let ledger = LedgerState {
+        memory: Some(host.memory().clone()),
+        ..LedgerState::new(host.ledger().clone(), folders)
+    };
     let ledger_router = router(ledger_routes(), ledger.clone());
     let host_router = router(host_routes(), HostState { host, ledger });
     finished(ledger_router.merge(host_router))

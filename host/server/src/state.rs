@@ -3,6 +3,7 @@
 use crate::error::RouteError;
 use manes_api::ErrorCode;
 use manes_ledger::Ledger;
+use manes_memory::Memory;
 use manes_runtime::host::Host;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub(crate) struct LedgerState {
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) folders: Arc<LedgerFolders>,
     pub(crate) proofs: ProofThread,
+    /// The memory of the host, if one runs.
+    pub(crate) memory: Option<Arc<Memory>>,
 }
 
 impl LedgerState {
@@ -37,6 +40,7 @@ impl LedgerState {
             ledger,
             folders: Arc::new(folders),
             proofs: ProofThread::default(),
+            memory: None,
         }
     }
 

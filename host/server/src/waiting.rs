@@ -78,6 +78,17 @@ pub(crate) fn answers(flow: &FlowView) -> impl Iterator<Item = String> {
     })
 }
 
+/// The activations of a flow that have an approval and wait for a budget, with the reason.
+pub(crate) fn budgets(flow: &FlowView) -> impl Iterator<Item = String> {
+    last_attempts(flow).filter_map(|a| {
+        let at = a.again_at.as_ref().filter(|_| a.status == "waiting")?;
+        Some(format!(
+            "{} keeps its approval and tries again at {at}, because {}",
+            a.agent, a.message
+        ))
+    })
+}
+
 /// The activations of a flow that wait for a retry, with the reason.
 pub(crate) fn retries(flow: &FlowView) -> impl Iterator<Item = String> {
     let retried = last_attempts(flow).filter(|a| a.next_step == "retry");

@@ -35,7 +35,7 @@ impl FromStr for Test {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
         let conditions: Conditions = text.parse().map_err(|error| format!("{error}"))?;
-        match conditions.need_evidence() {
+        match conditions.need_sources() {
             true => Err(format!(
                 "`{text}`: a step cannot use `from` or `ask`; compare values"
             )),

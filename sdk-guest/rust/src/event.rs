@@ -35,6 +35,18 @@ impl Input for Event {
 }
 
 impl Event {
+    /// The name of the user for whom the flow runs. Agents cannot change it.
+    #[must_use]
+    pub fn user(&self) -> Option<&str> {
+        self.extension("manesuser")
+    }
+
+    /// The name of the event's thread.
+    #[must_use]
+    pub fn thread(&self) -> Option<&str> {
+        self.extension("partitionkey")
+    }
+
     /// Returns the bytes of the payload, for text and for binary payloads.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {

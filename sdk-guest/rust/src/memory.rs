@@ -1,6 +1,7 @@
 //! The memory of the agent. It outlives attempts, flows and the host.
 //!
 //! The line `memory = ["agent/*"]` in the agent's section grants its own keys, `flow/*` the keys of the current flow,
+//! `user/*` and `thread/*` those of the event's user and thread,
 //! and `shared/NAME/*` keys of all agents. Changes become visible together with the emitted events. If the attempt
 //! fails, it has changed nothing.
 //!
@@ -98,6 +99,38 @@ pub fn scan(prefix: &str) -> Result<Vec<Entry>, Error> {
 /// See [`Error`].
 pub fn search(prefix: &str, words: &str, limit: u32) -> Result<Vec<Hit>, Error> {
     host::search(prefix, words, limit)
+}
+
+/// Adds to a counter. A missing entry counts as 0. Attempts that add at the same time all count, and none of them is repeated.
+///
+/// # Errors
+/// [`Error::Invalid`] if the value of the entry is not a whole number.
+pub fn add(key: &str, amount: i64) -> Result<(), Error> {
+    host::add(key, amount)
+}
+
+/// Adds a text to the set `prefix`, which ends with a slash.
+///
+/// # Errors
+/// See [`Error`].
+pub fn add_member(prefix: &str, member: &str) -> Result<(), Error> {
+    host::add_member(prefix, member)
+}
+
+/// Removes a text from a set. If another attempt adds it before this one ends, it stays.
+///
+/// # Errors
+/// See [`Error`].
+pub fn remove_member(prefix: &str, member: &str) -> Result<(), Error> {
+    host::remove_member(prefix, member).map(drop)
+}
+
+/// Returns the members of a set.
+///
+/// # Errors
+/// See [`Error`].
+pub fn members(prefix: &str) -> Result<Vec<String>, Error> {
+    scan(prefix)?.iter().map(Entry::json).collect()
 }
 
 fn json(value: &impl Serialize) -> Result<String, Error> {

@@ -39,6 +39,7 @@ mod shared;
 mod tasks;
 mod telemetry;
 mod upgrade;
+mod users;
 mod verifiers;
 mod waiting;
 mod workers;

@@ -9,6 +9,7 @@
 
 mod decisions;
 mod disks;
+mod forget;
 mod memory;
 mod overlap;
 mod payments;

@@ -13,7 +13,7 @@ GENESIS, KEY, DEPLOYMENT, EVENT, START, INTENT, OUTCOME, END, UNROUTED, CONFLICT
 KIND_NAMES = (
     "genesis", "key", "deployment", "event", "start", "intent", "outcome", "end", "unrouted", "conflict",
     "resumed", "requeue", "cancel", "pause", "unpause", "restore", "answer", "erasure",
-    "lead", "question", "fork", "memory", "wait",
+    "lead", "question", "fork", "memory", "wait", "user", "forget", "forgotten", "dismiss",
 )
 RESTORE, ERASURE = KIND_NAMES.index("restore"), KIND_NAMES.index("erasure")
 ANSWER, QUESTION = KIND_NAMES.index("answer"), KIND_NAMES.index("question")
@@ -91,6 +91,7 @@ FIELDS = {
     41: ("task", _bytes(32)),
     42: ("thread", _bytes(16)),
     43: ("started", _uint),
+    44: ("user", _bytes(16)),
 }
 
 

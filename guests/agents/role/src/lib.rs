@@ -2,11 +2,14 @@
 //!
 //! `manes` contains this component. After a change, `just components` writes it again.
 
+mod history;
 mod recall;
 
+use history::History;
 use manes_sdk::models::Conversation;
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, tools};
+use recall::{Episode, Recall};
 use serde_json::Value;
 use std::fmt::Write as _;
 
@@ -53,10 +56,15 @@ impl Agent for Role {
 
     fn handle(event: Event, _: &Event) -> Handled {
         let setting = |name| context::config(name).unwrap_or_default();
-        let remembers = context::config("memory").is_some();
         let mut instructions = setting("prompt");
-        if remembers {
-            instructions += &recall::remembered()?;
+        if let Some(user) = event.user() {
+            instructions = instructions.replace("{user}", &Value::from(user).to_string());
+        }
+        let history = History::of(&event);
+        let turns = history.as_ref().map(History::turns).unwrap_or_default();
+        let recall = Recall::of(&event);
+        if let Some(recall) = &recall {
+            instructions += &recall.remembered(&turns)?;
         }
         let mut conversation = Conversation::new(&instructions)
             .with_model(&setting("model"))
@@ -75,13 +83,19 @@ impl Agent for Role {
             };
             conversation = conversation.with_example(&text_of(event), &answer);
         }
+        for Episode { question, answer } in &turns {
+            conversation = conversation.with_example(question, answer);
+        }
         let mut question = question(&event)?;
         if context::config("topics").is_some() {
             question = format!("# topic\n\n{}\n\n{question}", event.topic);
         }
         let answer = conversation.answer(&question)?;
-        if remembers {
-            recall::remember(&setting("model"), &question, &answer)?;
+        if let Some(history) = history {
+            history.add(&question, &answer);
+        }
+        if let Some(recall) = recall {
+            recall.remember(&setting("model"), &question, &answer)?;
         }
         let topic = format!("{}.done", event.topic);
         Ok(vec![match schema {

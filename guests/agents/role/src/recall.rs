@@ -6,10 +6,6 @@ use manes_sdk::memory;
 use manes_sdk::models::Conversation;
 use manes_sdk::prelude::*;
 
-/// Keys of the questions and answers.
-const EPISODES: &str = "agent/episodes/";
-/// Key of the summary.
-const SUMMARY: &str = "agent/summary";
 /// Number of episodes at which the older ones become a part of the summary.
 const EPISODES_MAX: usize = 50;
 /// Number of episodes that stay.
@@ -24,18 +20,32 @@ const TEXT_BYTES_MAX: usize = 3_000;
 const EPISODES_BYTES_MAX: usize = 12_000;
 
 /// A question and its answer.
-#[derive(Serialize, Deserialize)]
-struct Episode {
-    question: String,
-    answer: String,
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Episode {
+    pub(crate) question: String,
+    pub(crate) answer: String,
+}
+
+impl Episode {
+    /// An episode whose two texts have at most `bytes` each.
+    pub(crate) fn shortened(question: &str, answer: &str, bytes: usize) -> Self {
+        Self {
+            question: within(question, bytes),
+            answer: within(answer, bytes),
+        }
+    }
+}
+
+fn shortened(text: &str) -> String {
+    within(text, TEXT_BYTES_MAX)
 }
 
 /// The beginning and the end of a long text.
-fn shortened(text: &str) -> String {
-    if text.len() <= TEXT_BYTES_MAX {
+fn within(text: &str, bytes: usize) -> String {
+    if text.len() <= bytes {
         return text.to_owned();
     }
-    let half = TEXT_BYTES_MAX / 2 - 4;
+    let half = (bytes / 2).saturating_sub(4);
     let begin = text.get(..text.floor_char_boundary(half));
     let end = text.get(text.ceil_char_boundary(text.len() - half)..);
     format!(
@@ -63,55 +73,84 @@ fn texts<'a>(entries: impl Iterator<Item = &'a memory::Entry>) -> Vec<String> {
     entries.map(text).take_while(fits).collect()
 }
 
-fn summary() -> Result<(String, u64), memory::Error> {
-    let Some(entry) = memory::get(SUMMARY)? else {
-        return Ok((String::new(), 0));
-    };
-    let text: String = entry.json().unwrap_or_else(|_| entry.value.clone());
-    Ok((shortened(&text), entry.version))
+/// The keys of a role's memory: for one user, or for all events without a user.
+pub(crate) struct Recall {
+    episodes: String,
+    summary: String,
 }
 
-/// The part of the instructions with the memory.
-pub(crate) fn remembered() -> Result<String, Failure> {
-    let episodes = memory::scan(EPISODES)?;
-    let (summary, _) = summary()?;
-    let text: String = texts(episodes.iter().rev().take(SHOWN))
-        .into_iter()
-        .rev()
-        .collect();
-    Ok(match summary.is_empty() && text.is_empty() {
-        true => String::new(),
-        false => format!("\n\n# You remember\n\n{summary}\n\n{text}"),
-    })
-}
+impl Recall {
+    /// `None` for a role without a memory.
+    pub(crate) fn of(event: &Event) -> Option<Self> {
+        context::config("memory")?;
+        let prefix = match event.user() {
+            Some(_) => format!("user/roles/{}", context::config("name")?),
+            None => "agent".to_owned(),
+        };
+        Some(Self {
+            episodes: format!("{prefix}/episodes/"),
+            summary: format!("{prefix}/summary"),
+        })
+    }
 
-/// Adds a question with its answer. If there are many, the model writes a summary of the older ones.
-pub(crate) fn remember(model: &str, question: &str, answer: &str) -> Result<(), Failure> {
-    let episode = Episode {
-        question: shortened(question),
-        answer: shortened(answer),
-    };
-    memory::append(EPISODES, &episode)?;
-    let episodes = memory::scan(EPISODES)?;
-    if episodes.len() < EPISODES_MAX {
-        return Ok(());
+    fn summary(&self) -> Result<(String, u64), memory::Error> {
+        let Some(entry) = memory::get(&self.summary)? else {
+            return Ok((String::new(), 0));
+        };
+        let text: String = entry.json().unwrap_or_else(|_| entry.value.clone());
+        Ok((shortened(&text), entry.version))
     }
-    let (before, version) = summary()?;
-    let old = episodes.get(..episodes.len() - KEPT).unwrap_or_default();
-    let (text, covered) = summarise(model, before, old);
-    // Another attempt may have been faster. The change itself expects no version, because a conflict would repeat an
-    // attempt that has already answered.
-    if summary()?.1 != version {
-        return Ok(());
+
+    /// The part of the instructions with the memory. The model gets `turns` as messages, so they are left out.
+    pub(crate) fn remembered(&self, turns: &[Episode]) -> Result<String, Failure> {
+        let episodes = memory::scan(&self.episodes)?;
+        let (summary, _) = self.summary()?;
+        let turns: Vec<Episode> = turns
+            .iter()
+            .map(|turn| Episode::shortened(&turn.question, &turn.answer, TEXT_BYTES_MAX))
+            .collect();
+        let is_new =
+            |entry: &&memory::Entry| !entry.json().is_ok_and(|episode| turns.contains(&episode));
+        let text: String = texts(episodes.iter().rev().filter(is_new).take(SHOWN))
+            .into_iter()
+            .rev()
+            .collect();
+        Ok(match summary.is_empty() && text.is_empty() {
+            true => String::new(),
+            false => format!("\n\n# You remember\n\n{summary}\n\n{text}"),
+        })
     }
-    if covered > 0 {
-        memory::put(SUMMARY, &text, None)?;
+
+    /// Adds a question with its answer. If there are many, the model writes a summary of the older ones.
+    pub(crate) fn remember(
+        &self,
+        model: &str,
+        question: &str,
+        answer: &str,
+    ) -> Result<(), Failure> {
+        let episode = Episode::shortened(question, answer, TEXT_BYTES_MAX);
+        memory::append(&self.episodes, &episode)?;
+        let episodes = memory::scan(&self.episodes)?;
+        if episodes.len() < EPISODES_MAX {
+            return Ok(());
+        }
+        let (before, version) = self.summary()?;
+        let old = episodes.get(..episodes.len() - KEPT).unwrap_or_default();
+        let (text, covered) = summarise(model, before, old);
+        // Another attempt may have been faster. The change itself expects no version, because a conflict would repeat an
+        // attempt that has already answered.
+        if self.summary()?.1 != version {
+            return Ok(());
+        }
+        if covered > 0 {
+            memory::put(&self.summary, &text, None)?;
+        }
+        let surplus = episodes.len().saturating_sub(KEPT_WITHOUT_SUMMARY);
+        for entry in episodes.iter().take(covered.max(surplus)) {
+            memory::remove(&entry.key, None)?;
+        }
+        Ok(())
     }
-    let surplus = episodes.len().saturating_sub(KEPT_WITHOUT_SUMMARY);
-    for entry in episodes.iter().take(covered.max(surplus)) {
-        memory::remove(&entry.key, None)?;
-    }
-    Ok(())
 }
 
 /// Adds episodes to a summary, as many at a time as fit. Returns the summary, and the number of episodes in it.

@@ -74,6 +74,9 @@ pub(crate) struct EventArgs {
     /// The only agent that handles the event [default: all subscribers of the topic]
     #[arg(long, value_name = "AGENT")]
     pub(crate) to: Option<String>,
+    /// The user for whom the flow runs. Each user has their own memory, threads and budgets
+    #[arg(long, value_name = "NAME")]
+    pub(crate) user: Option<String>,
     /// The thread of the event, such as the id of a conversation. An agent handles the events of a thread one at a time, in order
     #[arg(long, value_name = "NAME")]
     pub(crate) thread: Option<String>,
@@ -249,6 +252,18 @@ pub(crate) struct ExportArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct FlowsArgs {
+    /// Only the flows of this user
+    #[arg(long, value_name = "NAME")]
+    pub(crate) user: Option<String>,
+    /// Only the flows in this thread. The thread of a user needs --user too
+    #[arg(long, value_name = "NAME")]
+    pub(crate) thread: Option<String>,
+    /// Only flows with this status
+    #[arg(long, value_parser = ["done", "failed", "open"])]
+    pub(crate) status: Option<String>,
+    /// Only flows that began within this time, as in 2h, or since this date or time in UTC, as in 2026-11-21
+    #[arg(long, value_name = "TIME")]
+    pub(crate) since: Option<String>,
     /// Only the newest N flows
     #[arg(long, value_name = "N")]
     pub(crate) last: Option<usize>,
@@ -449,6 +464,9 @@ pub(crate) struct ExplainArgs {
     /// Data of the event that started the flow, for rules with `from event`
     #[arg(long, value_name = "TEXT")]
     pub(crate) event: Option<String>,
+    /// The user of the flow, for rules with `= user`
+    #[arg(long, value_name = "NAME")]
+    pub(crate) user: Option<String>,
     /// Topic of the event that started the flow, for rules in `[flow."TOPIC"]`
     #[arg(long, value_name = "TOPIC")]
     pub(crate) topic: Option<String>,

@@ -117,3 +117,21 @@ pub(crate) struct AgentArgs {
     /// Name of the agent
     pub(crate) agent: String,
 }
+
+#[derive(Debug, Args)]
+pub(crate) struct DismissArgs {
+    /// Id of the activation, as `manes dead` prints it; the first digits are enough
+    pub(crate) id: String,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ForgetArgs {
+    /// Name of the user, exactly as in their events
+    pub(crate) user: String,
+    /// Do not ask
+    #[arg(long)]
+    pub(crate) yes: bool,
+    /// Only print what would be erased
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}

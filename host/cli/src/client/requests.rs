@@ -9,9 +9,10 @@ use http::{Method, Request, Response, StatusCode};
 use http_body_util::BodyExt as _;
 use manes_api::{
     ApiError, ApplyReply, BehaviorView, ChangeMemoryRequest, CompactRequest, CompactionStep,
-    DashboardLink, DecisionRequest, DeploymentsView, DriftReply, ForkRequest, KeyReply,
-    KeySignature, LoadReply, LoadRequest, RecordView, RecordsQuery, RequeueRequest, RotateRequest,
-    ScoreRequest, SubmitReply, SubmitRequest, TextChunk, UnloadQuery, UnloadReply,
+    DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary, FlowsQuery,
+    ForgetReply, ForgetRequest, ForkRequest, KeyReply, KeySignature, LoadReply, LoadRequest,
+    RecordView, RecordsQuery, RequeueRequest, RotateRequest, ScoreRequest, SubmitReply,
+    SubmitRequest, TextChunk, UnloadQuery, UnloadReply,
 };
 use manes_format::ids::{ActivationId, FlowId, PublicKey};
 use manes_server::Body;
@@ -33,6 +34,22 @@ impl HostClient {
     ) -> anyhow::Result<SubmitReply> {
         let path = format!("/v1/dead-letters/{activation}/requeue");
         self.post(&path, request).await
+    }
+
+    /// Gives up a dead letter.
+    pub(crate) async fn dismiss(&self, activation: ActivationId) -> anyhow::Result<()> {
+        self.act(&format!("/v1/dead-letters/{activation}/dismiss"))
+            .await
+    }
+
+    /// Erases a user.
+    pub(crate) async fn forget(&self, request: &ForgetRequest) -> anyhow::Result<ForgetReply> {
+        self.post("/v1/forget", request).await
+    }
+
+    /// Lists the newest flows that match.
+    pub(crate) async fn flows(&self, query: &FlowsQuery) -> anyhow::Result<Vec<FlowSummary>> {
+        self.get(&with_query("/v1/flows", query)?).await
     }
 
     /// Runs an attempt again from one of its calls.

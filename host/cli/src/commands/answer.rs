@@ -79,7 +79,7 @@ fn request(
 }
 
 /// The arguments of a call with some changes.
-fn changed(question: &QuestionView, change: &str) -> anyhow::Result<String> {
+pub(super) fn changed(question: &QuestionView, change: &str) -> anyhow::Result<String> {
     let invalid = || usage("--change needs a JSON object, as in '{\"amount\":900}'");
     let change: Json = serde_json::from_str(change).map_err(|_| invalid())?;
     let mut arguments = question.arguments.clone();
@@ -155,6 +155,9 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
         print_line!("denied before: {why}");
     }
     print_line!("event       {}", render::plain(&letter.topic));
+    if let Some(user) = &letter.user {
+        print_line!("user        {}", render::plain(user));
+    }
     print_line!("flow        {}", letter.flow);
     print_line!("rule        {}", render::plain(&question.rule));
     if let Some(groups) = question.people.as_object() {

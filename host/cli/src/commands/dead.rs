@@ -1,6 +1,7 @@
-//! `manes dead`: dead letters. `manes answer` shares the lists.
+//! `manes dead` and `manes dismiss`: dead letters. `manes answer` shares the lists.
 
-use crate::args::{DeadArgs, Global};
+use crate::args::{DeadArgs, DismissArgs, Global};
+use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, render};
@@ -17,6 +18,21 @@ pub(crate) fn dead(global: &Global, args: &DeadArgs) -> anyhow::Result<CommandEx
     )
 }
 
+/// Gives up a dead letter.
+pub(crate) async fn dismiss(global: &Global, args: &DismissArgs) -> anyhow::Result<CommandExit> {
+    let activation =
+        find_letter(&query::dead(&context::reader(global)?)?, &args.id, &DEAD)?.activation;
+    let host = HostClient::open_idle(global).await?;
+    let dismissed = host.dismiss(activation).await;
+    host.close().await?;
+    dismissed?;
+    match global.json {
+        true => print_line!("{}", serde_json::json!({ "dismissed": activation })),
+        false => print_line!("dead letter {} dismissed", activation.short()),
+    }
+    Ok(CommandExit::Done)
+}
+
 /// A kind of list, with its texts.
 pub(crate) struct LetterList {
     pub(super) what: &'static str,
@@ -28,7 +44,7 @@ pub(crate) struct LetterList {
 pub(crate) const DEAD: LetterList = LetterList {
     what: "dead letter",
     command: "manes dead",
-    next: "`manes dead ID` shows one, `manes requeue ID` runs it again from the start",
+    next: "`manes dead ID` shows one, `manes requeue ID` runs it again from the start, `manes dismiss ID` gives it up",
 };
 
 pub(super) fn list_or_show(
@@ -110,6 +126,9 @@ pub(super) fn show(letter: &DeadLetter) {
     print_line!("activation  {}", style.name(&letter.activation.to_string()));
     print_line!("agent       {}", letter.agent);
     print_line!("event       {}", letter.topic);
+    if let Some(user) = &letter.user {
+        print_line!("user        {}", render::plain(user));
+    }
     print_line!("flow        {}", letter.flow);
     print_line!(
         "stopped     {} after {}",

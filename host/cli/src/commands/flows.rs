@@ -1,19 +1,45 @@
 //! `manes flows`: all flows, one per line.
 
 use crate::args::{FlowsArgs, Global};
-use crate::exit::CommandExit;
+use crate::client::HostClient;
+use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, render};
+use manes_api::FlowsQuery;
 use manes_format::ids::FlowId;
-use manes_runtime::query::{self, FlowSummary};
+use manes_memory::User;
+use manes_runtime::host::check_name;
+use manes_runtime::query::{self, FlowSelection, FlowSummary};
+use manes_system::System;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, UNIX_EPOCH};
 
 /// Lists the flows, oldest first.
-pub(crate) fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<CommandExit> {
-    let reader = context::reader(global)?;
-    let shown = match args.last {
-        Some(last) => query::last_flows(&reader, last, u64::MAX)?,
-        None => query::flows(&reader)?,
+pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<CommandExit> {
+    args.user
+        .as_deref()
+        .map_or(Ok(()), check_name)
+        .map_err(|error| usage(error.to_string()))?;
+    let filter = FlowsQuery {
+        user: args.user.clone(),
+        thread: args.thread.clone(),
+        status: args.status.clone(),
+        since_ns: args.since.as_deref().map(since_ns).transpose()?,
+        ..FlowsQuery::default()
+    };
+    let is_filtered = filter != FlowsQuery::default();
+    let shown = match is_filtered || args.last.is_some() {
+        true => {
+            find(
+                global,
+                FlowsQuery {
+                    last: args.last,
+                    ..filter
+                },
+            )
+            .await?
+        }
+        false => query::flows(&context::reader(global)?)?,
     };
     if global.json {
         print_line!("{}", serde_json::to_string(&shown)?);
@@ -27,6 +53,10 @@ pub(crate) fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<Command
             render::count(flow.events, "event"),
             render::count(flow.activations, "activation")
         );
+        let audience = render::audience(flow.user.as_deref(), flow.thread.as_deref());
+        let audience = audience
+            .map(|names| format!("  {names}"))
+            .unwrap_or_default();
         let cells = vec![
             match flow.forked_from {
                 Some(_) => format!("└ {}", style.name(&flow.flow.short())),
@@ -37,16 +67,84 @@ pub(crate) fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<Command
         ];
         (
             cells,
-            format!("{}  {}", style.dim(&flow.time), style.dim(&numbers)),
+            format!(
+                "{}  {}{audience}",
+                style.dim(&flow.time),
+                style.dim(&numbers)
+            ),
         )
     };
     for line in render::table("  ", [8, 6, 0], shown.iter().map(row)) {
         print_line!("{line}");
     }
     if shown.is_empty() && args.last != Some(0) {
-        print_note!("no flows yet; begin one with `manes run TOPIC DATA`");
+        match (&args.user, &args.thread) {
+            (None, Some(_)) => {
+                print_note!("no flow matches; if the thread belongs to a user, add --user NAME")
+            }
+            _ if is_filtered => print_note!("no flow matches"),
+            _ => print_note!("no flows yet; begin one with `manes run TOPIC DATA`"),
+        }
     }
     Ok(CommandExit::Done)
+}
+
+/// Reads a duration before now, a date, or a time.
+fn since_ns(text: &str) -> anyhow::Result<u64> {
+    let now = Duration::from_nanos(System::real().clock.now_ns());
+    let ago = humantime::parse_duration(text)
+        .ok()
+        .map(|ago| now.saturating_sub(ago));
+    let at = |text: &str| {
+        humantime::parse_rfc3339_weak(text)
+            .ok()?
+            .duration_since(UNIX_EPOCH)
+            .ok()
+    };
+    let time = ago
+        .or_else(|| at(text))
+        .or_else(|| at(&format!("{text}T00:00:00Z")));
+    let time = time.ok_or_else(|| {
+        usage(format!(
+            "--since {text:?} is not a time; write it as 2h, 7d, 2026-11-21 or 2026-11-21T10:00:00Z"
+        ))
+    })?;
+    Ok(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
+}
+
+async fn find(global: &Global, query: FlowsQuery) -> anyhow::Result<Vec<FlowSummary>> {
+    let has_names = query.user.is_some() || query.thread.is_some();
+    // A running host has the index open. This process would first have to verify the latest blocks.
+    if has_names && let Some((host, _)) = HostClient::find_here(global).await? {
+        return ask(&host, query).await;
+    }
+    let reader = context::reader(global)?;
+    let name = query.user.unwrap_or_default();
+    let user = has_names.then(|| User::find(&reader, &name)).transpose()?;
+    let selection = FlowSelection {
+        tags: user
+            .map(|user| FlowSelection::tags_of(&name, user.as_ref(), query.thread.as_deref())),
+        status: query.status,
+        since_ns: query.since_ns,
+        last: query.last,
+        ..FlowSelection::default()
+    };
+    Ok(query::select(&reader, &selection, |_| true)?)
+}
+
+/// Asks a host for one page after the other.
+async fn ask(host: &HostClient, mut query: FlowsQuery) -> anyhow::Result<Vec<FlowSummary>> {
+    let wanted = query.last.unwrap_or(usize::MAX);
+    let mut flows = Vec::new();
+    loop {
+        query.last = Some(wanted.saturating_sub(flows.len()));
+        let page = host.flows(&query).await?;
+        let Some(oldest) = page.first() else {
+            return Ok(flows);
+        };
+        query.before = Some(oldest.record);
+        flows.splice(..0, page);
+    }
 }
 
 /// Moves each fork below its original flow, if both are listed.

@@ -105,6 +105,11 @@ pub(super) fn confirm(what: &str, writes: &[&CallView]) -> anyhow::Result<()> {
     for call in writes {
         print_note!("  {}", render::call(call, style));
     }
+    ask_to_continue()
+}
+
+/// Fails unless a person at the terminal agrees.
+pub(super) fn ask_to_continue() -> anyhow::Result<()> {
     if !(std::io::stdin().is_terminal() && std::io::stderr().is_terminal()) {
         return Err(usage("add --yes if this is intended"));
     }

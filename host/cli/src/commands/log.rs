@@ -214,7 +214,12 @@ fn detail(record: &RecordView) -> String {
             record.call.unwrap_or_default()
         ),
         "wait" => format!(
-            "waits for tasks in call {}",
+            "waits for {} in call {}",
+            if record.rule.is_some() {
+                "a budget"
+            } else {
+                "tasks"
+            },
             record.call.unwrap_or_default()
         ),
         "answer" => {

@@ -60,6 +60,7 @@ impl FlowTools {
             (Some(_), _) => arguments.to_string(),
         };
         let event = SubmitRequest {
+            user: None,
             thread: None,
             id: Some(random_id()?),
             topic: section.topic.as_str().to_owned(),

@@ -13,6 +13,7 @@ pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod flow;
 pub(crate) mod flows;
+pub(crate) mod forget;
 pub(crate) mod fork;
 pub(crate) mod grants;
 pub(crate) mod hosts;

@@ -210,6 +210,7 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         id,
         content_type,
         to,
+        user,
         thread,
     } = event;
     let data = data(argument.as_deref().unwrap_or("{}"))?;
@@ -218,6 +219,7 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         id: Some(id.map_or_else(random_id, Ok)?),
         topic,
         to,
+        user,
         thread,
         content_type,
         data,

@@ -51,7 +51,11 @@ impl CallApproval {
             && let Some((_, Value::String(text))) =
                 fields.iter_mut().find(|(name, _)| name == "text")
         {
-            *text = format!("A person has changed the arguments to {arguments}. {text}");
+            let note = format!("A person has changed the arguments to {arguments}. ");
+            // The stub of a recorded call has the note already.
+            if !text.starts_with(&note) {
+                text.insert_str(0, &note);
+            }
         }
     }
 }
@@ -85,6 +89,7 @@ impl CallPath {
         let answered = answered.filter(|answered| groups.is_subset(&answered.groups));
         let Some(GivenAnswer { status, answer, .. }) = answered else {
             let facts = &classification.facts;
+            self.check_user_budgets(call, facts, args)?;
             let arguments = match facts {
                 CallFacts::Tool { arguments, .. } | CallFacts::Capability { arguments, .. } => {
                     arguments.clone()

@@ -284,7 +284,8 @@ impl CallPath {
             .observe_outcome(&function.id, &args, outcome.as_ref());
         if let (Some(outcome), true) = (&outcome, may_change_memory) {
             let attempt = self.journal.subject();
-            attempt.observe_memory(self.number, &function.id, &args, outcome);
+            let is_stubbed = self.providers.has_stubbed(&function.id, self.number);
+            attempt.observe_memory(self.number, &function.id, &args, outcome, is_stubbed);
         }
         self.learn(classification, digest, outcome.as_ref());
         Ok(outcome)

@@ -17,6 +17,7 @@ mod refuse;
 mod repeat;
 mod run;
 mod started;
+mod users;
 mod wait;
 
 pub use call::CallPath;

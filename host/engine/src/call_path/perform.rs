@@ -81,7 +81,9 @@ impl CallPath {
                 .await?;
         }
         if !self.journal.is_replaying()
-            && let Err(refusal) = self.check_loop(&call, classification)
+            && let Err(refusal) = self
+                .check_loop(&call, classification)
+                .and_then(|()| self.check_own_memory(&call, &classification.facts))
         {
             return self.refuse(function, call, refusal).map(Begun::Answered);
         }
@@ -103,7 +105,12 @@ impl CallPath {
         };
         let (mut reservation, pass) = match admitted {
             Ok(admitted) => admitted,
-            Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
+            Err(refusal) => {
+                let refused = (&call, &classification.facts, &args[..]);
+                let refusal =
+                    Box::pin(self.keep_approval(refused, approval.is_some(), refusal)).await;
+                return self.refuse(function, call, refusal).map(Begun::Answered);
+            }
         };
         if is_write(classification) && !self.journal.is_replaying() {
             let checked = self.providers.check().await;

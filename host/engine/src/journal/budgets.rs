@@ -72,6 +72,7 @@ impl AttemptContext {
         Charge {
             flow: self.flow,
             activation: self.activation,
+            user: self.audience.user_id(),
             agent: self.agent.clone(),
             target: target.to_owned(),
             time_ns,

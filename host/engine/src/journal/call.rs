@@ -3,7 +3,7 @@
 use super::memory::MemoryChanges;
 use crate::abort::AbortReason;
 use crate::background::Background;
-use crate::event::EventThread;
+use crate::event::Audience;
 use crate::flow_events::FlowEvents;
 use crate::pictures::Pictures;
 use crate::scope::CallScope;
@@ -29,13 +29,16 @@ pub struct RootEvent {
     pub topic: String,
     /// The data as text.
     pub data: String,
+    pub user: Option<String>,
 }
 
 impl RootEvent {
     /// The evidence at the start of an attempt in this flow.
     #[must_use]
     pub fn evidence(&self) -> Evidence {
-        Evidence::new(&self.data).with_topic(&self.topic)
+        Evidence::new(&self.data)
+            .with_topic(&self.topic)
+            .with_user(self.user.clone())
     }
 }
 
@@ -63,8 +66,7 @@ pub struct AttemptContext {
     pub event: EventKey,
     /// The number of steps from the root event to the event.
     pub hops: u64,
-    /// The thread of the event.
-    pub thread: Option<EventThread>,
+    pub audience: Audience,
     /// The activation that the attempt belongs to.
     pub activation: ActivationId,
     /// The number of the attempt.

@@ -1,4 +1,4 @@
-//! The records with which an attempt starts tasks and waits for them.
+//! The records with which an attempt starts tasks, and waits for them or for a budget.
 
 use super::buffer::stored_bytes;
 use super::{Journal, LiveJournal};
@@ -34,6 +34,31 @@ impl Journal {
         wait: &TaskWait,
         until_ns: Option<u64>,
     ) -> Result<(), AbortReason> {
+        let body = WaitBody {
+            tasks: wait.tasks.clone(),
+            need: wait.need,
+        };
+        self.record_wait(call, until_ns, None, &body).await
+    }
+
+    /// Records that the attempt tries a call again at `until_ns`, because a budget has refused it for the reason `why`.
+    pub(crate) async fn wait_for_budget(
+        &self,
+        call: u64,
+        until_ns: u64,
+        why: String,
+    ) -> Result<(), AbortReason> {
+        self.record_wait(call, Some(until_ns), Some(why), &WaitBody::default())
+            .await
+    }
+
+    async fn record_wait(
+        &self,
+        call: u64,
+        until_ns: Option<u64>,
+        rule: Option<String>,
+        body: &WaitBody,
+    ) -> Result<(), AbortReason> {
         let subject = self.subject();
         let envelope = Envelope {
             cause: Some(self.start()),
@@ -44,12 +69,9 @@ impl Journal {
             attempt: Some(subject.attempt),
             call: Some(call),
             until_ns,
+            rule,
             critical: Some(true),
             ..Envelope::new(RecordKind::Wait, self.system().clock.now_ns())
-        };
-        let body = WaitBody {
-            tasks: wait.tasks.clone(),
-            need: wait.need,
         };
         self.park(envelope, body.encode())?;
         match self.append_in_background() {

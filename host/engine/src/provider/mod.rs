@@ -76,6 +76,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         None
     }
 
+    /// True if a stub of a test has answered the guest's call with this number.
+    fn has_stubbed(&self, _guest: &GuestContext, _call: u64) -> bool {
+        false
+    }
+
     /// Whether a grant of the capability refers to the event that started the flow.
     fn needs_evidence(&self) -> bool {
         false

@@ -217,6 +217,11 @@ impl ProviderSet {
         self.instance(name, call.agent_call()).await.ok()?.share()
     }
 
+    pub(crate) fn has_stubbed(&self, function: &FunctionId, call: u64) -> bool {
+        let capability = self.capabilities.get(&function.interface);
+        capability.is_some_and(|capability| capability.has_stubbed(&self.guest, call))
+    }
+
     /// Checks right before a write whether the attempt can still succeed.
     ///
     /// # Errors

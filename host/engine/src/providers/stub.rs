@@ -97,6 +97,10 @@ impl ProviderFactory for StubbedProvider {
         self.real.as_ref()?.gate(args)
     }
 
+    fn has_stubbed(&self, guest: &GuestContext, call: u64) -> bool {
+        self.script.has_answered(guest.journal.subject(), call)
+    }
+
     fn identity(&self) -> ProviderIdentity {
         self.real.as_ref().map_or_else(
             || ProviderIdentity::native(NONE, ""),

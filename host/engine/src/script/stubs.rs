@@ -196,6 +196,11 @@ impl StubScript {
         }
     }
 
+    pub(crate) fn has_answered(&self, subject: &AttemptContext, call: u64) -> bool {
+        let call = Some((subject.activation, subject.attempt, call));
+        self.state().lines.iter().any(|(.., used)| *used == call)
+    }
+
     /// Lists unused stubs. Stubs for time, randomness and environment are left out, because a run
     /// need not call these functions.
     #[must_use]

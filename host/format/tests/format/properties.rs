@@ -315,6 +315,7 @@ prop_compose! {
             tokens: number(15), cost: number(16),
             arguments: digests[7].map(Digest), until_ns: number(17), origin: flow.map(FlowId),
             task: digests[8].map(EventKey), thread: flow.map(manes_format::ids::ThreadId), started: number(16),
+            user: flow.map(manes_format::ids::UserId),
         }
     }
 }

@@ -1,12 +1,13 @@
 //! The index of one segment while it grows. It is in memory and needs no tables for lookups.
 
+use super::tag::{Tag, TagKey};
 use super::{BlockLocation, LocatedBlock};
 use crate::api::{FlowRecords, RecordQuery};
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, Envelope, RecordKind};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 
 /// Consecutive records.
@@ -46,6 +47,8 @@ pub(super) struct GrowingIndex {
     pub(super) letters: Vec<u64>,
     /// Changes of the memory.
     pub(super) memory: Vec<u64>,
+    /// The records that have a tag.
+    pub(super) tagged: BTreeSet<(TagKey, u64)>,
 }
 
 /// The first eight bytes of an id. They are enough to find it, and few other ids share them.
@@ -63,7 +66,11 @@ fn is_letter(envelope: &Envelope) -> bool {
             .is_some_and(|state| state.waits_for_people() || state == ActivationState::DeadLetter),
         kind => matches!(
             kind,
-            RecordKind::Requeue | RecordKind::Question | RecordKind::Answer | RecordKind::Cancel
+            RecordKind::Requeue
+                | RecordKind::Question
+                | RecordKind::Answer
+                | RecordKind::Cancel
+                | RecordKind::Dismiss
         ),
     }
 }
@@ -125,12 +132,16 @@ impl GrowingIndex {
             (RecordKind::End, Some(activation), _) => drop(running.remove(&activation)),
             (RecordKind::Event, ..) if envelope.cause.is_none() => self.roots.push(index),
             (RecordKind::Deployment, ..) => self.deployments.push(index),
-            (RecordKind::Memory, ..) => self.memory.push(index),
+            (RecordKind::Memory | RecordKind::User | RecordKind::Forget, ..) => {
+                self.memory.push(index)
+            }
             _ => {}
         }
         if is_letter(envelope) {
             self.letters.push(index);
         }
+        self.tagged
+            .extend(Tag::of(envelope).map(|tag| (tag.key(), index)));
         let Some(flow) = flow else { return };
         let runs = self.flows.entry(flow).or_default();
         match runs.last_mut() {
@@ -209,6 +220,10 @@ impl GrowingIndex {
             RecordQuery::Deployments => self.deployments.clone(),
             RecordQuery::DeadLetters => self.letters.clone(),
             RecordQuery::Memory => self.memory.clone(),
+            RecordQuery::Tagged(tag) => {
+                let tagged = self.tagged.range((tag.key(), 0)..(tag.key(), u64::MAX));
+                tagged.map(|(_, index)| *index).collect()
+            }
             RecordQuery::Flow(flow) => self
                 .flows
                 .get(flow)

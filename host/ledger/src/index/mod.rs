@@ -10,6 +10,9 @@
 
 mod growing;
 mod segment;
+mod tag;
+
+pub use tag::Tag;
 
 use crate::api::{FlowRecords, RecordQuery};
 use crate::decoded::DecodedBlock;
@@ -179,6 +182,12 @@ impl LedgerIndex {
             .filter(|part| part.may_have(about))
             .cloned();
         (closed.collect(), self.last.part.about(about))
+    }
+
+    /// The indexes of the records in each segment.
+    pub(super) fn segments(&self) -> Vec<Range<u64>> {
+        let closed = self.closed.iter().map(|part| part.records());
+        closed.chain([self.last.part.range()]).collect()
     }
 
     /// The part of a full segment.

@@ -5,6 +5,7 @@
 //! is never returned as a result. Each record that is found here is checked when its block is read.
 
 use super::growing::{GrowingIndex, RecordRange, id_prefix};
+use super::tag::TagKey;
 use super::{BlockLocation, LocatedBlock};
 use crate::api::{FlowRecords, RecordQuery};
 use crate::derived::DerivedFiles;
@@ -15,7 +16,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// First bytes of a file. They change with the file's layout.
-const MAGIC: [u8; 8] = *b"MNSIDX3\n";
+const MAGIC: [u8; 8] = *b"MNSIDX4\n";
 const PAGE_BYTES: usize = 4096;
 /// Size of a page's checksum.
 const SUM_BYTES: usize = 8;
@@ -40,12 +41,14 @@ enum IndexTable {
     Deployments,
     Letters,
     Memory,
-    /// Bloom filter of the flows. It excludes most flows that are not in this segment.
+    /// Tag, record. Sorted.
+    Tagged,
+    /// Bloom filter of the flows and tags. It excludes most of those that are not in this segment.
     Filter,
 }
 
 /// Row width of each table, in bytes.
-const WIDTHS: [u64; 9] = [52, 20, 8, 12, 4, 4, 4, 4, 8];
+const WIDTHS: [u64; 10] = [52, 20, 8, 12, 4, 4, 4, 4, 20, 8];
 /// Bytes before the tables: magic, four numbers, and the number of rows of each table.
 const HEAD_BYTES: usize = 8 + 8 * (4 + WIDTHS.len());
 
@@ -71,7 +74,7 @@ pub(in super::super) struct SegmentIndex {
     /// The latest time of its records.
     latest_ns: u64,
     /// Number of rows of each table.
-    counts: [u64; 9],
+    counts: [u64; 10],
     source: TableStorage,
     /// Kept in memory, because they are few and often needed.
     deployments: Vec<u64>,
@@ -108,11 +111,11 @@ impl<'a> RowReader<'a> {
     }
 }
 
-/// The bits that a flow sets in a filter, as word numbers and masks. A flow id needs no further
+/// The bits that a flow or tag sets in a filter, as word numbers and masks. Its id needs no further
 /// hashing, because it is a hash.
-fn filter_bits(flow: &FlowId, words: usize) -> impl Iterator<Item = (usize, u64)> {
-    let first = id_prefix(&flow.0);
-    let step = id_prefix(flow.0.get(8..).unwrap_or_default()) | 1;
+fn filter_bits(id: [u8; 16], words: usize) -> impl Iterator<Item = (usize, u64)> {
+    let first = id_prefix(&id);
+    let step = id_prefix(id.get(8..).unwrap_or_default()) | 1;
     (0..FILTER_HASHES).map(move |turn| {
         let bit = first.wrapping_add(turn.wrapping_mul(step)) % (words as u64 * 64).max(1);
         ((bit / 64) as usize, 1 << (bit % 64))
@@ -120,9 +123,12 @@ fn filter_bits(flow: &FlowId, words: usize) -> impl Iterator<Item = (usize, u64)
 }
 
 fn filter(part: &GrowingIndex) -> Vec<u64> {
-    let count = (part.flows.len() * FILTER_BITS).div_ceil(64);
+    let mut ids: Vec<_> = part.tagged.iter().map(|(tag, _)| *tag).collect();
+    ids.dedup();
+    ids.extend(part.flows.keys().map(|flow| flow.0));
+    let count = (ids.len() * FILTER_BITS).div_ceil(64);
     let mut words = vec![0_u64; count];
-    for (word, bit) in part.flows.keys().flat_map(|flow| filter_bits(flow, count)) {
+    for (word, bit) in ids.into_iter().flat_map(|id| filter_bits(id, count)) {
         if let Some(word) = words.get_mut(word) {
             *word |= bit;
         }
@@ -131,7 +137,7 @@ fn filter(part: &GrowingIndex) -> Vec<u64> {
 }
 
 /// Encodes the tables of a part in the file format.
-fn encode(part: &GrowingIndex, filter: &[u64]) -> ([u64; 9], Vec<u8>) {
+fn encode(part: &GrowingIndex, filter: &[u64]) -> ([u64; 10], Vec<u8>) {
     let mut activations = part.activations.clone();
     activations.sort_unstable();
     let runs: usize = part.flows.values().map(Vec::len).sum();
@@ -147,6 +153,7 @@ fn encode(part: &GrowingIndex, filter: &[u64]) -> ([u64; 9], Vec<u8>) {
         deployments,
         letters,
         memory,
+        part.tagged.len(),
         filter.len(),
     ];
     let counts = counts.map(|count| count as u64);
@@ -185,6 +192,10 @@ fn encode(part: &GrowingIndex, filter: &[u64]) -> ([u64; 9], Vec<u8>) {
         .into_iter()
         .flatten()
         .for_each(|index| out.extend(relative(*index)));
+    for (tag, index) in &part.tagged {
+        out.extend(tag);
+        out.extend(relative(*index));
+    }
     filter
         .iter()
         .for_each(|word| out.extend(word.to_le_bytes()));
@@ -261,7 +272,7 @@ impl SegmentIndex {
     fn read(segment: u32, head: &[u8], source: TableStorage) -> Option<Self> {
         let mut fields = RowReader(head.strip_prefix(&MAGIC)?);
         let [first_block, first, end, latest_ns] = [(); 4].map(|()| fields.number(8));
-        let counts = [(); 9].map(|()| fields.number(8));
+        let counts = [(); 10].map(|()| fields.number(8));
         let mut read = Self {
             segment,
             first_block,
@@ -408,9 +419,11 @@ impl SegmentIndex {
 
     /// False if this segment has no matching records.
     pub(in super::super) fn may_have(&self, about: &RecordQuery) -> bool {
+        let is_set =
+            |(word, bit): (usize, u64)| self.filter.get(word).is_some_and(|word| word & bit != 0);
         match about {
-            RecordQuery::Flow(flow) => filter_bits(flow, self.filter.len())
-                .all(|(word, bit)| self.filter.get(word).is_some_and(|word| word & bit != 0)),
+            RecordQuery::Flow(flow) => filter_bits(flow.0, self.filter.len()).all(is_set),
+            RecordQuery::Tagged(tag) => filter_bits(tag.key(), self.filter.len()).all(is_set),
             RecordQuery::Deployments => !self.deployments.is_empty(),
             RecordQuery::DeadLetters => self.count(IndexTable::Letters) > 0,
             RecordQuery::Memory => self.count(IndexTable::Memory) > 0,
@@ -425,6 +438,7 @@ impl SegmentIndex {
             RecordQuery::DeadLetters => self.list(IndexTable::Letters),
             RecordQuery::Memory => self.list(IndexTable::Memory),
             RecordQuery::Flow(flow) => self.flow(flow),
+            RecordQuery::Tagged(tag) => self.tagged(tag.key()),
             RecordQuery::Roots { before, .. } if *before <= self.first => Ok(Vec::new()),
             RecordQuery::Roots { last, before } => {
                 let last = *last as u64;
@@ -493,6 +507,23 @@ impl SegmentIndex {
         RecordRange {
             from: self.first + fields.number(4),
             count: fields.number(4) as u32,
+        }
+    }
+
+    fn tagged(&self, tag: TagKey) -> Result<Vec<u64>, LedgerError> {
+        const ROWS_AT_ONCE: u64 = 64;
+        let first = self.at_least(IndexTable::Tagged, &tag)?;
+        let mut found = Vec::new();
+        loop {
+            let known = found.len() as u64;
+            let rows = self.rows(IndexTable::Tagged, first + known, ROWS_AT_ONCE)?;
+            let own = rows
+                .chunks_exact(20)
+                .map_while(|row| row.strip_prefix(&tag));
+            found.extend(own.map(|index| self.first + RowReader(index).number(4)));
+            if (found.len() as u64) < known + ROWS_AT_ONCE {
+                return Ok(found);
+            }
         }
     }
 

@@ -46,12 +46,15 @@ pub(super) fn classify(function: &FunctionId, args: &[Value]) -> Option<Classifi
     let (access, key) = match function.name.as_str() {
         "get" => (FileAccess::Read, key.to_owned()),
         "scan" | "search" => (FileAccess::Read, below()),
-        "put" | "remove" => (FileAccess::Write, key.to_owned()),
-        "append" => (FileAccess::Write, below()),
+        "put" | "remove" | "add" => (FileAccess::Write, key.to_owned()),
+        "append" | "add-member" | "remove-member" => (FileAccess::Write, below()),
         _ => return None,
     };
     let value = match function.name.as_str() {
         "put" | "append" => args.get(1).and_then(Value::as_str).map(str::to_owned),
+        "add" | "add-member" | "remove-member" => {
+            args.get(1).map(|value| value.to_json().to_string())
+        }
         _ => None,
     };
     Some(Classification {

@@ -4,10 +4,14 @@ use super::conditions::{Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::{Evidence, Spelling};
 use super::http::origin_with_scheme;
-use crate::classifier::CallFacts;
+use crate::classifier::{CallFacts, FileAccess};
+use crate::percent;
 use crate::toml::quoted;
 use serde_json::{Value as Json, json};
 use std::fmt;
+
+/// The number of segments of a path or key that conditions can name.
+const SEGMENTS_MAX: u8 = 32;
 
 /// A grant that counts only if its conditions hold. Its text is the one in the manifest.
 pub(super) trait ConditionalGrant: Clone + fmt::Display {
@@ -84,7 +88,7 @@ pub(super) fn decide<'a, G: ConditionalGrant + 'a>(
     approvable.or(denial)
 }
 
-/// The arguments of an HTTP request for conditions: `url`, `host`, `path`, and the fields of `query`. A field
+/// The arguments of an HTTP request for conditions: `url`, `host`, `path`, each `segment` of it, and the fields of `query`. A field
 /// that occurs several times is a list.
 pub(super) fn request_arguments(facts: &CallFacts) -> Json {
     let CallFacts::Http { host, path, .. } = facts else {
@@ -103,7 +107,29 @@ pub(super) fn request_arguments(facts: &CallFacts) -> Json {
             values.push(number.map_or_else(|| Json::from(value), Json::from));
         }
     }
-    json!({ "url": request_url(facts), "host": host, "path": only_path, "query": fields })
+    // Some servers ignore the part of a segment after a semicolon.
+    let decoded = |segment: &str| percent::decoded(segment).filter(|_| !segment.contains(';'));
+    let segment = numbered(only_path.split('/').skip(1).map(decoded));
+    json!({ "url": request_url(facts), "host": host, "path": only_path, "segment": segment, "query": fields })
+}
+
+/// The arguments of a call of the memory for conditions: `access`, each `segment` of the key, and the new `value`.
+pub(super) fn memory_arguments(key: &str, access: FileAccess, value: Option<&str>) -> Json {
+    // A value is usually JSON.
+    let value =
+        value.map(|value| serde_json::from_str(value).unwrap_or_else(|_| Json::from(value)));
+    // A prefix ends with `*`, and stands for many keys.
+    let whole = |segment: &str| (!segment.contains('*')).then(|| segment.to_owned());
+    json!({ "access": access.to_string(), "segment": numbered(key.split('/').map(whole)), "value": value })
+}
+
+/// Segments by their numbers, from 1. An ambiguous segment is an empty object, which meets no comparison.
+fn numbered(segments: impl Iterator<Item = Option<String>>) -> Json {
+    let values = segments.map(|segment| segment.map_or_else(|| json!({}), Json::from));
+    (1..=SEGMENTS_MAX)
+        .map(|number| number.to_string())
+        .zip(values)
+        .collect()
 }
 
 /// The address of a request in its normal form. It has no slash if the path and the query are empty, as people

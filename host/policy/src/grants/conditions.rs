@@ -5,13 +5,16 @@
 //! condition  = path ["?"] test
 //! test       = ("=" | "<" | "<=" | ">" | ">=") value  |  "in" value {"," value}  |  "from" source {"," source}
 //! path       = name {"." name}
-//! value      = number | "text" | 'text' | word     text and words can contain the wildcard *
+//! value      = "user" | number | "text" | 'text' | word     text and words can contain the wildcard *
 //! source     = "event" ["." path] | "tools" name
 //! ```
 //!
 //! If a path leads to a list, each of its items has to meet the condition. A missing argument meets no
 //! condition, so a typing error in a name allows nothing. An empty list counts as missing. With `?` after the
 //! path, the argument is optional. With `ask`, people have to approve each call.
+//!
+//! The word `user` stands for the name of the event's user. Without a user it is an ordinary word, so rules from before
+//! there were users decide as they did.
 //!
 //! Some programs ignore the case of names. So no condition holds if `IBAN` is an argument beside or instead of `iban`.
 
@@ -142,9 +145,15 @@ impl Conditions {
         }
     }
 
-    /// Whether a decision depends on the source of an argument. People who approve a call see its sources.
+    /// Whether a decision depends on the user, or on the source of an argument. People who approve a call see its sources.
     #[must_use]
     pub fn need_evidence(&self) -> bool {
+        self.need_sources() || self.all.iter().any(Condition::names_user)
+    }
+
+    /// Whether the conditions have `from` or `ask`.
+    #[must_use]
+    pub fn need_sources(&self) -> bool {
         let needs = |condition: &Condition| matches!(condition.check, Check::From(_));
         self.approval.is_some() || self.all.iter().any(needs)
     }
@@ -211,7 +220,7 @@ impl Conditions {
                         let value = excerpt(&value.to_string());
                         return Err(format!("{path} is {value}, and not a number"));
                     }
-                    Argument::Value(value) => condition.holds(value, &[]),
+                    Argument::Value(value) => condition.holds(value, &[], None),
                     Argument::OtherType => {
                         return Err(format!("{path} leads into a value without fields"));
                     }
@@ -302,7 +311,7 @@ impl Conditions {
                         if condition.is_optional
                             && matches!(condition.check, Check::From(_))
                             && text.trim().is_empty() => {}
-                    Argument::Value(value) if condition.holds(value, &texts) => {}
+                    Argument::Value(value) if condition.holds(value, &texts, evidence.user()) => {}
                     Argument::Missing if condition.is_optional => {}
                     Argument::Value(value) => return Err(unmet(Some(value))),
                     Argument::Missing | Argument::OtherType => return Err(unmet(None)),
@@ -370,13 +379,28 @@ fn values<'a>(arguments: &'a Json, path: &[String]) -> Vec<Argument<'a>> {
 
 impl Condition {
     /// `texts` are those of the sources, if the condition has some.
-    fn holds(&self, value: &Json, texts: &[SourceText<'_>]) -> bool {
+    fn holds(&self, value: &Json, texts: &[SourceText<'_>], user: Option<&str>) -> bool {
+        let compares = |constant: &Constant, comparison| match user.filter(|_| constant.is_user()) {
+            // A name has no wildcards.
+            Some(user) => {
+                (value.is_string() || value.is_u64() || value.is_i64()) && text_of(value) == user
+            }
+            None => constant.compares(comparison, value),
+        };
         match &self.check {
-            Check::Compare(comparison, constant) => constant.compares(*comparison, value),
+            Check::Compare(comparison, constant) => compares(constant, *comparison),
             Check::OneOf(constants) => constants
                 .iter()
-                .any(|constant| constant.compares(Comparison::Equal, value)),
+                .any(|constant| compares(constant, Comparison::Equal)),
             Check::From(_) => come_from(value, texts),
+        }
+    }
+
+    fn names_user(&self) -> bool {
+        match &self.check {
+            Check::Compare(_, constant) => constant.is_user(),
+            Check::OneOf(constants) => constants.iter().any(Constant::is_user),
+            Check::From(_) => false,
         }
     }
 
@@ -424,7 +448,11 @@ impl Condition {
                 format!("{path} {shown} does not occur in {sources}{found}")
             }
             Check::Compare(..) | Check::OneOf(_) => {
-                format!("{path} is {shown}, and the rule demands {self}")
+                let user = evidence.user().filter(|_| self.names_user());
+                let user = user
+                    .map(|user| format!("; the user is {user:?}"))
+                    .unwrap_or_default();
+                format!("{path} is {shown}, and the rule demands {self}{user}")
             }
         }
     }
@@ -447,6 +475,10 @@ impl Constant {
         };
         let is_quoted = value.is_string() && !is_word(&text);
         Some(Self { text, is_quoted })
+    }
+
+    fn is_user(&self) -> bool {
+        !self.is_quoted && self.text == "user"
     }
 
     fn number(&self) -> Option<f64> {

@@ -76,6 +76,7 @@ impl fmt::Display for EvidenceSource {
 pub struct Evidence {
     /// The topic of the event that started the flow.
     topic: Option<Topic>,
+    user: Option<String>,
     event: Json,
     /// All texts of the event.
     event_text: SearchText,
@@ -153,6 +154,7 @@ impl Evidence {
         let event = serde_json::from_str(event).unwrap_or_else(|_| Json::String(event.to_owned()));
         Self {
             topic: None,
+            user: None,
             event_text: SearchText::of(&event),
             event,
             calls: Vec::new(),
@@ -164,6 +166,16 @@ impl Evidence {
     pub fn with_topic(self, topic: &str) -> Self {
         let topic = topic.parse().ok();
         Self { topic, ..self }
+    }
+
+    /// Sets the name of the event's user.
+    #[must_use]
+    pub fn with_user(self, user: Option<String>) -> Self {
+        Self { user, ..self }
+    }
+
+    pub(super) fn user(&self) -> Option<&str> {
+        self.user.as_deref()
     }
 
     /// Whether the flow began with an event on such a topic.
@@ -189,6 +201,7 @@ impl Evidence {
         let earlier = self.calls.iter().filter(|earlier| earlier.call < call);
         Self {
             topic: self.topic.clone(),
+            user: self.user.clone(),
             event: self.event.clone(),
             event_text: self.event_text.clone(),
             calls: earlier.cloned().collect(),

@@ -5,7 +5,7 @@
 
 use super::approval::{ApproverGroup, Approvers};
 use super::capability::{CapabilityGrant, OnUnknown};
-use super::conditional::{self, ConditionalGrant, covering, request_arguments};
+use super::conditional::{self, ConditionalGrant, covering, memory_arguments, request_arguments};
 use super::decision::Decision;
 use super::directory::{DirectoryGrant, required_access};
 use super::effects::EffectClaims;
@@ -24,7 +24,7 @@ use crate::toml::quoted;
 use crate::topic::{Pattern, Topic};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The permissions of one agent. Empty lists grant only the base world.
@@ -132,7 +132,7 @@ impl Grants {
         }
     }
 
-    /// Whether the agent may change an entry of the memory that attempts of other flows can change too.
+    /// Whether the agent may change an entry of the memory that the attempts of all flows can change too.
     #[must_use]
     pub fn may_change_shared_memory(&self) -> bool {
         self.memory.iter().any(|rule| {
@@ -142,7 +142,10 @@ impl Grants {
                 self.decide_facts(&facts, &Evidence::default()).is_allowed()
             };
             let only_reads = allows(FileAccess::Read) && !allows(FileAccess::Write);
-            !only_reads && !rule.name().starts_with("flow/")
+            let is_own = ["flow/", "user/", "thread/"]
+                .iter()
+                .any(|scope| rule.name().starts_with(scope));
+            !only_reads && !is_own
         })
     }
 
@@ -339,15 +342,7 @@ impl Grants {
                 }
             }
             CallFacts::Memory { key, access, value } => {
-                let arguments = match value {
-                    Some(value) => {
-                        // A value is usually JSON.
-                        let read = serde_json::from_str(value);
-                        let value: Json = read.unwrap_or_else(|_| value.as_str().into());
-                        json!({ "access": access.to_string(), "value": value })
-                    }
-                    None => json!({ "access": access.to_string() }),
-                };
+                let arguments = memory_arguments(key, *access, value.as_deref());
                 rule::decide(&self.memory, "memory", facts, key, &arguments, evidence)
             }
             CallFacts::Socket { .. } => Decision::never("sockets are not available".to_owned()),

@@ -47,6 +47,10 @@ impl Host {
             return Err(cannot(format!("the manifest has no agent {agent}")));
         }
 
+        let _one = self.decisions.lock().await;
+        if let Some(user) = root.envelope.user {
+            self.check_user(user).await?;
+        }
         let now = self.context.system.clock.now_ns();
         let key = self.random_key();
         let flow = key.flow();
@@ -59,6 +63,7 @@ impl Host {
                 earlier: Some(entry.leaf),
                 // The new flow must not change the task of the old one.
                 task: original.task.map(|_| key),
+                user: original.user,
                 thread: original.thread,
                 agent,
                 topic: original.topic.clone(),

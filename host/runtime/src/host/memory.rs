@@ -1,16 +1,20 @@
 //! The memory of agents, for operators and for the host itself.
 
-use super::{Host, HostError};
+use super::{Host, HostError, users};
+use crate::activation::HostContext;
 use manes_engine::journal::MemoryChange;
-use manes_format::ids::{Digest, FlowId};
+use manes_engine::memory_keys::{self, Owner};
+use manes_format::ids::{FlowId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
+use manes_ledger::RecordQuery;
 use manes_memory::{Memory, check_change};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 impl Host {
     /// The memory of all agents.
     #[must_use]
-    pub fn memory(&self) -> &Memory {
+    pub const fn memory(&self) -> &Arc<Memory> {
         &self.context.memory
     }
 
@@ -40,14 +44,14 @@ impl Host {
         let principal = principal.to_owned();
         // Runs in its own task: a client that disconnects must not separate the record from its effect.
         let work = tokio::spawn(async move {
+            let user = owner(&context, &key, value.is_some()).await?;
             let change = MemoryChange {
                 value,
-                expected: None,
-                calls: (0, 0),
+                ..MemoryChange::default()
             };
             let changes = context
                 .memory
-                .prepare(BTreeMap::from([(key, change)]))
+                .prepare(BTreeMap::from([(key, change)]), user)
                 .await?;
             let now = context.system.clock.now_ns();
             let record = |body: Vec<u8>| {
@@ -55,6 +59,7 @@ impl Host {
                 let envelope = Envelope {
                     // A flow of its own, so that `manes compact` can erase the value later.
                     flow: flow.or(Some(FlowId(salt))),
+                    user,
                     principal: Some(principal.clone()),
                     ..Envelope::new(RecordKind::Memory, now)
                 };
@@ -62,13 +67,45 @@ impl Host {
             };
             let bodies = changes.bodies().iter();
             let records: Vec<Record> = bodies.map(|body| record(body.encode())).collect();
-            let leaves: Vec<Digest> = records.iter().map(Record::leaf).collect();
             if !records.is_empty() {
-                context.ledger.append(records).await?;
+                context.ledger.append(records.clone()).await?;
             }
-            changes.apply(&leaves, now);
+            changes.apply(&records);
             Ok(())
         });
         work.await.unwrap_or(Err(HostError::Stopped))
     }
+}
+
+/// The user with whom an entry is erased. With `may_add`, this can be a new user.
+async fn owner(
+    context: &HostContext,
+    key: &str,
+    may_add: bool,
+) -> Result<Option<UserId>, HostError> {
+    Ok(match memory_keys::owner(key) {
+        None => None,
+        Some(Owner::User(name)) if may_add => {
+            users::check_name(&name)?;
+            Some(users::find_or_add(context, &name).await?.id())
+        }
+        Some(Owner::User(name)) => context
+            .memory
+            .entries()
+            .await?
+            .user(&name)?
+            .map(|user| user.id()),
+        Some(Owner::Flow(flow)) => {
+            let root = context
+                .ledger
+                .positions(&RecordQuery::Flow(flow))?
+                .first()
+                .copied();
+            context
+                .ledger
+                .read_each(root.as_slice())?
+                .pop()
+                .and_then(|root| root.envelope.user)
+        }
+    })
 }

@@ -99,6 +99,9 @@ impl Host {
         let attempt = query::gather_activation(ledger, activation)?.attempts.pop();
         let attempt = attempt.ok_or_else(|| not_dead("its attempts are not in the ledger"))?;
         let event = attempt.event;
+        if let Some(user) = event.as_ref().and_then(|event| event.envelope.user) {
+            self.check_user(user).await?;
+        }
         let generation = attempt.start.envelope.generation.unwrap_or_default();
         let key = event
             .as_ref()
@@ -124,6 +127,34 @@ impl Host {
             index: appended.first,
             new: true,
         })
+    }
+
+    /// Gives up a dead letter. It is no longer listed, and its flow can be erased like any other.
+    ///
+    /// # Errors
+    /// The activation is not a dead letter.
+    pub async fn dismiss(
+        &self,
+        activation: ActivationId,
+        principal: &str,
+    ) -> Result<(), HostError> {
+        let _one = self.decisions.lock().await;
+        let letter = query::dead_letter(self.ledger(), activation)?;
+        let letter = letter.ok_or(HostError::NotDismissed { activation })?;
+        self.ledger()
+            .append(vec![self.dismissal(letter, principal)])
+            .await?;
+        Ok(())
+    }
+
+    pub(super) fn dismissal(&self, letter: DeadLetter, principal: &str) -> Record {
+        let envelope = Envelope {
+            flow: Some(letter.flow),
+            agent: Some(letter.agent),
+            activation: Some(letter.activation),
+            ..self.command_envelope(RecordKind::Dismiss, principal)
+        };
+        Record::new(envelope, None, true)
     }
 
     /// Decides about a write with an unknown outcome: the write is retried, or (`give_up`) its

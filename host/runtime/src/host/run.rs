@@ -5,7 +5,8 @@ use super::drift::FileDigests;
 use super::folder_grants::ProtectedFolders;
 use super::prepared::{PreparedManifest, Role};
 use super::registry::Registry;
-use super::submissions::PendingSubmissions;
+use super::submissions::{PendingSubmissions, event_key};
+use super::users;
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
 use crate::manifest::{Manifest, NativeCapabilities};
@@ -18,14 +19,14 @@ use crate::workers::{self, LeaderError, WorkerEvent};
 use manes_api::TextChunk;
 use manes_engine::engine::LoadError;
 use manes_engine::engine::{EngineError, WasmEngine};
-use manes_engine::event::{Event, EventContent, EventThread};
+use manes_engine::event::{Event, EventContent};
 use manes_engine::interface::WitError;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
 use manes_engine::providers::host_providers;
 use manes_engine::script::StubScript;
 use manes_engine::spending::SharedSpending;
 use manes_engine::threads::{AgentThreads, use_agent_priority};
-use manes_format::ids::{ActivationId, EventKey, FlowId};
+use manes_format::ids::{ActivationId, EventKey, FlowId, UserId};
 use manes_ledger::{Ledger, LedgerError};
 use manes_memory::{Memory, MemoryError};
 use manes_policy::topic::{Topic, TopicError};
@@ -192,6 +193,8 @@ pub enum HostError {
         activation: ActivationId,
         why: &'static str,
     },
+    #[error("activation {activation} is not a dead letter; `manes dead` lists the dead letters")]
+    NotDismissed { activation: ActivationId },
     #[error(
         "activation {activation} does not wait for an answer; `manes answer` lists the activations \
          that do"
@@ -204,6 +207,9 @@ pub enum HostError {
     },
     #[error("{0}")]
     Answer(String),
+    /// The name of a user or thread is invalid.
+    #[error("{0}")]
+    Name(String),
     /// A score or a baseline is refused.
     #[error("{0}")]
     Quality(String),
@@ -235,7 +241,7 @@ pub struct SubmissionReceipt {
 pub struct Submission {
     /// The client: `client/NAME`.
     pub submitter: String,
-    /// CloudEvents id. Two submissions with the same id from one submitter are the same event.
+    /// CloudEvents id. Two submissions with the same id from one submitter and user are the same event.
     pub id: String,
     /// Topic of the event.
     pub topic: String,
@@ -261,8 +267,12 @@ pub struct Host {
     pub(super) digests: FileDigests,
     pub(super) behaviors: Arc<Behaviors>,
     submissions: Arc<PendingSubmissions>,
-    /// Locked while a dead letter is requeued.
+    /// Locked while a decision of an operator is recorded.
     pub(super) decisions: Mutex<()>,
+    /// Shared from the lookup of an event's user until the event is durable. So no event follows the record that forgets its user.
+    pub(super) arrivals: Arc<tokio::sync::RwLock<()>>,
+    /// Locked while a user is erased.
+    pub(super) forgetting: Mutex<()>,
     commands: mpsc::Sender<RouterCommand>,
     /// The router's channel for the connections to other hosts.
     workers: mpsc::UnboundedSender<WorkerEvent>,
@@ -353,6 +363,8 @@ impl Host {
             cache: ComponentCache::new(prepared),
             submissions: Arc::default(),
             decisions: Mutex::default(),
+            arrivals: Arc::default(),
+            forgetting: Mutex::default(),
             commands,
             workers,
             crowded,
@@ -378,7 +390,14 @@ impl Host {
             });
         }
         match host.deploy_all().await {
-            Ok(()) => Ok(host),
+            Ok(()) => {
+                if let Err(error) = host.finish_forgetting().await {
+                    tracing::error!(
+                        "a user is only partly erased: {error}; `manes forget` tries again"
+                    );
+                }
+                Ok(host)
+            }
             // The router has ended, and its result says why.
             Err(HostError::Stopped) => host.stop().await.and(Err(HostError::Stopped)),
             Err(error) => {
@@ -463,34 +482,53 @@ impl Host {
     /// An invalid topic, an event that is too large, a conflict, or a full queue. A topic without
     /// subscribers is not an error: the event is recorded as unrouted.
     pub async fn submit(&self, submission: Submission) -> Result<SubmissionReceipt, HostError> {
+        self.submit_for(submission, None).await
+    }
+
+    /// Like [`Host::submit`]. With `known`, the event is refused if that user was forgotten.
+    pub(crate) async fn submit_for(
+        &self,
+        submission: Submission,
+        known: Option<UserId>,
+    ) -> Result<SubmissionReceipt, HostError> {
         self.check(&submission).await?;
-        let ledger = &self.context.ledger;
-        let Submission {
-            submitter,
-            id,
-            topic,
-            content,
-        } = submission;
-        let key = EventKey::external(&ledger.id(), &submitter, &submitter, &id);
-        let event = Event {
-            key,
-            flow: key.flow(),
-            topic,
-            source: submitter,
-            cause: None,
-            hops: 0,
-            time_ns: self.context.system.clock.now_ns(),
-            not_before_ns: None,
-            original: None,
-            task: None,
-            thread: EventThread::named_by(&content).map(|thread| thread.id),
-            content,
-        };
-        // Runs in its own task: a client that disconnects between the append and the bookkeeping
-        // must not leave them inconsistent.
+        let arrival = self.arrivals.clone().read_owned().await;
+        if let Some(user) = known {
+            self.check_user(user).await?;
+        }
         let context = self.context.clone();
         let submissions = self.submissions.clone();
-        let work = tokio::spawn(async move { submissions.record(&context, event, &id).await });
+        // Runs in its own task: a client that disconnects between the append and the bookkeeping
+        // must not leave them inconsistent.
+        let work = tokio::spawn(async move {
+            let _arrival = arrival;
+            let Submission {
+                submitter,
+                id,
+                topic,
+                content,
+            } = submission;
+            let audience = users::audience(&context, &content).await?;
+            let key = event_key(&context.ledger.id(), &submitter, audience.user_id(), &id);
+            let event = Event {
+                key,
+                flow: key.flow(),
+                topic,
+                source: submitter,
+                cause: None,
+                hops: 0,
+                time_ns: context.system.clock.now_ns(),
+                not_before_ns: None,
+                original: None,
+                task: None,
+                user: None,
+                thread: None,
+                content,
+            };
+            submissions
+                .record(&context, event.with_audience(&audience), &id)
+                .await
+        });
         work.await.unwrap_or(Err(HostError::Stopped))
     }
 

@@ -4,12 +4,23 @@
 use super::{HostError, SubmissionReceipt};
 use crate::activation::HostContext;
 use manes_engine::event::Event;
-use manes_format::ids::EventKey;
+use manes_format::ids::{EventKey, LedgerId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::OnceCell;
+
+/// The key of a submitted event. Each user has their own ids, so an equal id never leads into the flow of another user.
+pub(crate) fn event_key(
+    ledger: &LedgerId,
+    submitter: &str,
+    user: Option<UserId>,
+    id: &str,
+) -> EventKey {
+    let user = user.map(|user| user.to_string());
+    EventKey::external(ledger, submitter, user.as_deref().unwrap_or(submitter), id)
+}
 
 /// Events that are being appended, by key. A second submission of the same event waits for the
 /// first one and gets its position. Different events are appended concurrently, so that they share

@@ -189,10 +189,11 @@ impl TaskInstance {
                 .then(|| now.saturating_add(draft.delay_ms * 1_000_000)),
             content: draft.content,
             task: Some(task),
+            user: None,
             thread: None,
             original: None,
         }
-        .in_thread(attempt.thread.as_ref());
+        .with_audience(&attempt.audience);
         let envelope = Envelope {
             activation: Some(attempt.activation),
             ..event.envelope(Some(self.journal.start()))

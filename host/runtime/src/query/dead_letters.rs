@@ -1,8 +1,9 @@
-//! Lists dead letters that were not requeued, and activations that wait for an answer.
+//! Lists dead letters that were neither requeued nor dismissed, and activations that wait for an answer.
 
 use super::questions;
 use manes_api::DeadLetter;
 use manes_engine::bodies::EndBody;
+use manes_engine::event::Event;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, RecordKind};
@@ -47,8 +48,19 @@ pub fn dead_letter(
             .filter(|_| start.envelope.activation == Some(id)));
     })?;
     let Some(flow) = flow else { return Ok(None) };
-    let (dead, _) = letters_at(records, &records.positions(&RecordQuery::Flow(flow))?)?;
+    let (dead, _) = dead_letters_of(records, flow)?;
     Ok(dead.into_iter().find(|letter| letter.activation == id))
+}
+
+/// Lists the dead letters of a flow, and its activations that wait for an answer.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn dead_letters_of(
+    records: &impl Records,
+    flow: FlowId,
+) -> Result<(Vec<DeadLetter>, Vec<DeadLetter>), LedgerError> {
+    letters_at(records, &records.positions(&RecordQuery::Flow(flow))?)
 }
 
 /// Lists dead letters, and activations that wait for an answer.
@@ -159,12 +171,13 @@ fn letters_at(
 /// A letter with the key of its event.
 type LetterWithEvent = (Option<EventKey>, DeadLetter);
 
-/// Adds the topics of the events. The end records do not contain them.
+/// Adds the topics and the users of the events. The end records do not contain them.
 fn with_topics(
     records: &impl Records,
     letters: BTreeMap<u64, LetterWithEvent>,
 ) -> Result<Vec<DeadLetter>, LedgerError> {
     let mut topics: HashMap<FlowId, HashMap<EventKey, String>> = HashMap::new();
+    let mut users = HashMap::new();
     for (_, letter) in letters.values() {
         if let Entry::Vacant(flow) = topics.entry(letter.flow) {
             let positions = records.positions(&RecordQuery::Flow(letter.flow))?;
@@ -175,6 +188,10 @@ fn with_topics(
                     (envelope.kind(), envelope.event, &envelope.topic)
                 {
                     events.insert(key, topic.clone());
+                    users.entry(letter.flow).or_insert_with(|| {
+                        let body = entry.body.as_deref().filter(|_| envelope.user.is_some())?;
+                        Some(Event::from_record(envelope, body)?.audience().user?.name)
+                    });
                 }
             })?;
         }
@@ -183,6 +200,7 @@ fn with_topics(
         let topic = event.and_then(|event| topics.get(&letter.flow)?.get(&event).cloned());
         DeadLetter {
             topic: topic.unwrap_or_default(),
+            user: users.get(&letter.flow).cloned().flatten(),
             ..letter
         }
     };
@@ -199,6 +217,7 @@ fn letter(end: &Record) -> DeadLetter {
         agent: envelope.agent.clone().unwrap_or_default(),
         flow: envelope.flow.unwrap_or_default(),
         topic: String::new(),
+        user: None,
         time: manes_engine::time::rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
         status: envelope

@@ -181,7 +181,7 @@ impl FlowBuilder {
 
     fn call(&mut self, entry: Entry) {
         if let Some(attempt) = self.attempt(&entry) {
-            attempt.waits_for_tasks = false;
+            attempt.wait = None;
             attempt.calls.push(entry);
         }
     }
@@ -248,11 +248,11 @@ impl FlowBuilder {
                     end: None,
                     emitted: Vec::new(),
                     tasks: Vec::new(),
-                    waits_for_tasks: false,
+                    wait: None,
                     event,
                     root: record.events.first().cloned(),
                     question: None,
-                    has_asked: false,
+                    decided: Vec::new(),
                     parked: None,
                     memory: Vec::new(),
                     deployment,
@@ -261,7 +261,6 @@ impl FlowBuilder {
             }
             RecordKind::Question => {
                 if let Some(attempt) = self.attempt(&entry) {
-                    attempt.has_asked = true;
                     attempt.parked = parked(&entry);
                     attempt.question = Some(OpenQuestion {
                         asked: entry,
@@ -275,19 +274,22 @@ impl FlowBuilder {
                 {
                     match entry.envelope.status == Some(AnswerStatus::Counted.number()) {
                         true => question.answers.push(entry),
-                        false => attempt.question = None,
+                        false => {
+                            attempt.decided.push((question.asked.clone(), entry));
+                            attempt.question = None;
+                        }
                     }
                 }
             }
             RecordKind::Wait => {
                 if let Some(attempt) = self.attempt(&entry) {
-                    attempt.waits_for_tasks = true;
                     attempt.parked = parked(&entry);
+                    attempt.wait = Some(entry);
                 }
             }
             RecordKind::End => {
                 if let Some(attempt) = self.attempt(&entry) {
-                    attempt.waits_for_tasks = false;
+                    attempt.wait = None;
                     attempt.question = None;
                     attempt.end = Some(entry);
                 }

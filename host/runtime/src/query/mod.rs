@@ -7,13 +7,16 @@ mod gather;
 mod open_work;
 mod questions;
 mod scores;
+mod select;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod view;
 
 pub use agents::{deployed, deployed_with, deployments};
-pub use dead_letters::{dead, dead_letter, flows_with_letters, waiting_for_answer};
+pub use dead_letters::{
+    dead, dead_letter, dead_letters_of, flows_with_letters, waiting_for_answer,
+};
 pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_from, gather_without_bodies, resolve,
 };
@@ -22,5 +25,6 @@ pub use manes_api::{
     DeploymentsView, EventView, FlowSummary, FlowView,
 };
 pub use scores::{score, scores};
+pub use select::{FlowSelection, select};
 pub use subscriptions::Subscriptions;
-pub use view::{flow_summary, flows, last_flows, used, view};
+pub use view::{flow_summary, flows, used, view};

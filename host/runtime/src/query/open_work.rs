@@ -72,6 +72,10 @@ impl OpenWork {
             | RecordKind::Unpause
             | RecordKind::Restore
             | RecordKind::Erasure
+            | RecordKind::User
+            | RecordKind::Forget
+            | RecordKind::Forgotten
+            | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Question
             | RecordKind::Fork

@@ -59,6 +59,7 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
         agent: envelope.agent.clone().unwrap_or_default(),
         flow: envelope.flow.unwrap_or_default(),
         topic: String::new(),
+        user: None,
         time: rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
         status: "waiting".to_owned(),

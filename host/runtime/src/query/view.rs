@@ -17,7 +17,7 @@ use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::NextStep;
 use manes_format::record::{CallStatus, Envelope, RecordKind};
 use manes_ledger::records::Records;
-use manes_ledger::{Entry, LedgerError, RecordQuery};
+use manes_ledger::{Entry, LedgerError};
 use manes_policy::classifier::{Effect, MODELS};
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
@@ -77,6 +77,7 @@ impl FlowCounter {
     fn new(flow: FlowId, root: &Entry) -> Self {
         let body = root.body.as_deref();
         let event = body.and_then(|body| Event::from_record(&root.envelope, body));
+        let audience = event.as_ref().map(Event::audience).unwrap_or_default();
         let data = event.and_then(|event| match event.content.data {
             EventData::Text(text) => Some(text.chars().take(SUMMARY_CHARS_MAX).collect()),
             EventData::Bytes(_) => None,
@@ -85,6 +86,8 @@ impl FlowCounter {
             flow,
             topic: root.envelope.topic.clone().unwrap_or_default(),
             time: manes_engine::time::rfc3339(root.envelope.time_ns),
+            user: audience.user.map(|user| user.name),
+            thread: audience.thread.map(|thread| thread.name),
             status: String::new(),
             forked_from: root.envelope.origin,
             events: 0,
@@ -102,6 +105,9 @@ impl FlowCounter {
     fn count(&mut self, entry: &Entry) {
         let Self(summary, begin) = self;
         let envelope = &entry.envelope;
+        if envelope.kind() == RecordKind::Dismiss {
+            return;
+        }
         let elapsed = envelope.time_ns.saturating_sub(*begin);
         summary.elapsed_ns = summary.elapsed_ns.max(elapsed);
         match envelope.kind() {
@@ -135,27 +141,6 @@ fn changes_something(envelope: &Envelope) -> bool {
     let function = envelope.function.as_deref().unwrap_or_default();
     envelope.effect.and_then(Effect::from_u64) == Some(Effect::Write)
         && !function.starts_with(MODELS)
-}
-
-/// Lists the last flows that began before the record `before`, in ledger order, at most `last` of them. Reads
-/// only the records of these flows.
-///
-/// # Errors
-/// The ledger cannot be read.
-pub fn last_flows(
-    records: &impl Records,
-    last: usize,
-    before: u64,
-) -> Result<Vec<FlowSummary>, LedgerError> {
-    let mut roots = Vec::new();
-    let latest = RecordQuery::Roots { last, before };
-    records.each_at(&records.positions(&latest)?, |entry| {
-        let is_root = entry.envelope.kind() == RecordKind::Event && entry.envelope.cause.is_none();
-        roots.extend(entry.envelope.flow.filter(|_| is_root));
-    })?;
-    roots.drain(..roots.len().saturating_sub(last));
-    let summaries = roots.into_iter().map(|flow| flow_summary(records, flow));
-    summaries.filter_map(Result::transpose).collect()
 }
 
 /// The summary of one flow; `None` if the flow has no records.
@@ -297,6 +282,7 @@ fn event(entry: &Entry, about: &EventIndex<'_>, begin: u64) -> EventView {
         .cause
         .and_then(|start| about.attempts.get(&start));
     let unrouted = about.unrouted.get(&entry.leaf).copied();
+    let audience = parsed.as_ref().map(Event::audience).unwrap_or_default();
     EventView {
         id: entry
             .envelope
@@ -308,10 +294,8 @@ fn event(entry: &Entry, about: &EventIndex<'_>, begin: u64) -> EventView {
         bytes: parsed
             .as_ref()
             .map_or(0, |event| event.content.data.len() as u64),
-        thread: parsed
-            .as_ref()
-            .and_then(Event::thread)
-            .map(|thread| thread.name),
+        user: audience.user.map(|user| user.name),
+        thread: audience.thread.map(|thread| thread.name),
         data: parsed.and_then(|event| match event.content.data {
             EventData::Text(text) => Some(text),
             EventData::Bytes(_) => None,
@@ -330,6 +314,11 @@ fn event(entry: &Entry, about: &EventIndex<'_>, begin: u64) -> EventView {
 fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
     let end = attempt.end.as_ref();
     let body = EndBody::decode(end.and_then(|end| end.body.as_deref()));
+    let budget = attempt
+        .wait
+        .as_ref()
+        .map(|wait| &wait.envelope)
+        .filter(|wait| wait.rule.is_some());
     ActivationView {
         activation: attempt.start.envelope.activation.unwrap_or_default(),
         agent: attempt.agent().to_owned(),
@@ -338,12 +327,14 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
         status: match (attempt.status(), &attempt.question) {
             (Some(status), _) => status.name(),
             (None, Some(_)) => "waiting",
-            (None, None) if attempt.waits_for_tasks => "waiting",
+            (None, None) if attempt.wait.is_some() => "waiting",
             (None, None) => "open",
         }
         .to_owned(),
         question: attempt.question.as_ref().map(questions::question),
-        message: body.message,
+        message: budget
+            .and_then(|wait| wait.rule.clone())
+            .unwrap_or(body.message),
         next_step: end
             .and_then(|end| end.envelope.next_step)
             .and_then(NextStep::from_number)
@@ -351,6 +342,7 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
             .to_owned(),
         again_at: end
             .and_then(|end| end.envelope.not_before_ns)
+            .or(budget.and_then(|wait| wait.until_ns))
             .map(manes_engine::time::rfc3339),
         generation: attempt.start.envelope.generation.unwrap_or_default(),
         stderr: body.stderr,

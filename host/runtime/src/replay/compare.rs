@@ -6,7 +6,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
 use manes_engine::bodies::{CallBody, MemoryBody};
 use manes_engine::event::Event;
-use manes_engine::journal::Journal;
+use manes_engine::journal::{Journal, Merge};
 use manes_format::cbor::Item;
 use manes_format::record::{CallStatus, EndStatus, Envelope};
 use manes_ledger::Entry;
@@ -57,7 +57,7 @@ pub(super) fn compare(
 }
 
 /// Compares the recorded changes of the memory with the changes that the replayed calls make. A change that changes
-/// nothing has no record. Versions are not compared, because they depend on other attempts.
+/// nothing has no record. Versions and the sums of counters are not compared, because they depend on other attempts.
 fn compare_memory(recorded: &AttemptRecord, journal: &Journal) -> Option<Divergence> {
     let made = journal.subject().memory.with(|changes| changes.clone());
     let bodies = recorded
@@ -65,7 +65,9 @@ fn compare_memory(recorded: &AttemptRecord, journal: &Journal) -> Option<Diverge
         .iter()
         .filter_map(|entry| entry.body.as_deref());
     let different = bodies.filter_map(MemoryBody::decode).find(|recorded| {
-        made.get(&recorded.key).map(|change| &change.value) != Some(&recorded.value)
+        made.get(&recorded.key).is_none_or(|change| {
+            change.value != recorded.value && !matches!(change.merge, Some(Merge::Add { .. }))
+        })
     })?;
     let MemoryBody { key, value, .. } = different;
     let text = |value: Option<&Option<String>>| match value {

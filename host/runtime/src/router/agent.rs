@@ -22,6 +22,9 @@ pub enum Concurrency {
     /// Like `Free` for events with a thread, and like `Fixed` for the others. These could overwrite each other's entries of
     /// the memory.
     FreeInThreads(u32),
+    /// Like `Free` until this many attempts have no user. These share one summary of a role's memory, and each of them would pay
+    /// for writing it.
+    FreeForUsers(u32),
 }
 
 impl Concurrency {
@@ -33,8 +36,8 @@ impl Concurrency {
         match (body.waiting_is_free, body.grants.may_change_shared_memory()) {
             (true, false) => Self::Free(body.concurrency),
             (true, true) if !is_role => Self::FreeInThreads(body.concurrency),
-            // All threads of a role share one summary of its memory, and each open attempt would pay for writing it.
-            _ => Self::Fixed(body.concurrency),
+            (true, true) => Self::FreeForUsers(body.concurrency),
+            (false, _) => Self::Fixed(body.concurrency),
         }
     }
 
@@ -42,7 +45,9 @@ impl Concurrency {
     pub(super) fn slots(self, cores: u32) -> u32 {
         match self {
             Self::Fixed(attempts) => attempts,
-            Self::Free(slots) | Self::FreeInThreads(slots) => slots.max(cores),
+            Self::Free(slots) | Self::FreeInThreads(slots) | Self::FreeForUsers(slots) => {
+                slots.max(cores)
+            }
         }
     }
 }
@@ -77,8 +82,8 @@ pub struct AgentQueue {
     threads: Option<Box<Threads>>,
     /// Number of running attempts, including those that wait with or without an instance.
     pub running: u32,
-    /// The running attempts without a thread, while the concurrency is [`Concurrency::FreeInThreads`].
-    unthreaded: Vec<ActivationId>,
+    /// The running attempts that count for [`Concurrency::FreeInThreads`] or [`Concurrency::FreeForUsers`].
+    counted: Vec<ActivationId>,
     /// The last attempts.
     pub recent: RecentAttempts,
     /// True if the agent is in the router's list of busy agents.
@@ -121,7 +126,7 @@ impl AgentQueue {
             ready: VecDeque::new(),
             threads: None,
             running: 0,
-            unthreaded: Vec::new(),
+            counted: Vec::new(),
             recent: RecentAttempts::default(),
             is_listed: false,
         }
@@ -141,12 +146,16 @@ impl AgentQueue {
 
     /// True if no further attempt without a thread may begin, although one with a thread could.
     pub(super) const fn needs_threads(&self) -> bool {
-        matches!(self.concurrency, Concurrency::FreeInThreads(max) if self.unthreaded.len() >= max as usize)
+        matches!(self.concurrency, Concurrency::FreeInThreads(max) if self.counted.len() >= max as usize)
     }
 
     /// True if the agent has as many attempts as its manifest allows.
     pub(super) const fn is_full(&self) -> bool {
-        matches!(self.concurrency, Concurrency::Fixed(max) if self.running >= max)
+        match self.concurrency {
+            Concurrency::Fixed(max) => self.running >= max,
+            Concurrency::FreeForUsers(max) => self.counted.len() >= max as usize,
+            Concurrency::Free(_) | Concurrency::FreeInThreads(_) => false,
+        }
     }
 
     /// True if [`AgentQueue::pop`] may have work, and the agent may begin it.
@@ -187,16 +196,21 @@ impl AgentQueue {
     /// Counts an attempt that a host executes from now on.
     pub(super) fn run(&mut self, work: &OpenActivation) {
         self.running += 1;
-        if work.thread.is_none() && matches!(self.concurrency, Concurrency::FreeInThreads(_)) {
-            self.unthreaded.push(work.id);
+        let counts = match self.concurrency {
+            Concurrency::FreeInThreads(_) => work.thread.is_none(),
+            Concurrency::FreeForUsers(_) => !work.has_user,
+            Concurrency::Fixed(_) | Concurrency::Free(_) => false,
+        };
+        if counts {
+            self.counted.push(work.id);
         }
     }
 
     /// Counts an attempt that no host executes any more.
     pub(super) fn stop(&mut self, id: &ActivationId) {
         self.running -= 1;
-        if let Some(place) = self.unthreaded.iter().position(|known| known == id) {
-            self.unthreaded.swap_remove(place);
+        if let Some(place) = self.counted.iter().position(|known| known == id) {
+            self.counted.swap_remove(place);
         }
     }
 

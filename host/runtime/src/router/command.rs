@@ -61,6 +61,12 @@ pub enum RouterCommand {
         /// Channel for the answer.
         reply: oneshot::Sender<bool>,
     },
+    /// Returns those of the flows that have open work, and whether an attempt runs in one of them.
+    OpenAmong {
+        flows: BTreeSet<FlowId>,
+        /// Channel for the answer.
+        reply: oneshot::Sender<(BTreeSet<FlowId>, bool)>,
+    },
     /// True if the flow is open, and all of its work waits for people.
     WaitsForPeople {
         flow: FlowId,

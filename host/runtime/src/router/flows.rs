@@ -22,12 +22,19 @@ struct OpenFlow {
     events: FlowEvents,
     /// Position of the event that started the flow. `None` if the flow had ended and continues.
     root: Option<u64>,
+    has_user: bool,
 }
 
 impl OpenFlows {
-    /// Notes the position of the event that starts a flow.
-    pub(super) fn begin(&mut self, flow: FlowId, root: u64) {
-        self.open.entry(flow).or_default().root.get_or_insert(root);
+    /// Notes the position of the event that starts a flow, unless the flow had ended and continues.
+    pub(super) fn begin(&mut self, flow: FlowId, root: Option<u64>, has_user: bool) {
+        let open = self.open.entry(flow).or_default();
+        open.root = open.root.or(root);
+        open.has_user = has_user;
+    }
+
+    pub(super) fn has_user(&self, flow: &FlowId) -> bool {
+        self.open.get(flow).is_some_and(|flow| flow.has_user)
     }
 
     /// Position of the event that started a flow.

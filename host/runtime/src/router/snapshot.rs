@@ -33,11 +33,11 @@ pub(super) fn take(
     let mut found = None;
     records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |event| {
         if event.envelope.kind() == RecordKind::Event && Some(event.leaf) == entry.envelope.cause {
-            found = Some((event.index, event.envelope.thread));
+            found = Some(event);
         }
     })?;
     match found {
-        Some((index, thread)) => state.requeue(entry, index, thread),
+        Some(event) => state.requeue(entry, &event),
         None => drop(state.apply(entry)),
     }
     Ok(Vec::new())

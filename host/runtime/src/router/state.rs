@@ -287,6 +287,10 @@ impl RouterState {
             | RecordKind::Conflict
             | RecordKind::Restore
             | RecordKind::Erasure
+            | RecordKind::User
+            | RecordKind::Forget
+            | RecordKind::Forgotten
+            | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Fork
             | RecordKind::Memory
@@ -595,13 +599,22 @@ impl RouterState {
         self.flows.root(flow)
     }
 
-    /// True if the flow is open, and all of its work waits for people, or for tasks or earlier events of its thread that do.
+    /// True if the event that started an open flow has a user.
+    #[must_use]
+    pub fn has_user(&self, flow: &FlowId) -> bool {
+        self.flows.has_user(flow)
+    }
+
+    /// True if the flow is open, and all of its work waits for people or for the next period of a budget, or for tasks or earlier events of its thread that do.
     #[must_use]
     pub fn waits_for_people(&mut self, flow: &FlowId) -> bool {
         let works = &self.works;
         self.asking.retain(|id| {
             let work = works.get(id);
-            work.is_some_and(|work| work.phase.waits_for_people())
+            work.is_some_and(|work| {
+                work.phase.waits_for_people()
+                    || (work.lacks_budget && work.phase != ActivationPhase::Running)
+            })
         });
         let asking = self.asking.iter().filter_map(|id| works.get(id));
         let is_in_flow = |work: &&OpenActivation| work.flow == *flow;

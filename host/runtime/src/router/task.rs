@@ -11,6 +11,7 @@ use super::placement::Workers;
 use super::snapshot::{self, RouterSnapshot};
 use super::state::{RouterAction, RouterState};
 use crate::activation::{ActivationError, HostContext};
+use crate::open_activations::ActivationPhase;
 use crate::workers::{AttemptId, WorkerEvent};
 use manes_engine::deploy::Deployment;
 use manes_engine::slots::Slots;
@@ -465,6 +466,13 @@ impl Router {
                 drop(reply.send(open.map(|work| work.deployment).collect()));
             }
             RouterCommand::IsOpen { flow, reply } => drop(reply.send(self.state.is_open(&flow))),
+            RouterCommand::OpenAmong { mut flows, reply } => {
+                flows.retain(|flow| self.state.is_open(flow));
+                let is_running = self.state.works.iter().any(|work| {
+                    work.phase == ActivationPhase::Running && flows.contains(&work.flow)
+                });
+                drop(reply.send((flows, is_running)));
+            }
             RouterCommand::MayRequeue { agent, flow, reply } => {
                 let _is_received = reply.send(self.state.may_requeue(&agent, &flow));
             }

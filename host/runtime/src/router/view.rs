@@ -37,9 +37,9 @@ impl RouterState {
                     Concurrency::Free(max) => {
                         (max + slots.waiting(&name)).saturating_sub(agent.running)
                     }
-                    Concurrency::Fixed(max) | Concurrency::FreeInThreads(max) => {
-                        max.saturating_sub(agent.running)
-                    }
+                    Concurrency::Fixed(max)
+                    | Concurrency::FreeInThreads(max)
+                    | Concurrency::FreeForUsers(max) => max.saturating_sub(agent.running),
                 },
                 recent: agent.recent.clone(),
                 name,

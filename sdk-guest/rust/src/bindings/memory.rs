@@ -12,6 +12,8 @@ pub mod manes {
     /// - `flow/…`: the agents of this flow.
     /// - `agent/…`: this agent. For other agents, these are the keys `agents/NAME/…`.
     /// - `shared/…`: all agents.
+    /// - `user/…`, `thread/…`: all agents, while they work for the same user or in the same thread. These keys are invalid if the
+    ///   event has no user, or no thread.
     ///
     /// An agent needs a grant for each key. The attempt itself sees its changes at once. All others see them when the
     /// attempt ends successfully, together with its events. Other attempts change nothing.
@@ -672,6 +674,244 @@ pub mod manes {
           result30
         }
       }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Adds to a counter, which is an entry with a whole number. A missing entry counts as 0. Attempts that add at the same time
+      /// all count, and none of them starts again.
+      #[allow(async_fn_in_trait)]
+      pub fn add(key: &str,amount: i64,) -> Result<(),Error>{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 16+2*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 16+2*::core::mem::size_of::<*const u8>()]);
+          let vec0 = key;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "manes:memory/memory@0.1.0")]
+          unsafe extern "C" {
+            #[link_name = "add"]
+            fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
+          wit_import2(ptr0.cast_mut(), len0, _rt::as_i64(&amount), ptr1);
+          let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+          let result13 = match l3 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l4 = i32::from(*ptr1.add(8).cast::<u8>());
+                let v12 = match l4 {
+                  0 => {
+                    let e12 = {
+                      let l5 = *ptr1.add(16).cast::<*mut u8>();
+                      let l6 = *ptr1.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len7 = l6;
+                      let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+
+                      _rt::string_lift(bytes7)
+                    };
+                    Error::Denied(e12)
+                  }
+                  1 => {
+                    let e12 = {
+                      let l8 = *ptr1.add(16).cast::<i64>();
+
+                      l8 as u64
+                    };
+                    Error::Conflict(e12)
+                  }
+                  n => {
+                    debug_assert_eq!(n, 2, "invalid enum discriminant");
+                    let e12 = {
+                      let l9 = *ptr1.add(16).cast::<*mut u8>();
+                      let l10 = *ptr1.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len11 = l10;
+                      let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+
+                      _rt::string_lift(bytes11)
+                    };
+                    Error::Invalid(e12)
+                  }
+                };
+
+                v12
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result13
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Adds a text to the set `prefix`, which ends with a slash. Each member is an entry below the prefix, and its value is the
+      /// text as a JSON string. So `scan` lists the set.
+      #[allow(async_fn_in_trait)]
+      pub fn add_member(prefix: &str,member: &str,) -> Result<(),Error>{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 16+2*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 16+2*::core::mem::size_of::<*const u8>()]);
+          let vec0 = prefix;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec1 = member;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "manes:memory/memory@0.1.0")]
+          unsafe extern "C" {
+            #[link_name = "add-member"]
+            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+          let result14 = match l4 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l5 = i32::from(*ptr2.add(8).cast::<u8>());
+                let v13 = match l5 {
+                  0 => {
+                    let e13 = {
+                      let l6 = *ptr2.add(16).cast::<*mut u8>();
+                      let l7 = *ptr2.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len8 = l7;
+                      let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+
+                      _rt::string_lift(bytes8)
+                    };
+                    Error::Denied(e13)
+                  }
+                  1 => {
+                    let e13 = {
+                      let l9 = *ptr2.add(16).cast::<i64>();
+
+                      l9 as u64
+                    };
+                    Error::Conflict(e13)
+                  }
+                  n => {
+                    debug_assert_eq!(n, 2, "invalid enum discriminant");
+                    let e13 = {
+                      let l10 = *ptr2.add(16).cast::<*mut u8>();
+                      let l11 = *ptr2.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len12 = l11;
+                      let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+
+                      _rt::string_lift(bytes12)
+                    };
+                    Error::Invalid(e13)
+                  }
+                };
+
+                v13
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result14
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Removes a text from a set. If another attempt adds it before this one ends, it stays. Returns the version that the member
+      /// had without the changes of this attempt, or 0 if the set did not have it.
+      #[allow(async_fn_in_trait)]
+      pub fn remove_member(prefix: &str,member: &str,) -> Result<u64,Error>{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 16+2*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 16+2*::core::mem::size_of::<*const u8>()]);
+          let vec0 = prefix;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec1 = member;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "manes:memory/memory@0.1.0")]
+          unsafe extern "C" {
+            #[link_name = "remove-member"]
+            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+          let result15 = match l4 {
+            0 => {
+              let e = {
+                let l5 = *ptr2.add(8).cast::<i64>();
+
+                l5 as u64
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l6 = i32::from(*ptr2.add(8).cast::<u8>());
+                let v14 = match l6 {
+                  0 => {
+                    let e14 = {
+                      let l7 = *ptr2.add(16).cast::<*mut u8>();
+                      let l8 = *ptr2.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len9 = l8;
+                      let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+
+                      _rt::string_lift(bytes9)
+                    };
+                    Error::Denied(e14)
+                  }
+                  1 => {
+                    let e14 = {
+                      let l10 = *ptr2.add(16).cast::<i64>();
+
+                      l10 as u64
+                    };
+                    Error::Conflict(e14)
+                  }
+                  n => {
+                    debug_assert_eq!(n, 2, "invalid enum discriminant");
+                    let e14 = {
+                      let l11 = *ptr2.add(16).cast::<*mut u8>();
+                      let l12 = *ptr2.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len13 = l12;
+                      let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+
+                      _rt::string_lift(bytes13)
+                    };
+                    Error::Invalid(e14)
+                  }
+                };
+
+                v14
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result15
+        }
+      }
 
     }
 
@@ -810,20 +1050,23 @@ mod _rt {
 #[unsafe(link_section = "component-type:wit-bindgen:0.60.0:manes:memory@0.1.0:memory-user:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 553] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa7\x03\x01A\x02\x01\
-A\x02\x01B\x1b\x01r\x04\x03keys\x05values\x07versionw\x07changeds\x04\0\x05entry\
-\x03\0\0\x01r\x02\x05entry\x01\x07excerpts\x04\0\x03hit\x03\0\x02\x01q\x03\x06de\
-nied\x01s\0\x08conflict\x01w\0\x07invalid\x01s\0\x04\0\x05error\x03\0\x04\x01k\x01\
-\x01j\x01\x06\x01\x05\x01@\x01\x03keys\0\x07\x04\0\x03get\x01\x08\x01kw\x01j\0\x01\
-\x05\x01@\x03\x03keys\x05values\x08expected\x09\0\x0a\x04\0\x03put\x01\x0b\x01j\x01\
-s\x01\x05\x01@\x02\x06prefixs\x05values\0\x0c\x04\0\x06append\x01\x0d\x01@\x02\x03\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 660] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x92\x04\x01A\x02\x01\
+A\x02\x01B\"\x01r\x04\x03keys\x05values\x07versionw\x07changeds\x04\0\x05entry\x03\
+\0\0\x01r\x02\x05entry\x01\x07excerpts\x04\0\x03hit\x03\0\x02\x01q\x03\x06denied\
+\x01s\0\x08conflict\x01w\0\x07invalid\x01s\0\x04\0\x05error\x03\0\x04\x01k\x01\x01\
+j\x01\x06\x01\x05\x01@\x01\x03keys\0\x07\x04\0\x03get\x01\x08\x01kw\x01j\0\x01\x05\
+\x01@\x03\x03keys\x05values\x08expected\x09\0\x0a\x04\0\x03put\x01\x0b\x01j\x01s\
+\x01\x05\x01@\x02\x06prefixs\x05values\0\x0c\x04\0\x06append\x01\x0d\x01@\x02\x03\
 keys\x08expected\x09\0\x0a\x04\0\x06remove\x01\x0e\x01p\x01\x01j\x01\x0f\x01\x05\
 \x01@\x03\x06prefixs\x05afters\x05limity\0\x10\x04\0\x04scan\x01\x11\x01p\x03\x01\
 j\x01\x12\x01\x05\x01@\x03\x06prefixs\x05wordss\x05limity\0\x13\x04\0\x06search\x01\
-\x14\x03\0\x19manes:memory/memory@0.1.0\x05\0\x04\0\x1emanes:memory/memory-user@\
-0.1.0\x04\0\x0b\x11\x01\0\x0bmemory-user\x03\0\0\0G\x09producers\x01\x0cprocesse\
-d-by\x02\x0dwit-component\x070.254.2\x10wit-bindgen-rust\x060.60.0";
+\x14\x01@\x02\x03keys\x06amountx\0\x0a\x04\0\x03add\x01\x15\x01@\x02\x06prefixs\x06\
+members\0\x0a\x04\0\x0aadd-member\x01\x16\x01j\x01w\x01\x05\x01@\x02\x06prefixs\x06\
+members\0\x17\x04\0\x0dremove-member\x01\x18\x03\0\x19manes:memory/memory@0.1.0\x05\
+\0\x04\0\x1emanes:memory/memory-user@0.1.0\x04\0\x0b\x11\x01\0\x0bmemory-user\x03\
+\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.254.2\x10wit-\
+bindgen-rust\x060.60.0";
 
 #[inline(never)]
 #[doc(hidden)]

@@ -1,7 +1,7 @@
 //! The memory of agents in native tests: the functions of `manes:memory/memory` on a map of this thread.
 
-use crate::Handled;
 use crate::bindings::memory::manes::memory::memory::{Entry, Error, Hit};
+use crate::{Event, Handled};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
@@ -14,10 +14,21 @@ thread_local! {
     static SAVED: RefCell<Entries> = RefCell::default();
     /// The name of the agent that handles an event.
     static AGENT: Cell<&'static str> = const { Cell::new("test") };
+    /// The user and the thread of the last event. They stay, so that a test can read their entries.
+    static AUDIENCE: RefCell<[Option<String>; 2]> = RefCell::default();
+    /// True while the agent of a task runs, which inherits them.
+    static IS_IN_TASK: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Lets an agent handle an event. If that fails, it has changed nothing.
-pub(super) fn attempt(agent: &'static str, handle: impl FnOnce() -> Handled) -> Handled {
+pub(super) fn attempt(
+    agent: &'static str,
+    event: &Event,
+    handle: impl FnOnce() -> Handled,
+) -> Handled {
+    if !IS_IN_TASK.get() {
+        AUDIENCE.set([event.user(), event.thread()].map(|name| name.map(segment)));
+    }
     SAVED.set(ENTRIES.with_borrow(Entries::clone));
     let previous = AGENT.replace(agent);
     let handled = handle();
@@ -32,7 +43,9 @@ pub(super) fn attempt(agent: &'static str, handle: impl FnOnce() -> Handled) -> 
 pub(super) fn beside<T>(run: impl FnOnce() -> T) -> T {
     let before = SAVED.take();
     let own = ENTRIES.replace(before.clone());
+    let was_in_task = IS_IN_TASK.replace(true);
     let result = run();
+    IS_IN_TASK.set(was_in_task);
     let saved = ENTRIES.with_borrow(Entries::clone);
     SAVED.set(saved);
     ENTRIES.with_borrow_mut(|entries| {
@@ -45,19 +58,34 @@ pub(super) fn beside<T>(run: impl FnOnce() -> T) -> T {
 
 pub(super) fn reset() {
     ENTRIES.take();
+    AUDIENCE.take();
+}
+
+fn segment(name: &str) -> String {
+    name.replace('%', "%25")
+        .replace('/', "%2F")
+        .replace('*', "%2A")
 }
 
 /// The key for all agents.
-fn full(key: &str) -> String {
-    match key.strip_prefix("agent/") {
-        Some(rest) => format!("agents/{}/{rest}", AGENT.get()),
-        None => key.to_owned(),
-    }
+fn full(key: &str) -> Result<String, Error> {
+    AUDIENCE.with_borrow(|audience| match (key.split_once('/'), audience) {
+        (Some(("agent", rest)), _) => Ok(format!("agents/{}/{rest}", AGENT.get())),
+        (Some(("user", rest)), [Some(user), _]) => Ok(format!("users/{user}/{rest}")),
+        (Some(("thread", rest)), [user, Some(thread)]) => Ok(format!(
+            "threads/{}/{thread}/{rest}",
+            user.as_deref().unwrap_or("-")
+        )),
+        (Some((scope @ ("user" | "thread"), _)), _) => Err(Error::Invalid(format!(
+            "{key:?} needs an event with a {scope}"
+        ))),
+        _ => Ok(key.to_owned()),
+    })
 }
 
 /// The entries below a prefix, with the keys that the agent uses.
-fn below(prefix: &str) -> Vec<Entry> {
-    let full = full(prefix);
+fn below(prefix: &str) -> Result<Vec<Entry>, Error> {
+    let full = full(prefix)?;
     let shown = |(key, entry): (&String, &Entry)| {
         let key = format!("{prefix}{}", key.strip_prefix(&full)?);
         Some(Entry {
@@ -65,7 +93,7 @@ fn below(prefix: &str) -> Vec<Entry> {
             ..entry.clone()
         })
     };
-    ENTRIES.with_borrow(|entries| entries.iter().filter_map(shown).collect())
+    Ok(ENTRIES.with_borrow(|entries| entries.iter().filter_map(shown).collect()))
 }
 
 fn check(key: &str, expected: Option<u64>) -> Result<u64, Error> {
@@ -77,7 +105,7 @@ fn check(key: &str, expected: Option<u64>) -> Result<u64, Error> {
 }
 
 pub(crate) fn get(key: &str) -> Result<Option<Entry>, Error> {
-    Ok(below(key).into_iter().find(|entry| entry.key == key))
+    Ok(below(key)?.into_iter().find(|entry| entry.key == key))
 }
 
 pub(crate) fn put(key: &str, value: &str, expected: Option<u64>) -> Result<(), Error> {
@@ -87,7 +115,8 @@ pub(crate) fn put(key: &str, value: &str, expected: Option<u64>) -> Result<(), E
         version: check(key, expected)? + 1,
         changed: super::time::rfc3339(0),
     };
-    ENTRIES.with_borrow_mut(|entries| entries.insert(full(key), entry));
+    let key = full(key)?;
+    ENTRIES.with_borrow_mut(|entries| entries.insert(key, entry));
     Ok(())
 }
 
@@ -99,12 +128,42 @@ pub(crate) fn append(prefix: &str, value: &str) -> Result<String, Error> {
 
 pub(crate) fn remove(key: &str, expected: Option<u64>) -> Result<(), Error> {
     check(key, expected)?;
-    ENTRIES.with_borrow_mut(|entries| entries.remove(&full(key)));
+    let key = full(key)?;
+    ENTRIES.with_borrow_mut(|entries| entries.remove(&key));
     Ok(())
 }
 
+pub(crate) fn add(key: &str, amount: i64) -> Result<(), Error> {
+    let count: i128 = get(key)?.map_or(Ok(0), |entry| entry.json())?;
+    put(key, &(count + i128::from(amount)).to_string(), None)
+}
+
+fn member_key(prefix: &str, member: &str) -> Result<String, Error> {
+    match prefix.ends_with('/') && !member.is_empty() {
+        true => Ok(format!("{prefix}{}", segment(member))),
+        false => Err(Error::Invalid(
+            "a set needs a prefix that ends with a slash, and a member that is not empty"
+                .to_owned(),
+        )),
+    }
+}
+
+pub(crate) fn add_member(prefix: &str, member: &str) -> Result<(), Error> {
+    put(
+        &member_key(prefix, member)?,
+        &serde_json::Value::from(member).to_string(),
+        None,
+    )
+}
+
+pub(crate) fn remove_member(prefix: &str, member: &str) -> Result<u64, Error> {
+    let key = member_key(prefix, member)?;
+    let version = check(&key, None)?;
+    remove(&key, None).map(|()| version)
+}
+
 pub(crate) fn scan(prefix: &str, after: &str, limit: u32) -> Result<Vec<Entry>, Error> {
-    let later = below(prefix)
+    let later = below(prefix)?
         .into_iter()
         .filter(|entry| entry.key.as_str() > after);
     Ok(later.take(limit as usize).collect())
@@ -120,7 +179,7 @@ pub(crate) fn search(prefix: &str, words: &str, limit: u32) -> Result<Vec<Hit>, 
         excerpt: entry.value.clone(),
         entry,
     };
-    let found = below(prefix).into_iter().filter(has_word).map(hit);
+    let found = below(prefix)?.into_iter().filter(has_word).map(hit);
     Ok(found.take(limit as usize).collect())
 }
 
@@ -148,6 +207,26 @@ mod tests {
         assert_eq!(get("agent/note").unwrap(), None, "another agent");
         let note = get("agents/writer/note").unwrap().unwrap();
         assert_eq!((note.json(), note.version), (Ok(true), 1));
+    }
+
+    #[test]
+    fn each_user_has_their_own_counters_and_sets() {
+        use crate::memory::{add, add_member, members, remove_member};
+        testing::reset();
+        assert!(matches!(add("user/n", 1), Err(Error::Invalid(_))));
+        for (user, count) in [("ada", "2"), ("bob", "2"), ("ada", "4")] {
+            let mut event = testing::event("a", &true);
+            event
+                .extensions
+                .push(("manesuser".to_owned(), user.to_owned()));
+            testing::run::<Writer>(&event).unwrap();
+            add("user/n", 2).unwrap();
+            assert_eq!(get("user/n").unwrap().unwrap().value, count);
+            add_member("user/tags/", user).unwrap();
+            add_member("user/tags/", "a/b").unwrap();
+            remove_member("user/tags/", "a/b").unwrap();
+            assert_eq!(members("user/tags/").unwrap(), [user]);
+        }
     }
 
     #[test]

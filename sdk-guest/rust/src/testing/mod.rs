@@ -146,7 +146,7 @@ pub fn delivered(draft: &Draft) -> Event {
 /// The failure of the handler, or [`Failure::Reject`](crate::Failure::Reject) if the payload cannot
 /// be decoded.
 pub fn run<A: Agent>(event: &Event) -> Handled {
-    memory::attempt(A::INFO.name(), || crate::dispatch::<A>(event))
+    memory::attempt(A::INFO.name(), event, || crate::dispatch::<A>(event))
 }
 
 /// Returns the payload of a draft as JSON, or `null` if it is not JSON.

@@ -7,6 +7,8 @@
 //!
 //! `bench --memory` measures the memory of agents, and attempts that wait for people.
 //!
+//! `bench --users N` compares a ledger of so many users with one of 100.
+//!
 //! `bench --nats` measures a ledger that several hosts share.
 //!
 //! `bench --compare` runs the measurements that `tests/compare` runs for other frameworks.
@@ -20,6 +22,7 @@ mod live;
 mod memory;
 mod nats;
 mod process;
+mod users;
 mod waiting;
 
 use anyhow::{Context as _, Result, bail};
@@ -115,6 +118,12 @@ fn main() -> Result<()> {
             "--agents" => agents = arguments.next().context("--agents N")?.parse()?,
             "--flows" => flows = arguments.next().context("--flows N")?.parse()?,
             "--memory" => return memory(),
+            "--users" => {
+                let users = arguments.next().context("--users N")?.parse()?;
+                print_head();
+                users::measure(users)?.iter().for_each(BenchRow::print);
+                return Ok(());
+            }
             "--nats" => return nats(),
             "--compare" => return compare::print(&tokio::runtime::Runtime::new()?),
             "--json" => json = Some(arguments.next().context("--json FILE")?.into()),

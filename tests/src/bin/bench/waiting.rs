@@ -17,7 +17,7 @@ const REST: Duration = Duration::from_secs(10);
 const ANSWERED: usize = 50;
 
 /// Sends a request to the host, and returns the answer.
-fn send(socket: &Path, method: &str, path: &str, body: &Value) -> Result<Value> {
+pub(crate) fn send(socket: &Path, method: &str, path: &str, body: &Value) -> Result<Value> {
     let mut stream = UnixStream::connect(socket)?;
     let body = body.to_string();
     write!(
@@ -54,7 +54,7 @@ fn example(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn socket(folder: &Path) -> Result<PathBuf> {
+pub(crate) fn socket(folder: &Path) -> Result<PathBuf> {
     let mut sockets = std::fs::read_dir(folder.join("home/control"))?;
     Ok(sockets.next().context("a socket")??.path())
 }

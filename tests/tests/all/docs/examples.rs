@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 62] = [
+const EXAMPLES: [(&str, Needs, i32); 64] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -42,6 +42,7 @@ const EXAMPLES: [(&str, Needs, i32); 62] = [
     ("manes dashboard", Needs::Host, 0),
     ("manes dead 7c1e", Needs::Nothing, 0),
     ("manes dead", Needs::Nothing, 0),
+    ("manes dismiss", Needs::Nothing, 2), // `manes requeue` needs the only dead letter
     ("manes doctor", Needs::Nothing, 0),
     ("manes emit", Needs::Host, 0),
     ("manes eval --set", Needs::Nothing, 2), // the manifest has no such role
@@ -49,6 +50,7 @@ const EXAMPLES: [(&str, Needs, i32); 62] = [
     ("manes export", Needs::Nothing, 0),
     ("manes flow ", Needs::Nothing, 0),
     ("manes flows", Needs::Nothing, 0),
+    ("manes forget", Needs::Nothing, 0),
     ("manes fork", Needs::Host, 2), // a flow on another machine
     ("manes grants suggest", Needs::Nothing, 0),
     ("manes grants explain", Needs::Nothing, 3), // the call is denied

@@ -19,16 +19,16 @@ use std::time::Duration;
 
 /// Lets the threads of a server wait until a count is reached.
 #[derive(Clone, Default)]
-struct Counter(Arc<(Mutex<usize>, Condvar)>);
+pub(crate) struct Counter(Arc<(Mutex<usize>, Condvar)>);
 
 impl Counter {
-    fn add(&self) -> &Self {
+    pub(crate) fn add(&self) -> &Self {
         *self.0.0.lock().unwrap() += 1;
         self.0.1.notify_all();
         self
     }
 
-    fn reach(&self, count: usize) {
+    pub(crate) fn reach(&self, count: usize) {
         let (now, changed) = &*self.0;
         let waited =
             changed.wait_timeout_while(now.lock().unwrap(), Duration::from_secs(90), |now| {
@@ -80,7 +80,7 @@ fn post(socket: &std::path::Path, path: &str, body: &Value) -> String {
 }
 
 /// Submits an event, and returns its flow.
-fn submit(socket: &std::path::Path, event: &Value) -> String {
+pub(crate) fn submit(socket: &std::path::Path, event: &Value) -> String {
     post(socket, "/v1/events", event)
 }
 
@@ -101,7 +101,7 @@ fn waiting(agent: &Value, reason: &str) -> u64 {
 }
 
 /// Waits for the end of all work, and returns the number of dead letters.
-fn dead_letters(desk: &Desk) -> usize {
+pub(crate) fn dead_letters(desk: &Desk) -> usize {
     agent_until(desk, "the agent is idle", |agent| {
         ["queued", "running", "parked"]
             .iter()
@@ -123,7 +123,7 @@ fn dead_letters(desk: &Desk) -> usize {
 }
 
 /// Checks that a flow replays identically, and returns its view.
-fn replays(desk: &Desk, flow: &str) -> Value {
+pub(crate) fn replays(desk: &Desk, flow: &str) -> Value {
     let replayed = Cmd::reading(desk).args(["replay", flow]).ok().stdout;
     assert!(replayed.starts_with("identical"), "{replayed}");
     Cmd::reading(desk).args(["flow", flow]).json()

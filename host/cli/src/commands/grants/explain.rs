@@ -29,7 +29,9 @@ pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<Com
         ))
     })?;
     let evidence = Evidence::new(args.event.as_deref().unwrap_or_default());
-    let evidence = evidence.with_topic(args.topic.as_deref().unwrap_or_default());
+    let evidence = evidence
+        .with_topic(args.topic.as_deref().unwrap_or_default())
+        .with_user(args.user.clone());
     let (what, mut decision) = decide(&grants, &args.call, &evidence)?;
     // A capability answers calls. It cannot emit events, so no grant can allow this.
     if let (false, Decision::Deny { action: what, .. }) =
@@ -80,6 +82,9 @@ pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<Com
             _ => &what,
         };
         print_line!("{word}: {}{by}{help}", render::plain(what));
+        if !allowed && args.user.is_none() && rule.contains("= user") {
+            print_note!("the rule refers to the user of the flow; name one with --user NAME");
+        }
         if !allowed && args.event.is_none() && rule.contains(" from event") {
             print_note!(
                 "the rule refers to the event that started the flow; give its data with --event TEXT"
@@ -109,7 +114,7 @@ fn decide(
     let invalid = || {
         usage(
             "a call is one of: GET https://example.com/path, read /data, write /data, \
-             write memory KEY, model NAME, \
+             write memory KEY [VALUE], model NAME, \
              and with arguments as JSON: publish some.topic, manes:table/table, SERVER/TOOL",
         )
     };
@@ -126,13 +131,13 @@ fn decide(
             name: (*name).to_owned(),
             arguments: json(name, rest.strip_prefix(name).unwrap_or_default())?,
         },
-        [access @ ("read" | "write"), "memory", key] => CallFacts::Memory {
+        [access @ ("read" | "write"), "memory", key, value @ ..] => CallFacts::Memory {
             key: (*key).to_owned(),
             access: match *access {
                 "read" => FileAccess::Read,
                 _ => FileAccess::Write,
             },
-            value: None,
+            value: (!value.is_empty()).then(|| value.join(" ")),
         },
         _ if is_tool => CallFacts::Tool {
             name: first.to_owned(),

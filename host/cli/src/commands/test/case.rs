@@ -1,8 +1,9 @@
 //! The format of a test case: input events, stubs for calls and requests, and expected results. A
 //! case is one TOML file.
 
+use super::people::CaseAnswer;
 use crate::exit::usage;
-use manes_engine::event::{EventContent, EventData};
+use manes_engine::event::{EventContent, EventData, THREAD, USER};
 use manes_format::record::EndStatus;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -30,6 +31,16 @@ pub(super) struct TestCase {
     /// The environment variables.
     #[serde(default)]
     pub(super) env: BTreeMap<String, String>,
+    /// The user of all events that name none.
+    pub(super) user: Option<String>,
+    /// The thread of all events that name none.
+    pub(super) thread: Option<String>,
+    /// The entries of the memory at the start: text, or values that become JSON.
+    #[serde(default)]
+    pub(super) memory: BTreeMap<String, Spanned<toml::Value>>,
+    /// The answers of people, in the order of the questions.
+    #[serde(default)]
+    pub(super) answer: Vec<CaseAnswer>,
     /// Input events.
     pub(super) event: Vec<SubmittedEvent>,
     /// Expected requests, with their answers.
@@ -68,6 +79,8 @@ const fn ok() -> u16 {
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct SubmittedEvent {
     pub(super) topic: Spanned<String>,
+    pub(super) user: Option<String>,
+    pub(super) thread: Option<String>,
     /// Text, or a value that becomes JSON.
     #[serde(default)]
     pub(super) data: Option<toml::Value>,
@@ -150,6 +163,8 @@ impl TestCase {
     pub(super) fn of_event(topic: &str, data: String) -> Self {
         let event = SubmittedEvent {
             topic: Spanned::new(0..0, topic.to_owned()),
+            user: None,
+            thread: None,
             data: Some(toml::Value::String(data)),
             content_type: json_type(),
             extensions: BTreeMap::new(),
@@ -217,12 +232,23 @@ impl TestCase {
 }
 
 impl SubmittedEvent {
-    pub(super) fn content(&self) -> EventContent {
+    pub(super) fn content(&self, case: &TestCase) -> EventContent {
+        let mut extensions = self.extensions.clone();
+        for (attribute, own, default) in [
+            (USER, &self.user, &case.user),
+            (THREAD, &self.thread, &case.thread),
+        ] {
+            extensions.extend(
+                own.as_ref()
+                    .or(default.as_ref())
+                    .map(|name| (attribute.to_owned(), name.clone())),
+            );
+        }
         let data = self.data.as_ref().map_or_else(|| "{}".to_owned(), text);
         EventContent {
             content_type: self.content_type.clone(),
             data: EventData::Text(data),
-            extensions: self.extensions.clone(),
+            extensions,
         }
     }
 }

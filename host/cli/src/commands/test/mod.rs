@@ -4,6 +4,7 @@
 mod case;
 pub(crate) mod eval;
 mod exchange;
+mod people;
 mod play;
 mod record;
 mod score;

@@ -1,13 +1,15 @@
 //! Runs a case with the real host and the built components. The ledger is in memory. The clock
 //! stands still while there is work to do. Stubs replace everything outside the host.
 
-use super::case::{CallStub, SubmittedEvent, TestCase};
+use super::case::{self, CallStub, SubmittedEvent, TestCase};
+use super::people::People;
 use super::stub_network::StubNetwork;
 use crate::exit::usage;
 use crate::{context, files};
 use anyhow::Context as _;
 use manes_engine::engine::WasmEngine;
 use manes_engine::interface::InterfaceFunction;
+use manes_engine::memory_keys;
 use manes_engine::provider::HostProviders;
 use manes_engine::script::{Stub, StubAnswer, StubScript, is_ambient, text};
 use manes_format::ids::FlowId;
@@ -103,10 +105,12 @@ impl CaseRunner {
             network: Arc::new(wire.clone()),
         };
         let CaseHost { host, script } = self.start(case, manifest, system, false).await?;
-        let played = submit(&host, case).await;
+        let mut people = People::of(case);
+        let played = submit(&host, case, &mut people).await;
         host.stop().await?;
         let (flows, stuck) = played?;
         let mut left: Vec<String> = script.unused().iter().map(shown_line).collect();
+        left.extend(people.unused());
         left.extend(
             wire.unmet()
                 .into_iter()
@@ -197,6 +201,21 @@ impl CaseRunner {
         )
         .await;
         let host = host.map_err(|error| context::with_manifest_line(&manifest, error))?;
+        for (key, value) in &case.memory {
+            let full = memory_keys::of_audience(key, case.user.as_deref(), case.thread.as_deref())
+                .transpose();
+            let full = full.map_err(|_| {
+                case.error_at(
+                    value,
+                    format!("{key:?} needs `user` or `thread` at the top of the case"),
+                )
+            })?;
+            let text = Some(case::text(value.get_ref()));
+            let written = host
+                .change_memory(full.unwrap_or_else(|| key.clone()), text, "client/test")
+                .await;
+            written.map_err(|error| case.error_at(value, error))?;
+        }
         host.begin().await?;
         Ok(CaseHost { host, script })
     }
@@ -225,6 +244,11 @@ impl CaseRunner {
         let folder = manifest.folder.clone();
         for (name, section) in &mut manifest.capability {
             section.load = case.live.contains(name) || folder.join(&section.component).is_file();
+        }
+        // One answer of a case stands for a whole group, whose keys the case does not have.
+        for group in manifest.people.values_mut() {
+            group.keys.clear();
+            group.needs = 1;
         }
         check_granted(case, &manifest)?;
         let mut copies = FolderCopies {
@@ -330,11 +354,19 @@ impl FolderCopies<'_> {
 }
 
 /// Submits the events one after the other, and waits for the end of each flow.
-async fn submit(host: &Host, case: &TestCase) -> anyhow::Result<(Vec<FlowRecord>, bool)> {
+async fn submit(
+    host: &Host,
+    case: &TestCase,
+    people: &mut People<'_>,
+) -> anyhow::Result<(Vec<FlowRecord>, bool)> {
     let mut flows: Vec<(FlowId, bool)> = Vec::new();
     for (place, event) in case.event.iter().enumerate() {
         let submitted = submit_event(host, case, place, event).await?;
-        let ended = tokio::time::timeout(TIME_MAX, host.flow_ended(&submitted)).await;
+        let ended = tokio::select! {
+            biased;
+            ended = tokio::time::timeout(TIME_MAX, host.flow_ended(&submitted)) => ended,
+            failed = people.answer(host) => match failed? {},
+        };
         flows.push((submitted.flow, ended.is_ok()));
     }
     let stuck = flows.iter().any(|(_, ended)| !ended);
@@ -353,11 +385,20 @@ async fn evaluate_events(
 ) -> anyhow::Result<CaseEvaluation> {
     let mut flows = Vec::new();
     let mut unfinished = None;
+    let mut people = People::of(case);
     for (place, event) in case.event.iter().enumerate() {
         let submitted = submit_event(host, case, place, event).await?;
+        let lacks_answer = async {
+            loop {
+                host.flow_needs_answer(&submitted).await?;
+                if !people.answer_open(host).await? {
+                    return anyhow::Ok(());
+                }
+            }
+        };
         tokio::select! {
             ended = host.flow_ended(&submitted) => ended?,
-            waits = host.flow_needs_answer(&submitted) => {
+            waits = lacks_answer => {
                 waits?;
                 unfinished = Some("waits for a person");
             }
@@ -406,7 +447,7 @@ async fn submit_event(
         submitter: "client/test".to_owned(),
         id: format!("event-{}", place + 1),
         topic: topic.clone(),
-        content: event.content(),
+        content: event.content(case),
     };
     Ok(host.submit(submission).await?)
 }

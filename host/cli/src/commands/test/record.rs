@@ -1,6 +1,7 @@
 //! `manes test --from`: writes a recorded flow as a case.
 
 use super::exchange::{ExchangeTracker, HttpExchange, NotRepresentable, is_http};
+use super::people;
 use super::secrets::RecordedEnvironment;
 use super::transcript::CaseOutcome;
 use super::write::{exact, put, texts};
@@ -10,7 +11,7 @@ use manes_engine::bodies::CallBody;
 use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::engine::WasmEngine;
-use manes_engine::event::Event;
+use manes_engine::event::{Event, THREAD, USER};
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::BASE;
 use manes_engine::script::{is_ambient, text};
@@ -109,6 +110,13 @@ pub(super) fn from(
         document.insert("env", value(texts(&environment.shown)));
     }
     document.insert("event", Item::ArrayOfTables(events));
+    let decided = attempts.iter().flat_map(|attempt| &attempt.decided);
+    let answers: ArrayOfTables = decided
+        .map(|decided| people::table(decided, &environment))
+        .collect();
+    if !answers.is_empty() {
+        document.insert("answer", Item::ArrayOfTables(answers));
+    }
     let mut calls = ArrayOfTables::new();
     lines.into_iter().for_each(|line| calls.push(line));
     if !calls.is_empty() {
@@ -220,8 +228,12 @@ fn root_table(event: &Event, environment: &RecordedEnvironment) -> Table {
     if event.content.content_type != super::transcript::JSON {
         table.insert("content-type", value(&event.content.content_type));
     }
-    if !event.content.extensions.is_empty() {
-        table.insert("extensions", value(texts(&event.content.extensions)));
+    let mut extensions = event.content.extensions.clone();
+    for (key, attribute) in [("user", USER), ("thread", THREAD)] {
+        table.extend(extensions.remove(attribute).map(|name| (key, value(name))));
+    }
+    if !extensions.is_empty() {
+        table.insert("extensions", value(texts(&extensions)));
     }
     table.insert(
         "data",
@@ -246,7 +258,6 @@ fn check(attempt: &AttemptRecord) -> anyhow::Result<()> {
     let envelope = &attempt.start.envelope;
     let why = match attempt.status() {
         _ if envelope.generation.unwrap_or_default() > 0 => "was requeued by hand",
-        _ if attempt.has_asked => "has asked people, and a case has no answers of people",
         Some(EndStatus::Cancelled) => "was cancelled",
         Some(EndStatus::Interrupted) => "was interrupted when its host stopped",
         Some(EndStatus::Unknown) => "ended with a write with an unknown outcome",
@@ -356,9 +367,16 @@ impl CaseRecorder<'_> {
                 .copied()
                 .unwrap_or_default()
                 + 1;
-            let Some(line) = self.line(attempt.agent(), call, function, &args, number) else {
+            let Some(mut line) = self.line(attempt.agent(), call, function, &args, number) else {
                 continue;
             };
+            // The stub gets the arguments that a person has changed.
+            let is_changed = |(question, answer): &(Entry, Entry)| {
+                question.envelope.call == Some(call.number) && answer.envelope.arguments.is_some()
+            };
+            if attempt.decided.iter().any(is_changed) {
+                line.remove("args");
+            }
             stubs.insert(call.number, number);
             self.numbers.insert(attempt.agent().to_owned(), number);
             self.lines.push(line);

@@ -3,7 +3,7 @@
 use super::RouterState;
 use crate::open_activations::{ActivationPhase, OpenActivation, QueuedEvent};
 use manes_engine::bodies::WaitBody;
-use manes_format::ids::{ActivationId, EventKey, ThreadId};
+use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
 use manes_format::record::{AnswerStatus, EndStatus};
 use manes_ledger::Entry;
@@ -46,6 +46,7 @@ impl RouterState {
             .activation
             .and_then(|id| self.works.get_mut(&id));
         if let Some(work) = work {
+            work.lacks_budget = false;
             work.add_call(entry);
         }
     }
@@ -82,8 +83,13 @@ impl RouterState {
         if envelope.until_ns.is_some() {
             self.due.push(Reverse((until_ns, work.index, work.id)));
         }
+        work.lacks_budget = envelope.rule.is_some();
         let (id, flow, task) = (work.id, work.flow, work.task);
         self.sweep |= self.is_cancelled(&flow, task);
+        if envelope.rule.is_some() {
+            self.asking.insert(id);
+            return;
+        }
         let body = entry.body.as_deref().and_then(WaitBody::decode);
         let body = body.unwrap_or_default();
         if self
@@ -161,10 +167,7 @@ impl RouterState {
         if let Some(agent) = agent.and_then(|name| self.agents.get_mut(name)) {
             agent.recent.add(entry);
         }
-        if let (Some(flow), Some(id)) = (envelope.flow, envelope.activation) {
-            let events = envelope.drafts.unwrap_or_default();
-            self.count_emitted(flow, id, events, envelope.time_ns);
-        }
+        self.count_cost(entry);
         let work = envelope.activation.and_then(|id| self.works.remove(&id));
         let next_step = envelope
             .next_step
@@ -212,8 +215,9 @@ impl RouterState {
         self.settle(Some(work.flow));
     }
 
-    /// Requeues a dead letter. The event is at position `index`, and has this thread.
-    pub fn requeue(&mut self, entry: &Entry, index: u64, thread: Option<ThreadId>) {
+    /// Requeues the dead letter of `event`.
+    pub fn requeue(&mut self, entry: &Entry, event: &Entry) {
+        let (index, thread, user) = (event.index, event.envelope.thread, event.envelope.user);
         self.next = entry.index + 1;
         let envelope = &entry.envelope;
         let generation = envelope.generation.unwrap_or_default();
@@ -243,6 +247,7 @@ impl RouterState {
         let mut work = OpenActivation::new(id, agent.clone(), queued);
         work.generation = generation;
         work.thread = thread;
+        self.flows.begin(work.flow, None, user.is_some());
         self.flows.add(work.flow, 1);
         self.sweep |= self.cancelled.contains(&work.flow);
         match thread {

@@ -16,7 +16,8 @@ impl RouterState {
             return Vec::new();
         };
         if envelope.cause.is_none() {
-            self.flows.begin(flow, entry.index);
+            self.flows
+                .begin(flow, Some(entry.index), envelope.user.is_some());
         }
         let topic = envelope.topic.clone().unwrap_or_default();
         let takers = self.routes.takers(envelope);
@@ -25,7 +26,7 @@ impl RouterState {
         if let (Some(task), Some(owner)) = (task, owner) {
             self.tasks
                 .with(|tasks| tasks.start(task, owner, envelope.time_ns));
-            self.count_emitted(flow, owner, 1, envelope.time_ns);
+            self.count_cost(entry);
         }
         // Attempts of this host count the events that they emit themselves.
         if self.is_reading_history || envelope.cause.is_none() {

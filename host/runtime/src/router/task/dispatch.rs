@@ -4,6 +4,7 @@ use super::report::full_memory;
 use super::{AttemptEnd, Router, RouterNote, SharedRouter};
 use crate::activation::{self, ActivationError, AttemptTask, Executed, HostContext};
 use crate::open_activations::{ActivationPhase, OpenActivation};
+use crate::recorded_spending::activate_user;
 use crate::router::agent::NextWork;
 use crate::router::closing::{self, RESUMES_MAX};
 use crate::router::command::RouterError;
@@ -269,6 +270,7 @@ impl Router {
         place: AttemptPlace,
         was_dropped: bool,
     ) {
+        work.has_user = self.state.has_user(&work.flow);
         let mut slots = 1;
         if let Some(agent) = self.state.agents.get_mut(&work.agent) {
             agent.run(&work);
@@ -315,20 +317,28 @@ impl Router {
                 system,
                 memory,
                 ..
-            } = context;
+            } = &context;
             let run = async {
                 // An old event has to be read from the disk and checked. This counts as computing time
                 // of its agent, and must not delay the router.
                 let read = async {
-                    AttemptTask::read(&*ledger, &work, shared, may_have_started, &deployment)
+                    AttemptTask::read(&**ledger, &work, shared, may_have_started, &deployment)
                 };
                 let task = deployment.compute_time().run(read).await?;
                 let task = AttemptTask {
                     was_dropped,
                     ..task
                 };
-                let memory = Some(&*memory);
-                activation::execute(&system, ledger, &deployment, task, memory, cancelled).await
+                let _user = activate_user(&context, &task, deployment.budgets()).await?;
+                activation::execute(
+                    system,
+                    ledger.clone(),
+                    &deployment,
+                    task,
+                    Some(memory),
+                    cancelled,
+                )
+                .await
             };
             let executed = run.await;
             slot.release();

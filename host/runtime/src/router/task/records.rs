@@ -76,7 +76,9 @@ impl Router {
                 let _ = attempt.send(());
             }
             let (number, name) = (work.attempt, work.agent.clone());
-            if self.take_dropped(&name, |dropped| *dropped == id).is_some() {
+            // A host that has not begun continues no attempt of an earlier host.
+            let was_left_open = self.open.extract_if(.., |open| *open == id).count() > 0;
+            if was_left_open || self.take_dropped(&name, |dropped| *dropped == id).is_some() {
                 self.resume(id)?;
             }
             self.workers.cancel(AttemptId {

@@ -1,0 +1,88 @@
+//! The earlier turns of a role in a thread.
+
+use crate::recall::Episode;
+use manes_sdk::memory::{self, Entry};
+use manes_sdk::prelude::*;
+
+/// The least size with which a turn counts, for the tokens around its two messages.
+const TURN_BYTES_MIN: usize = 256;
+
+pub(crate) struct History {
+    prefix: String,
+    bytes_max: usize,
+    /// The turns in their order.
+    entries: Vec<Entry>,
+}
+
+impl History {
+    /// Reads the turns. Returns `None` outside of a thread, or if the manifest keeps the role from remembering them.
+    pub(crate) fn of(event: &Event) -> Option<Self> {
+        event.thread()?;
+        let bytes_max = context::config("history")?.parse().ok()?;
+        let prefix = format!("thread/roles/{}/", context::config("name")?);
+        let entries = memory::scan(&prefix).ok()?;
+        Some(Self {
+            prefix,
+            bytes_max,
+            entries,
+        })
+    }
+
+    /// The number of the oldest turns that leave no room for `bytes` more.
+    fn surplus(&self, mut bytes: usize) -> usize {
+        let is_too_much = |entry: &Entry| {
+            bytes += entry.value.len().max(TURN_BYTES_MIN);
+            bytes > self.bytes_max
+        };
+        self.entries
+            .iter()
+            .rposition(is_too_much)
+            .map_or(0, |last| last + 1)
+    }
+
+    pub(crate) fn turns(&self) -> Vec<Episode> {
+        let turns = self
+            .entries
+            .iter()
+            .skip(self.surplus(0))
+            .filter_map(|entry| entry.json().ok());
+        // Some providers refuse an empty message, which would end the thread for good.
+        turns
+            .filter(|turn: &Episode| {
+                !turn.question.trim().is_empty() && !turn.answer.trim().is_empty()
+            })
+            .collect()
+    }
+
+    /// Adds a turn, and removes those that no longer fit. The user gets the answer even if this fails.
+    pub(crate) fn add(&self, question: &str, answer: &str) {
+        let turn = Episode::shortened(question, answer, self.bytes_max / 4);
+        // The clock cannot tell the order, because it may stand still or go back.
+        let number = |entry: &Entry| {
+            entry
+                .key
+                .strip_prefix(&self.prefix)?
+                .split('-')
+                .next()?
+                .parse::<u64>()
+                .ok()
+        };
+        let next = self
+            .entries
+            .iter()
+            .rev()
+            .find_map(number)
+            .unwrap_or_default()
+            .saturating_add(1);
+        let mut old = self
+            .entries
+            .iter()
+            .take(self.surplus(turn.question.len() + turn.answer.len()));
+        let added = memory::append(&format!("{}{next:08}-", self.prefix), &turn);
+        if let Err(error) =
+            added.and_then(|_| old.try_for_each(|entry| memory::remove(&entry.key, None)))
+        {
+            log::warn!("this turn is missing in the history of its thread: {error:?}");
+        }
+    }
+}

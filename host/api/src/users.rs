@@ -1,0 +1,37 @@
+//! Users.
+
+use serde::{Deserialize, Serialize};
+
+/// Erases everything about a user.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ForgetRequest {
+    /// The name of the user.
+    pub user: String,
+    /// If true, only counts.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// What the ledger had about a user when the request arrived.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ForgetReply {
+    /// False if the ledger has no user with this name.
+    pub known: bool,
+    /// Number of flows.
+    pub flows: u64,
+    /// Number of these flows that had not ended.
+    pub open_flows: u64,
+    /// Number of dead letters.
+    pub dead_letters: u64,
+    /// Number of activations that waited for people.
+    pub questions: u64,
+    /// Number of entries of the memory, including schedules and scores.
+    pub entries: u64,
+    /// Number of records with content to erase.
+    pub bodies: u64,
+    /// The keys of the entries that belong to no user, and that a flow of this user has changed last. They stay.
+    pub shared_keys: Vec<String>,
+    /// Number of the record which says that the user was erased. `None` if nothing was erased.
+    pub record: Option<u64>,
+}

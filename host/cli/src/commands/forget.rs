@@ -1,0 +1,82 @@
+//! `manes forget`: erases everything about one user.
+
+use super::fork::ask_to_continue;
+use crate::args::{ForgetArgs, Global};
+use crate::client::HostClient;
+use crate::exit::CommandExit;
+use crate::output::{print_line, print_note};
+use crate::progress::Progress;
+use crate::render::{self, count};
+use manes_api::{ForgetReply, ForgetRequest};
+
+/// Shows what the ledger has about a user, asks, and erases it.
+pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<CommandExit> {
+    let user = &args.user;
+    let mut reply = request(global, user, args.dry_run || !args.yes).await?;
+    if reply.known && !args.dry_run && !args.yes {
+        print_note!("this erases {user:?} for good:\n{}", contents(&reply));
+        ask_to_continue()?;
+        reply = request(global, user, false).await?;
+    }
+    match reply.record {
+        _ if global.json => print_line!("{}", serde_json::to_string(&reply)?),
+        _ if !reply.known => print_line!("nothing to erase: the ledger has no user {user:?}"),
+        None => print_line!("would erase {user:?}:\n{}", contents(&reply)),
+        Some(record) => {
+            print_line!("erased {user:?}:\n{}", contents(&reply));
+            print_note!(
+                "`manes receipt {record}` proves it; older backups, exports, traces and logs still have the content"
+            );
+        }
+    }
+    Ok(CommandExit::Done)
+}
+
+/// Each request has its own client, so that the ledger is not locked while a person thinks.
+async fn request(global: &Global, user: &str, dry_run: bool) -> anyhow::Result<ForgetReply> {
+    let host = HostClient::open_idle(global).await?;
+    let progress = Progress::begin(if dry_run {
+        "looking for the user"
+    } else {
+        "erasing the user"
+    });
+    let reply = host
+        .forget(&ForgetRequest {
+            user: user.to_owned(),
+            dry_run,
+        })
+        .await;
+    drop(progress);
+    host.close().await?;
+    reply
+}
+
+fn contents(reply: &ForgetReply) -> String {
+    let mut lines = vec![
+        format!(
+            "  {}, {} of them open",
+            count(reply.flows, "flow"),
+            reply.open_flows
+        ),
+        format!(
+            "  {}, {}",
+            count(reply.dead_letters, "dead letter"),
+            count(reply.questions, "open question")
+        ),
+        format!("  {} of the memory", count(reply.entries, "key")),
+        format!("  the content of {}", count(reply.bodies, "record")),
+    ];
+    if !reply.shared_keys.is_empty() {
+        lines.push(
+            "the user's flows have also changed these keys, which belong to everybody and stay:"
+                .to_owned(),
+        );
+        lines.extend(
+            reply
+                .shared_keys
+                .iter()
+                .map(|key| format!("  {}", render::plain(key))),
+        );
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,55 @@
+//! The tags under which the index lists records about users and threads.
+
+use manes_format::ids::{ThreadId, UserId};
+use manes_format::record::{Envelope, RecordKind};
+
+/// A list of records.
+#[derive(Debug, Clone, Copy)]
+pub enum Tag {
+    /// The root events of a user.
+    Flows(UserId),
+    /// The root events of a thread.
+    Thread(ThreadId),
+    /// The records of a user's attempts that count for budgets.
+    Spending(UserId),
+    /// The records about a user that neither a root event nor an attempt has led to.
+    User(UserId),
+    /// The beginning and the end of each erasure of a user.
+    Forgetting,
+}
+
+/// A tag as the index stores it. Like the id of a flow, it needs no further hashing.
+pub(super) type TagKey = [u8; 16];
+
+impl Tag {
+    pub(super) const fn key(self) -> TagKey {
+        let (mut key, list) = match self {
+            Self::Flows(user) => (user.0, 0),
+            Self::Thread(thread) => (thread.0, 0),
+            Self::Spending(user) => (user.0, 1),
+            Self::User(user) => (user.0, 2),
+            Self::Forgetting => ([0; 16], 0),
+        };
+        key[7] ^= list;
+        key
+    }
+
+    pub(super) fn of(envelope: &Envelope) -> impl Iterator<Item = Self> {
+        let user = |tag: fn(UserId) -> Self| envelope.user.map(tag);
+        let tags = match (envelope.kind(), envelope.activation) {
+            (RecordKind::Event, _) if envelope.cause.is_none() => {
+                [user(Self::Flows), envelope.thread.map(Self::Thread)]
+            }
+            (
+                RecordKind::Event | RecordKind::Intent | RecordKind::Outcome | RecordKind::End,
+                Some(_),
+            ) => [user(Self::Spending), None],
+            (RecordKind::User | RecordKind::Memory, None) => [user(Self::User), None],
+            (RecordKind::Forget | RecordKind::Forgotten, _) => {
+                [user(Self::User), Some(Self::Forgetting)]
+            }
+            _ => [None, None],
+        };
+        tags.into_iter().flatten()
+    }
+}

@@ -1,0 +1,121 @@
+//! Finds flows by user, thread, status and time, without reading the other flows.
+
+use super::view::flow_summary;
+use crate::router::RouterSnapshot;
+use manes_api::FlowSummary;
+use manes_format::ids::{FlowId, ThreadId, hash};
+use manes_ledger::records::Records;
+use manes_ledger::{LedgerError, RecordQuery, Tag};
+use manes_memory::User;
+use std::collections::{BTreeSet, HashSet};
+
+/// The number of root events that are looked up at a time.
+const PAGE: usize = 256;
+
+/// The flows to find. Each field that is set narrows them.
+#[derive(Debug, Clone, Default)]
+pub struct FlowSelection {
+    /// The root events are in one of these lists.
+    pub tags: Option<Vec<Tag>>,
+    /// `done`, `failed` or `open`.
+    pub status: Option<String>,
+    pub since_ns: Option<u64>,
+    /// The position before which the flows began.
+    pub before: Option<u64>,
+    /// The number of the newest flows to return.
+    pub last: Option<usize>,
+    /// The number of flows to look at.
+    pub searched_max: Option<usize>,
+}
+
+impl FlowSelection {
+    /// The lists with the flows of a user or of one of their threads. `user` is the one that the ledger has under `name`, which is
+    /// empty for the threads of events without a user.
+    #[must_use]
+    pub fn tags_of(name: &str, user: Option<&User>, thread: Option<&str>) -> Vec<Tag> {
+        let own = user.map(|user| {
+            thread.map_or(Tag::Flows(user.id()), |thread| {
+                Tag::Thread(user.key.thread(thread))
+            })
+        });
+        // Before there were users, the name of a thread was hashed without a key.
+        let old = thread
+            .filter(|_| name.is_empty())
+            .and_then(|thread| hash("thread", &[thread.as_bytes()]).first_chunk().copied());
+        own.into_iter()
+            .chain(old.map(|id| Tag::Thread(ThreadId(id))))
+            .collect()
+    }
+
+    /// The positions of the root events that may be wanted. `None` if all may be.
+    fn candidates(&self, records: &impl Records) -> Result<Option<BTreeSet<u64>>, LedgerError> {
+        let mut roots = BTreeSet::new();
+        let mut flows = HashSet::<FlowId>::new();
+        match (&self.tags, self.status.as_deref()) {
+            (Some(tags), _) => {
+                for tag in tags {
+                    roots.extend(records.positions(&RecordQuery::Tagged(*tag))?);
+                }
+            }
+            (None, Some("open")) => {
+                flows.extend(RouterSnapshot::read(records)?.into_state().open_flows())
+            }
+            (None, Some("failed")) => {
+                let letters = records.positions(&RecordQuery::DeadLetters)?;
+                records.each_at(&letters, |entry| flows.extend(entry.envelope.flow))?;
+            }
+            (None, _) => return Ok(None),
+        }
+        for flow in flows {
+            roots.extend(records.positions(&RecordQuery::Flow(flow))?.first());
+        }
+        Ok(Some(roots))
+    }
+}
+
+/// Lists the selected flows for which `matches` holds, in the order of the ledger.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn select(
+    records: &impl Records,
+    selection: &FlowSelection,
+    matches: impl Fn(&FlowSummary) -> bool,
+) -> Result<Vec<FlowSummary>, LedgerError> {
+    let candidates = selection.candidates(records)?;
+    let mut before = selection.before.unwrap_or(u64::MAX);
+    let (mut found, mut page) = (Vec::new(), Vec::new());
+    let mut seen = HashSet::new();
+    while Some(found.len()) != selection.last && Some(seen.len()) != selection.searched_max {
+        if page.is_empty() {
+            page = match &candidates {
+                Some(roots) => roots.range(..before).copied().collect(),
+                None => records.positions(&RecordQuery::Roots { last: PAGE, before })?,
+            };
+        }
+        let Some(position) = page.pop() else { break };
+        before = position;
+        let Some(root) = records.window(position, 1)?.pop() else {
+            continue;
+        };
+        if Some(root.envelope.time_ns) < selection.since_ns {
+            break;
+        }
+        // A fork can begin with two events.
+        if let Some(flow) = root.envelope.flow.filter(|flow| seen.insert(*flow)) {
+            let has_status = |flow: &FlowSummary| {
+                selection
+                    .status
+                    .as_ref()
+                    .is_none_or(|status| *status == flow.status)
+            };
+            found.extend(
+                flow_summary(records, flow)?
+                    .filter(has_status)
+                    .filter(&matches),
+            );
+        }
+    }
+    found.reverse();
+    Ok(found)
+}
