@@ -2,7 +2,7 @@
 
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
-use crate::index::Tag;
+use crate::tag::Tag;
 use bytes::Bytes;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, FlowId, LedgerId, PublicKey, unhex};

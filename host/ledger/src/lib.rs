@@ -57,6 +57,7 @@ mod scan;
 mod shared_log;
 mod snapshot;
 mod store;
+mod tag;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -72,8 +73,8 @@ pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;
 pub use error::{LedgerError, OpenError};
-pub use index::Tag;
 pub use options::{LedgerOptions, RollbackPolicy};
 pub use reader::LedgerReader;
 pub use scan::LedgerEnd;
 pub use shared_log::{NextBlock, SharedLog, SharedLogError};
+pub use tag::Tag;

@@ -1,6 +1,6 @@
 //! The current entries in a SQLite database, with an index of their words.
 
-use crate::users::User;
+use crate::user::User;
 use manes_api::MemoryEntryView;
 use manes_engine::bodies::MemoryBody;
 use manes_engine::journal::Merge;

@@ -10,14 +10,15 @@ mod erase;
 mod keys;
 mod memory;
 mod search;
-mod users;
+mod user;
+mod user_lookup;
 
 pub use capability::{capability, check_change};
 pub use entries::{Entries, MemoryEntry, MemoryError};
 pub use erase::{current_records, forget_flows};
 pub use keys::{BASELINES, SCHEDULES, SCORES};
 pub use memory::{Memory, PreparedChanges};
-pub use users::User;
+pub use user::User;
 
 /// The name of the file with the current entries, among the derived files.
 pub const FILE: &str = "memory.sqlite";

@@ -2,7 +2,7 @@
 
 use super::fork::ask_to_continue;
 use crate::args::{ForgetArgs, Global};
-use crate::client::HostClient;
+use crate::client::{HostClient, HostGone};
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
@@ -48,7 +48,10 @@ async fn request(global: &Global, user: &str, dry_run: bool) -> anyhow::Result<F
         .await;
     drop(progress);
     host.close().await?;
-    reply
+    reply.map_err(|error| match error.is::<HostGone>() {
+        true => anyhow::anyhow!("{error}, so the user may not be erased; repeat this command"),
+        false => error,
+    })
 }
 
 fn contents(reply: &ForgetReply) -> String {

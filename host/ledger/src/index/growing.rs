@@ -1,8 +1,8 @@
 //! The index of one segment while it grows. It is in memory and needs no tables for lookups.
 
-use super::tag::{Tag, TagKey};
 use super::{BlockLocation, LocatedBlock};
 use crate::api::{FlowRecords, RecordQuery};
+use crate::tag::{Tag, TagKey};
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, Envelope, RecordKind};

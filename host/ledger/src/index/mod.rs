@@ -10,9 +10,6 @@
 
 mod growing;
 mod segment;
-mod tag;
-
-pub use tag::Tag;
 
 use crate::api::{FlowRecords, RecordQuery};
 use crate::decoded::DecodedBlock;

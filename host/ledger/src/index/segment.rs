@@ -5,11 +5,11 @@
 //! is never returned as a result. Each record that is found here is checked when its block is read.
 
 use super::growing::{GrowingIndex, RecordRange, id_prefix};
-use super::tag::TagKey;
 use super::{BlockLocation, LocatedBlock};
 use crate::api::{FlowRecords, RecordQuery};
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
+use crate::tag::TagKey;
 use manes_format::ids::{Digest, FlowId};
 use manes_system::disk::{DiskFile, read_range};
 use std::ops::Range;

@@ -167,6 +167,7 @@ mod tests {
                 "url": "https://a.example:8443/s?q=caf%C3%A9+au&q=2&x=",
                 "host": "a.example",
                 "path": "/s",
+                "segment": { "1": "s" },
                 "query": { "q": ["café au", 2], "x": [""] },
             })
         );
