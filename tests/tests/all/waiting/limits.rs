@@ -174,7 +174,7 @@ fn a_request_that_is_larger_than_the_rate_limit_does_not_wait() {
         )
     });
     ask(&clerk(&[&model.section("")]), "hello").refuses(3, &["Request too large"]);
-    assert_eq!(model.requests().len(), 1);
+    assert_eq!(model.requests().len(), 2, "one asks for a shorter answer");
 }
 
 #[test]
