@@ -69,7 +69,7 @@ pub(crate) fn measure(users: usize) -> Result<Vec<BenchRow>> {
         std::fs::write(folder.join("manes.toml"), MANIFEST)?;
         std::fs::write(
             folder.join("model.toml"),
-            "[[reply]]\ntext = \"It is on its way.\"\n",
+            "[[reply]]\nwhen = \"*\"\ntext = \"It is on its way.\"\n",
         )?;
         let (host, _) = process::up(folder)?;
         let times = times(folder, users);
