@@ -124,9 +124,8 @@ impl DecodedBlock {
 
     /// The records from ledger index `from` on, each with its index.
     pub(super) fn from(&self, from: u64) -> impl Iterator<Item = (u64, &DecodedRecord)> {
-        (self.first..)
-            .zip(&self.lines)
-            .skip(usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX))
+        let skipped = usize::try_from(from.saturating_sub(self.first)).unwrap_or(usize::MAX);
+        (from.max(self.first)..).zip(self.lines.get(skipped..).unwrap_or_default())
     }
 
     /// Approximate memory of this block.

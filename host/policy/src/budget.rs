@@ -284,8 +284,8 @@ impl Usage {
         if self.find(agent, target).is_ok() {
             return target;
         }
-        let of_agent = self.0.iter().filter(|used| &*used.agent == agent);
-        let count = of_agent.count();
+        let count = self.0.partition_point(|used| &*used.agent <= agent)
+            - self.0.partition_point(|used| &*used.agent < agent);
         let server = target.find('/').and_then(|end| target.get(..=end));
         let server = server.unwrap_or_default();
         if count < TARGETS_MAX {

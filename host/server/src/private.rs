@@ -5,7 +5,6 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use thiserror::Error;
-use tokio::net::UnixStream;
 
 /// All permissions of other users.
 const OTHERS: u32 = 0o077;
@@ -48,13 +47,9 @@ impl PrivateError {
 }
 
 /// True for this user, and for root, who has access to everything anyway.
-///
-/// # Errors
-/// The operating system does not tell which user runs this process.
-pub fn is_trusted(user: u32) -> io::Result<bool> {
-    // Both ends belong to this process, so the peer's user is this user.
-    let (end, _other) = UnixStream::pair()?;
-    Ok(user == 0 || user == end.peer_cred()?.uid())
+#[must_use]
+pub fn is_trusted(user: u32) -> bool {
+    user == 0 || user == rustix::process::geteuid().as_raw()
 }
 
 /// Creates a folder if it does not exist. Only this user can enter a new folder.
@@ -82,7 +77,7 @@ pub fn create_for_code(folder: &Path) -> Result<(), PrivateError> {
 
 fn check_owner(folder: &Path, found: &Metadata) -> Result<(), PrivateError> {
     let owner = found.uid();
-    if is_trusted(owner).map_err(PrivateError::io(folder))? {
+    if is_trusted(owner) {
         return Ok(());
     }
     Err(PrivateError::OtherOwner {

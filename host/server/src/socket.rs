@@ -127,7 +127,7 @@ fn short_path(folder: &File, socket: &Path) -> PathBuf {
 }
 
 fn is_trusted(stream: &UnixStream) -> io::Result<bool> {
-    private::is_trusted(stream.peer_cred()?.uid())
+    Ok(private::is_trusted(stream.peer_cred()?.uid()))
 }
 
 /// Accepts the connections of clients.
