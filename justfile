@@ -138,6 +138,12 @@ docs:
 setup-browser:
     npm install --silent --no-save --prefix target/axe axe-core@4.10.3
 
+# Install the official clients with which the tests use the front door, and schemathesis. This needs Node.js.
+setup-clients:
+    python3 -m venv target/clients
+    target/clients/bin/pip install --quiet openai==3.76.1 mcp==2.4.1 schemathesis==4.32.5
+    npm install --silent --no-save --prefix target/clients openai@6.49.0 @ag-ui/client@1.0.5 @modelcontextprotocol/sdk@1.32.3
+
 # Take the pictures of the documentation. This needs Chromium.
 screenshots: build dev guests
     python3 examples/desk/demo.py > /dev/null

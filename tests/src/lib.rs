@@ -27,6 +27,7 @@ pub mod browser;
 pub mod compile_bombs;
 pub mod components;
 pub mod docs;
+pub mod door;
 pub mod fuzz;
 pub mod host;
 pub mod hostile;

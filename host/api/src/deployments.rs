@@ -1,12 +1,13 @@
 //! Deployed agents and capabilities, and changes to them.
 
 use manes_format::ids::Digest;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The deployed agents and capabilities.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DeploymentsView {
     /// Agents.
     pub agents: Vec<AgentWithComponent>,
@@ -15,12 +16,13 @@ pub struct DeploymentsView {
 }
 
 /// An agent and its component.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AgentWithComponent {
     /// State and load of the agent.
     #[serde(flatten)]
     pub agent: AgentView,
     /// Digest of the agent's component.
+    #[schemars(with = "Option<String>")]
     pub component: Option<Digest>,
     /// Granted interfaces, with the capability that provides each.
     pub uses: BTreeMap<String, String>,
@@ -33,7 +35,7 @@ pub struct AgentWithComponent {
 }
 
 /// A budget, and the amount that counts for it now.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BudgetView {
     /// The budget, as the manifest writes it.
     pub budget: String,
@@ -46,13 +48,14 @@ pub struct BudgetView {
 }
 
 /// A capability and its component.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CapabilityWithComponent {
     /// Name of the capability.
     pub name: String,
     /// `ready`, or `waiting` for another capability.
     pub state: String,
     /// Digest of the capability's component.
+    #[schemars(with = "String")]
     pub component: Digest,
     /// Interfaces that the capability provides.
     pub exports: Vec<String>,
@@ -62,7 +65,7 @@ pub struct CapabilityWithComponent {
 }
 
 /// State of an agent, as commands show it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AgentView {
     /// Name of the agent.
     pub name: String,
@@ -90,7 +93,7 @@ pub struct AgentView {
 }
 
 /// Calls or events of an agent that wait for the same thing.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct WaitView {
     /// What they wait for.
     pub reason: WaitReason,
@@ -101,7 +104,7 @@ pub struct WaitView {
 }
 
 /// What a call or an event waits for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum WaitReason {
     /// The answer of an endpoint.
@@ -144,7 +147,7 @@ impl std::fmt::Display for WaitView {
 }
 
 /// State of a capability, as commands show it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CapabilityView {
     /// Name of the capability.
     pub name: String,
@@ -157,7 +160,7 @@ pub struct CapabilityView {
 }
 
 /// How to load an agent or a capability.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoadRequest {
     /// Absolute path of the component, if it is not the file in the manifest.
@@ -167,20 +170,21 @@ pub struct LoadRequest {
 }
 
 /// Result of a load.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct LoadReply {
     /// Agents and capabilities that waited for the loaded component and now run.
     pub started: Vec<String>,
     /// Interfaces that the loaded component waits for.
     pub waits_for: Vec<String>,
     /// The previous component, if it was a different one.
+    #[schemars(with = "Option<String>")]
     pub replaced: Option<Digest>,
     /// False if the component was already loaded with the same settings.
     pub changed: bool,
 }
 
 /// How to unload an agent or a capability.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct UnloadQuery {
     /// Unload it even if others need it. They wait until it is loaded again.
@@ -188,7 +192,7 @@ pub struct UnloadQuery {
 }
 
 /// Result of an unload.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct UnloadReply {
     /// Agents and capabilities that now wait for the unloaded component.
     pub waiting: Vec<String>,
@@ -196,7 +200,7 @@ pub struct UnloadReply {
 
 /// Differences between the running host and its files: the manifest, the components and their
 /// sources.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct DriftReply {
     /// File of the manifest. `None` if the host has no such file.
     pub file: Option<PathBuf>,
@@ -215,7 +219,7 @@ pub struct DriftReply {
 }
 
 /// Result of applying the manifest.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ApplyReply {
     /// Agents and capabilities with a new or changed deployment.
     pub changed: Vec<String>,

@@ -1,10 +1,11 @@
 //! The error of every route.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The body of every answer with an error status.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ApiError {
     /// The kind of error, for programs.
     pub code: ErrorCode,
@@ -31,13 +32,15 @@ impl fmt::Display for ApiError {
 impl std::error::Error for ApiError {}
 
 /// The kinds of errors. Their names never change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ErrorCode {
     /// The request is not well formed: its JSON, a parameter or an id.
     Malformed,
-    /// The listener did not authenticate the client.
+    /// The token or the signature is missing, wrong or expired.
     Unauthenticated,
+    /// The token does not allow the request.
+    Forbidden,
     /// The route, flow, agent, capability, activation or key does not exist.
     NotFound,
     /// The route exists, but not with this method.
@@ -46,13 +49,15 @@ pub enum ErrorCode {
     Conflict,
     /// The request does not fit the current state, for example because the agent is already paused.
     WrongState,
+    /// The body of the request did not arrive in time.
+    TooSlow,
     /// The request or the event is too large.
     TooLarge,
     /// A rule forbids the request, for example because no agent subscribes to the topic.
     Refused,
     /// A component or the manifest cannot be used as it is.
     Unusable,
-    /// The queue of an agent is full, or too many verifications are waiting.
+    /// The queue of an agent is full, or the client has reached a limit. A later request can succeed.
     Busy,
     /// The host is stopping.
     Stopping,
@@ -64,13 +69,15 @@ pub enum ErrorCode {
 
 impl ErrorCode {
     /// All codes.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 15] = [
         Self::Malformed,
         Self::Unauthenticated,
+        Self::Forbidden,
         Self::NotFound,
         Self::WrongMethod,
         Self::Conflict,
         Self::WrongState,
+        Self::TooSlow,
         Self::TooLarge,
         Self::Refused,
         Self::Unusable,
@@ -86,9 +93,11 @@ impl ErrorCode {
         match self {
             Self::Malformed => 400,
             Self::Unauthenticated => 401,
+            Self::Forbidden => 403,
             Self::NotFound => 404,
             Self::WrongMethod => 405,
             Self::Conflict | Self::WrongState => 409,
+            Self::TooSlow => 408,
             Self::TooLarge => 413,
             Self::Refused | Self::Unusable => 422,
             Self::Busy => 429,

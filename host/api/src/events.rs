@@ -2,14 +2,15 @@
 
 use crate::FlowView;
 use manes_format::ids::{EventKey, FlowId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An event to submit.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubmitRequest {
-    /// Id of the event. Events with equal ids are handled once. Without an id, the host chooses a
-    /// new one.
+    /// Id of the event. Events with equal ids are handled once. Without an id, the host takes
+    /// the header `Idempotency-Key`, or chooses a new one.
     #[serde(default)]
     pub id: Option<String>,
     /// Topic of the event.
@@ -20,7 +21,7 @@ pub struct SubmitRequest {
     /// The user for whom the flow runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// The thread of the event. An agent handles the events of one thread one at a time, in order.
+    /// The thread of the event, with 1 to 256 bytes. An agent handles the events of one thread one at a time, in order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thread: Option<String>,
     /// MIME type of the data.
@@ -39,11 +40,13 @@ fn json() -> String {
 }
 
 /// A recorded event or decision, and the flow that it continues.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SubmitReply {
     /// Id of the flow.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// Id of the event.
+    #[schemars(with = "String")]
     pub event: EventKey,
     /// Number of the record of this event or decision.
     pub record: u64,
@@ -54,7 +57,7 @@ pub struct SubmitReply {
 }
 
 /// A flow that has ended, or whose time limit is over.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct FlowOutcome {
     /// False if the flow did not end in time.
     pub ended: bool,

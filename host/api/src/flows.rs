@@ -3,12 +3,14 @@
 use crate::QuestionView;
 use crate::ScoreView;
 use manes_format::ids::{ActivationId, Digest, FlowId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Summary of a flow.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct FlowSummary {
     /// Id of the flow.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// Topic of the root event.
     pub topic: String,
@@ -18,6 +20,15 @@ pub struct FlowSummary {
     /// The name of its thread, likewise.
     #[serde(default)]
     pub thread: Option<String>,
+    /// The sender of the root event, such as `client/cli`, `token/NAME` or `webhook/NAME`.
+    #[serde(default)]
+    pub source: String,
+    /// True if a call of the flow waits for people.
+    #[serde(default)]
+    pub waiting: bool,
+    /// Money for the calls of models that have ended, in millionths of a US dollar.
+    #[serde(default)]
+    pub cost: u64,
     /// Start time, RFC 3339.
     pub time: String,
     /// `done`, `failed` (the last attempt of an agent failed) or `open`.
@@ -43,6 +54,7 @@ pub struct FlowSummary {
     pub elapsed_ns: u64,
     /// The flow of which this one is a fork.
     #[serde(default)]
+    #[schemars(with = "Option<String>")]
     pub forked_from: Option<FlowId>,
     /// Index of the root event's record.
     #[serde(default)]
@@ -50,7 +62,7 @@ pub struct FlowSummary {
 }
 
 /// An event.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct EventView {
     /// CloudEvents id.
     pub id: String,
@@ -66,6 +78,7 @@ pub struct EventView {
     #[serde(default)]
     pub erased: bool,
     /// Id of the activation that emitted the event. `None` for the root event.
+    #[schemars(with = "Option<String>")]
     pub emitted_by: Option<ActivationId>,
     /// Reason why the event is unrouted, if it is.
     pub unrouted: Option<String>,
@@ -87,11 +100,12 @@ pub struct EventView {
     pub record: u64,
     /// Leaf hash of this record.
     #[serde(default)]
+    #[schemars(with = "String")]
     pub leaf: Digest,
 }
 
 /// A call.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CallView {
     /// Number of the call in its scope.
     pub call: u64,
@@ -130,13 +144,15 @@ pub struct CallView {
     pub record: u64,
     /// Leaf hash of this record.
     #[serde(default)]
+    #[schemars(with = "String")]
     pub leaf: Digest,
 }
 
 /// An activation.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ActivationView {
     /// Id of the activation.
+    #[schemars(with = "String")]
     pub activation: ActivationId,
     /// Name of the agent.
     pub agent: String,
@@ -181,9 +197,10 @@ pub struct ActivationView {
 }
 
 /// A flow.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct FlowView {
     /// Id of the flow.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// Start time, RFC 3339.
     #[serde(default)]
@@ -212,21 +229,23 @@ pub struct FlowView {
 }
 
 /// The beginning of a fork.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ForkView {
     /// The original flow.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// The activation that runs again.
+    #[schemars(with = "String")]
     pub activation: ActivationId,
     /// Number of the call from which it continues.
     pub call: u64,
 }
 
 /// Selects flows. Each field removes the flows that do not fit.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FlowsQuery {
-    /// Maximum number of flows. The newest ones are returned.
+    /// Maximum number of flows, up to 1000; 100 if absent. The newest ones are returned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last: Option<usize>,
     /// Only flows with this status: `done`, `failed` or `open`.
@@ -241,10 +260,16 @@ pub struct FlowsQuery {
     /// Only flows that began at this time or later, in nanoseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since_ns: Option<u64>,
+    /// Only flows that began earlier, in nanoseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until_ns: Option<u64>,
+    /// True for only flows that wait for people, false for only other flows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<bool>,
     /// Only flows whose root event has a topic that matches this pattern.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
-    /// Only flows that began before the record with this number.
+    /// Only flows that began before the record with this number. `record` of the oldest flow continues a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<u64>,
     /// True for only flows with denied calls, false for only flows without them.
@@ -256,7 +281,7 @@ pub struct FlowsQuery {
 }
 
 /// Where a stream of flows begins.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FlowStreamQuery {
     /// Begin with the flows that changed in the record of this number. The next new record if absent.
@@ -265,7 +290,7 @@ pub struct FlowStreamQuery {
 }
 
 /// Selects the parts of a flow.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FlowQuery {
     /// False to leave out the calls.
@@ -274,9 +299,10 @@ pub struct FlowQuery {
 }
 
 /// A part of a model's answer that has just arrived. People see it before the agent gets the whole answer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TextChunk {
     /// The flow to which the request belongs.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// Name of the agent.
     pub agent: String,

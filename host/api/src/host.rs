@@ -1,15 +1,17 @@
 //! The host itself.
 
 use manes_format::ids::LedgerId;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
 /// A running host.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct HostView {
     /// Version of the host.
     pub version: String,
     /// Id of its ledger.
+    #[schemars(with = "String")]
     pub ledger: LedgerId,
     /// Number of durable records in the ledger.
     pub records: u64,
@@ -18,7 +20,7 @@ pub struct HostView {
 }
 
 /// The active manifest of a host.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ManifestView {
     /// File of the manifest.
     pub file: Option<PathBuf>,
@@ -27,7 +29,7 @@ pub struct ManifestView {
 }
 
 /// A link to the dashboard.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DashboardLink {
     /// The address. It works once, for five minutes.
     pub link: String,

@@ -1,12 +1,14 @@
 //! The ledger itself: keys, checkpoints, verification and compaction.
 
 use manes_format::ids::{LedgerId, PublicKey};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// All keys of a ledger.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct KeysView {
     /// The root key.
+    #[schemars(with = "String")]
     pub root: PublicKey,
     /// True if the private root key is on this machine.
     pub root_here: bool,
@@ -15,9 +17,10 @@ pub struct KeysView {
 }
 
 /// A key that may sign blocks, or was revoked.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct KeyView {
     /// The public key.
+    #[schemars(with = "String")]
     pub key: PublicKey,
     /// `enrolled` or `revoked`.
     pub state: String,
@@ -30,7 +33,7 @@ pub struct KeyView {
 }
 
 /// How to replace the key of the host.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RotateRequest {
     /// Keep the old key enrolled, because a copy of it is still in use.
@@ -38,7 +41,7 @@ pub struct RotateRequest {
 }
 
 /// The signature that enrols or revokes the key of another host.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeySignature {
     /// Signature of the ledger's root key: 128 hex digits.
@@ -46,16 +49,18 @@ pub struct KeySignature {
 }
 
 /// The key that changed.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct KeyReply {
     /// The new key of the host, or the key of the other host.
+    #[schemars(with = "String")]
     pub key: PublicKey,
 }
 
 /// A signed checkpoint.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CheckpointReply {
     /// Id of the ledger.
+    #[schemars(with = "String")]
     pub ledger: LedgerId,
     /// The checkpoint: a note of several lines.
     pub checkpoint: String,
@@ -63,7 +68,7 @@ pub struct CheckpointReply {
 
 /// The checkpoint to compare the ledger with. The host always uses the last checkpoint that its machine
 /// keeps outside of the ledger.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct VerifyRequest {
     /// More checkpoints that the ledger must extend.
@@ -71,7 +76,7 @@ pub struct VerifyRequest {
 }
 
 /// Which content to erase. One request erases the content in one segment of the ledger.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompactRequest {
     /// Erase the content of flows that ended before this time, in nanoseconds since 1970.
@@ -85,7 +90,7 @@ pub struct CompactRequest {
 }
 
 /// Progress of a compaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CompactionPosition {
     /// The next segment.
@@ -95,7 +100,7 @@ pub struct CompactionPosition {
 }
 
 /// Result of one step of a compaction.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CompactionStep {
     /// Number of erased bodies.
     pub bodies: u64,

@@ -1,26 +1,36 @@
 //! Dead letters, and activations that wait for an answer of people.
 
 use manes_format::ids::{ActivationId, Digest, FlowId, PublicKey};
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 
 /// A dead letter, or an activation that waits for an answer and may become a dead letter.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DeadLetter {
     /// The id for `manes requeue` and `manes answer`: the id of the activation or of the question. Each question has its
     /// own id, so that people only answer questions that they have seen.
+    #[schemars(with = "String")]
     pub id: Digest,
     /// Id of the activation.
+    #[schemars(with = "String")]
     pub activation: ActivationId,
     /// Name of the agent.
     pub agent: String,
     /// Flow of the event.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// Topic of the event that was not handled.
     pub topic: String,
     /// The name of the user of the flow.
     #[serde(default)]
     pub user: Option<String>,
+    /// The sender of the event that started the flow, such as `token/NAME`.
+    #[serde(default)]
+    pub source: String,
+    /// The beginning of that event's data, if it is text.
+    #[serde(default)]
+    pub request: Option<String>,
     /// Time of the last attempt's end, RFC 3339.
     pub time: String,
     /// Number of attempts.
@@ -39,7 +49,7 @@ pub struct DeadLetter {
 }
 
 /// A call that waits until people approve it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct QuestionView {
     /// The call in words, such as the name of a tool.
     pub about: String,
@@ -59,11 +69,12 @@ pub struct QuestionView {
     /// Number of the call in its attempt.
     pub call: u64,
     /// Leaf hash of the question. `manes answer` takes it as the id, and answers contain it.
+    #[schemars(with = "String")]
     pub leaf: Digest,
 }
 
 /// An answer to a question.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AnswerView {
     /// The name of the person.
     pub by: String,
@@ -78,7 +89,7 @@ pub struct AnswerView {
 }
 
 /// How to requeue a dead letter.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RequeueRequest {
     /// Maximum time to wait for the end of the flow, in milliseconds. Without it, the host answers
@@ -88,13 +99,14 @@ pub struct RequeueRequest {
 }
 
 /// The answer of a person to an activation that waits for one.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DecisionRequest {
     /// The decision.
     pub decision: Decision,
-    /// For an approval or a refusal: the leaf hash of the question.
+    /// For an approval or a refusal: the `leaf` of the question, from `GET /v1/decisions`.
     #[serde(default)]
+    #[schemars(with = "Option<String>")]
     pub question: Option<Digest>,
     /// For an approval: the arguments that replace those of the agent, as the text of a JSON object.
     #[serde(default)]
@@ -102,6 +114,9 @@ pub struct DecisionRequest {
     /// For an approval or a refusal: the reason. The agent gets the reason of a refusal.
     #[serde(default)]
     pub reason: String,
+    /// For an approval or a refusal without a signature: the name of the person. The ledger has it beside the client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
     /// For an approval or a refusal: the signature of the person.
     #[serde(default)]
     pub signature: Option<PersonSignature>,
@@ -119,7 +134,7 @@ fn present<'de, D: Deserializer<'de>>(
 }
 
 /// How to run an attempt again from one of its calls.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForkRequest {
     /// Number of the call in its attempt.
@@ -138,7 +153,7 @@ pub struct ForkRequest {
 }
 
 /// The possible decisions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Decision {
     /// A write with an unknown outcome is repeated.
@@ -152,10 +167,11 @@ pub enum Decision {
 }
 
 /// The signature of a person under an answer.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PersonSignature {
     /// The person's public key.
+    #[schemars(with = "String")]
     pub key: PublicKey,
     /// The signature as hex digits. FORMAT.md defines the signed content.
     pub signature: String,

@@ -1,6 +1,6 @@
 //! The types of the host's HTTP API: requests, replies, errors and views.
 //!
-//! `docs/api.md` describes the routes. The views are also the stable JSON output of commands with
+//! The OpenAPI file and the reference in `docs` are generated from these types and their comments. The views are also the stable JSON output of commands with
 //! `--json`, which `docs/json.md` describes.
 //!
 //! Architecture invariant: this crate has types only. It does no I/O, so that every client can use
@@ -16,9 +16,13 @@ mod host;
 mod ledger;
 mod letters;
 mod memory;
+mod outcome;
 mod quality;
 mod records;
 mod replay;
+mod runs;
+mod tokens;
+mod usage;
 mod users;
 
 pub use deployments::{
@@ -48,4 +52,7 @@ pub use replay::{
     FuelComparison, PolicyDifference, PolicyReply, PolicyRequest, ReplayReply, ReplayReport,
     ReplayRequest, SkippedAttempt, SuggestedGrants,
 };
+pub use runs::{ModelList, ModelView, RunEnd, RunEvent, RunRequest, RunResult};
+pub use tokens::{ClientView, Scopes, TokenReply, TokenRequest, TokenView};
+pub use usage::{ThreadView, ThreadsQuery, Usage, UsageQuery, UsageSeries, UsageView};
 pub use users::{ForgetReply, ForgetRequest};

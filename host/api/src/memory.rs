@@ -1,9 +1,10 @@
 //! The memory of agents.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Selects entries of the memory.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MemoryQuery {
     /// The beginning of the keys.
@@ -18,7 +19,7 @@ pub struct MemoryQuery {
 }
 
 /// An entry of the memory.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemoryEntryView {
     /// The key.
     pub key: String,
@@ -34,7 +35,7 @@ pub struct MemoryEntryView {
 }
 
 /// Changes an entry of the memory.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeMemoryRequest {
     /// The key.

@@ -1,10 +1,11 @@
 //! How good flows and agents are: the scores of people, and the behavior of agents.
 
 use manes_format::ids::FlowId;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Scores a flow.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ScoreRequest {
     /// From 0 (bad) to 1 (good).
@@ -17,9 +18,10 @@ pub struct ScoreRequest {
 }
 
 /// The score of a flow by one person.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ScoreView {
     /// Id of the flow.
+    #[schemars(with = "String")]
     pub flow: FlowId,
     /// From 0 (bad) to 1 (good).
     pub score: f64,
@@ -32,7 +34,7 @@ pub struct ScoreView {
 }
 
 /// The last attempts of an agent, compared with its baseline.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct BehaviorView {
     /// Name of the agent.
     pub agent: String,
@@ -47,7 +49,7 @@ pub struct BehaviorView {
 }
 
 /// A property of attempts, and how its frequencies have changed.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TraitView {
     /// `end`, `events`, `calls` or `answers`.
     pub name: String,

@@ -1,22 +1,26 @@
 //! Records of the ledger.
 
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, PublicKey};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A record. Records of every kind have all fields. A field that a kind does not use is `None`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RecordView {
     /// Number of the record in the ledger, from 0.
     pub record: u64,
     /// Hash of the record: a leaf of the Merkle tree.
+    #[schemars(with = "String")]
     pub leaf: Digest,
     /// Kind of the record.
     pub kind: String,
     /// Time by the host's clock, in nanoseconds since 1970.
     pub time_ns: u64,
     /// Id of the flow.
+    #[schemars(with = "Option<String>")]
     pub flow: Option<FlowId>,
     /// Id of the event. For the start or end of an attempt, the handled event.
+    #[schemars(with = "Option<String>")]
     pub event: Option<EventKey>,
     /// Topic of the event.
     pub topic: Option<String>,
@@ -25,12 +29,15 @@ pub struct RecordView {
     /// The principal that caused the record.
     pub principal: Option<String>,
     /// Id of the activation.
+    #[schemars(with = "Option<String>")]
     pub activation: Option<ActivationId>,
     /// Number of the attempt, from 1.
     pub attempt: Option<u64>,
     /// For the start of an attempt: leaf of the active deployment.
+    #[schemars(with = "Option<String>")]
     pub deployment: Option<Digest>,
     /// Leaf of the record that caused this record.
+    #[schemars(with = "Option<String>")]
     pub cause: Option<Digest>,
     /// Number of the call.
     pub call: Option<u64>,
@@ -47,6 +54,7 @@ pub struct RecordView {
     /// Name of the provider.
     pub provider: Option<String>,
     /// Digest of the component.
+    #[schemars(with = "Option<String>")]
     pub component: Option<Digest>,
     /// A number whose meaning depends on the kind.
     pub status: Option<u64>,
@@ -61,6 +69,7 @@ pub struct RecordView {
     /// Earliest time of the next attempt or of a delayed event, in nanoseconds since 1970.
     pub not_before_ns: Option<u64>,
     /// Public key.
+    #[schemars(with = "Option<String>")]
     pub key: Option<PublicKey>,
     /// Number of earlier requeues.
     pub generation: Option<u64>,
@@ -73,7 +82,7 @@ pub struct RecordView {
 }
 
 /// Selects records. Each field removes the records that do not fit.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RecordsQuery {
     /// Begin with the record of this number.
@@ -82,7 +91,7 @@ pub struct RecordsQuery {
     /// End before the record of this number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<u64>,
-    /// Maximum number of records.
+    /// Maximum number of records, up to 1000, or up to 100 with bodies; 100 if absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<usize>,
     /// Only records of this flow. The first four digits of its id are enough.
@@ -115,7 +124,7 @@ pub struct RecordsQuery {
 ///
 /// A page can have fewer records than the limit, or none, because the host looks at a limited
 /// number of records for each request. `next` and `previous` continue where it stopped.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RecordPage {
     /// The records.
     pub records: Vec<RecordView>,

@@ -2,12 +2,13 @@
 
 use manes_format::ids::{ActivationId, Digest};
 use manes_policy::cursor::Divergence;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Result of comparing the fuel.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FuelComparison {
     /// The fuel is equal.
@@ -18,15 +19,17 @@ pub enum FuelComparison {
 }
 
 /// Result of replaying one attempt.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ReplayReport {
     /// Id of the activation.
+    #[schemars(with = "String")]
     pub activation: ActivationId,
     /// Name of the agent.
     pub agent: String,
     /// Number of the attempt.
     pub attempt: u64,
     /// Digest of the component that was executed.
+    #[schemars(with = "String")]
     pub component: Digest,
     /// Number of compared calls.
     pub calls: u64,
@@ -37,6 +40,7 @@ pub struct ReplayReport {
     /// Result of comparing the fuel.
     pub fuel: FuelComparison,
     /// The first difference.
+    #[schemars(with = "Option<serde_json::Value>")]
     pub divergence: Option<Divergence>,
     /// The first difference in words.
     #[serde(default)]
@@ -54,7 +58,7 @@ pub struct ReplayReport {
 }
 
 /// Which attempts of a flow to replay.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ReplayRequest {
     /// Only attempts of this agent.
@@ -70,7 +74,7 @@ pub struct ReplayRequest {
 }
 
 /// Result of replaying the attempts of a flow.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ReplayReply {
     /// One report for each replayed attempt.
     pub reports: Vec<ReplayReport>,
@@ -80,9 +84,10 @@ pub struct ReplayReply {
 }
 
 /// An attempt that cannot be replayed.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SkippedAttempt {
     /// Id of the activation.
+    #[schemars(with = "String")]
     pub activation: ActivationId,
     /// Name of the agent.
     pub agent: String,
@@ -93,7 +98,7 @@ pub struct SkippedAttempt {
 }
 
 /// Grants to compare with the recorded calls of a flow.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PolicyRequest {
     /// The text of a manifest.
@@ -104,7 +109,7 @@ pub struct PolicyRequest {
 }
 
 /// Result of comparing recorded calls with other grants.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyReply {
     /// Number of compared calls and events.
     pub judged: u64,
@@ -120,11 +125,12 @@ pub struct PolicyReply {
 }
 
 /// A call, an event or an attempt about which other grants decide differently.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyDifference {
     /// Name of the agent.
     pub agent: String,
     /// Id of the activation.
+    #[schemars(with = "String")]
     pub activation: ActivationId,
     /// Number of the attempt.
     pub attempt: u64,
@@ -146,7 +152,7 @@ pub struct PolicyDifference {
 }
 
 /// The minimal manifest under which a flow would have run as it did.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SuggestedGrants {
     /// The manifest as text.
     pub manifest: String,

@@ -1,9 +1,10 @@
 //! Users.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Erases everything about a user.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForgetRequest {
     /// The name of the user.
@@ -14,7 +15,7 @@ pub struct ForgetRequest {
 }
 
 /// What the ledger had about a user when the request arrived.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ForgetReply {
     /// False if the ledger has no user with this name.
     pub known: bool,

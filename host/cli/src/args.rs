@@ -1,9 +1,11 @@
 //! The command line. The help text of each command ends with a working example.
 
 mod commands;
+mod front_door;
 mod operator;
 
 pub(crate) use commands::*;
+pub(crate) use front_door::*;
 pub(crate) use operator::*;
 
 use clap::{Args, Parser, Subcommand};
@@ -113,6 +115,17 @@ pub(crate) enum CliCommand {
     /// Run a host in the foreground until interrupted
     #[command(after_help = "Example: manes up --manifest examples/csv-analysis/manes.toml")]
     Up(UpArgs),
+    /// Create, list and revoke the tokens of applications and people
+    #[command(
+        after_help = "Tokens open the address of `manes up --listen`. The ledger keeps only their hashes.\n\
+            Example: manes token create shop --topics support\n         \
+            manes token list\n         \
+            manes token revoke shop"
+    )]
+    Token {
+        #[command(subcommand)]
+        command: Option<TokenCommand>,
+    },
     /// Print a link to the dashboard of the running host
     #[command(
         after_help = "`manes up` prints such a link too. Each link works once.\n\

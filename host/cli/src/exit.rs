@@ -100,7 +100,7 @@ pub(crate) fn of(error: &anyhow::Error) -> CommandExit {
 }
 
 /// The exit code for an error of the API.
-const fn of_code(code: ErrorCode) -> CommandExit {
+pub(crate) const fn of_code(code: ErrorCode) -> CommandExit {
     match code {
         ErrorCode::Conflict => CommandExit::Rejected,
         ErrorCode::Malformed
@@ -110,6 +110,8 @@ const fn of_code(code: ErrorCode) -> CommandExit {
         | ErrorCode::Refused => CommandExit::Usage,
         ErrorCode::Damaged => CommandExit::Unverified,
         ErrorCode::Unauthenticated
+        | ErrorCode::Forbidden
+        | ErrorCode::TooSlow
         | ErrorCode::WrongMethod
         | ErrorCode::Unusable
         | ErrorCode::Busy

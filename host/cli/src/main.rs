@@ -12,6 +12,7 @@ mod context;
 mod daily_verification;
 mod exit;
 mod files;
+mod front_door;
 mod memory;
 mod nats_events;
 mod observers;
@@ -71,6 +72,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Run(args) => commands::run::run(global, args).await,
         CliCommand::Emit(args) => commands::run::emit(global, args).await,
         CliCommand::Up(args) => commands::up::up(global, args).await,
+        CliCommand::Token { command } => commands::token::token(global, command).await,
         CliCommand::Dashboard => commands::dashboard::dashboard(global).await,
         CliCommand::Inspect(args) => commands::inspect::inspect(global, args).await,
         CliCommand::Load(args) => commands::load::load(global, args).await,

@@ -27,6 +27,8 @@ pub(crate) struct ObserverLinks {
     pub(crate) dashboard: Option<String>,
     /// The metrics.
     pub(crate) metrics: Option<String>,
+    /// The front door.
+    pub(crate) listen: Option<String>,
 }
 
 impl Observers {
@@ -65,6 +67,7 @@ impl Observers {
                 .as_ref()
                 .map(|(dashboard, _)| dashboard.link()),
             metrics: self.metrics.as_ref().map(address),
+            listen: None,
         }
     }
 

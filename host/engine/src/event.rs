@@ -28,6 +28,13 @@ pub const THREAD: &str = "partitionkey";
 /// The extension attribute with the name of the event's user. Only a client can choose it.
 pub const USER: &str = "manesuser";
 
+/// The beginning of the source of an event from a webhook. The name of its section follows.
+pub const WEBHOOK: &str = "webhook/";
+/// The extension attribute of an event from a webhook whose text counts for `from event`.
+pub const TRUSTED: &str = "manestrusted";
+/// The extension attribute with the earlier messages that a chat client has sent, as JSON.
+pub const HISTORY: &str = "maneshistory";
+
 /// The user or the thread of an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Named<Id> {

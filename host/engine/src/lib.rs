@@ -23,6 +23,7 @@ pub mod introspection;
 pub mod journal;
 pub mod json_text;
 pub mod limits;
+pub mod live_text;
 pub mod memory_keys;
 pub mod pictures;
 pub mod prior_calls;

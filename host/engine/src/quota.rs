@@ -140,6 +140,12 @@ impl Quota {
         }))
     }
 
+    /// The amount that all holders share.
+    #[must_use]
+    pub fn total(&self) -> u64 {
+        self.0.total
+    }
+
     /// Takes `amount` for an agent. The amount is released when the returned value is dropped.
     ///
     /// # Errors

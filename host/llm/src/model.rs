@@ -13,6 +13,7 @@ use crate::script::{self, Script};
 use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
 use cost::{higher, is_within, left, sum};
 use manes_engine::gate::{Gate, GatePass};
+use manes_engine::live_text::DraftWriter;
 use manes_engine::provider::BoxFuture;
 use manes_engine::spending::{Allowance, CallCost, CostRange};
 use manes_manifest::{ModelPrice, ModelSection};
@@ -76,7 +77,9 @@ pub(crate) struct FailedTry {
 /// One call of an agent, with the requests that were made for it.
 pub(crate) struct ModelCall<'a> {
     /// Gets the text while it arrives.
-    pub(crate) on_text: &'a (dyn Fn(&str) + Sync),
+    pub(crate) draft: &'a DraftWriter,
+    /// True if the request may begin with the earlier turns of a thread.
+    pub(crate) is_in_thread: bool,
     /// Between 0 and 1. It spreads the retries of many hosts.
     pub(crate) jitter: f64,
     pub(crate) allowance: Allowance,
@@ -342,7 +345,7 @@ impl Model {
                 return Err(EndpointError::unavailable(reason));
             }
             let since = Instant::now();
-            let sending = self.send(request, &settings, call.on_text);
+            let sending = self.send(request, &settings, call);
             let error = match timeout_at(share.deadline, sending).await {
                 Ok(Ok(answer)) => {
                     self.breaker.succeeded();
@@ -431,13 +434,15 @@ impl Model {
         &self,
         request: &Request,
         settings: &RequestSettings,
-        on_text: &(dyn Fn(&str) + Sync),
+        call: &ModelCall<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
+        let on_text = &|text: &str| call.draft.push(text);
+        call.draft.restart();
         let answer = match &self.source {
             ModelSource::Endpoint(endpoint) => {
                 return endpoint.complete(request, settings, on_text).await;
             }
-            ModelSource::Script(script) => script.complete(request).await?,
+            ModelSource::Script(script) => script.complete(request, call.is_in_thread).await?,
             ModelSource::BuiltInScript => script::built_in(request),
         };
         on_text(&answer.turn.text);

@@ -2,9 +2,9 @@
 
 use crate::model::{ModelCall, ModelSet};
 use crate::types::{Attachment, Message, Request};
-use manes_api::TextChunk;
 use manes_engine::gate::Gate;
 use manes_engine::interface::Interface;
+use manes_engine::live_text::{DraftSource, LiveText};
 use manes_engine::pictures::Picture;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
@@ -20,7 +20,6 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
-use tokio::sync::broadcast;
 
 /// The name of the provider in records.
 pub(crate) const NAME: &str = "llm";
@@ -33,7 +32,7 @@ pub(crate) struct ModelCapability {
     pub(crate) effects: EffectClaims,
     pub(crate) models: Arc<ModelSet>,
     pub(crate) version: Digest,
-    pub(crate) chunks: broadcast::Sender<TextChunk>,
+    pub(crate) text: LiveText,
 }
 
 impl ProviderFactory for ModelCapability {
@@ -69,7 +68,7 @@ impl ProviderFactory for ModelCapability {
         let instance: Box<dyn Provider> = Box::new(ModelInstance {
             interfaces: self.interfaces.clone(),
             models: self.models.clone(),
-            chunks: self.chunks.clone(),
+            text: self.text.clone(),
             guest: guest.clone(),
         });
         Box::pin(ready(Ok(instance)))
@@ -99,7 +98,7 @@ impl ProviderFactory for ModelCapability {
 struct ModelInstance {
     interfaces: Arc<BTreeMap<String, Interface>>,
     models: Arc<ModelSet>,
-    chunks: broadcast::Sender<TextChunk>,
+    text: LiveText,
     guest: GuestContext,
 }
 
@@ -140,15 +139,13 @@ impl ModelInstance {
                 result.pictures = pictures.map(attachment).collect();
             }
         }
-        let on_text = |text: &str| {
-            // Without a listener, the text is shown only at the end.
-            let _ = self.chunks.send(TextChunk {
-                flow: subject.flow,
-                agent: subject.agent.clone(),
-                call: call.agent_call,
-                text: text.to_owned(),
-            });
+        let source = DraftSource {
+            agent: subject.agent.clone(),
+            activation: subject.activation,
+            attempt: subject.attempt,
+            call: call.agent_call,
         };
+        let draft = self.text.writer(subject.flow, source);
         let [random, ..] = journal.system().salt();
         let descriptors = &self.guest.host.quotas.descriptors;
         let enter = |gate: Gate| -> BoxFuture<'_, _> {
@@ -160,7 +157,8 @@ impl ModelInstance {
         let mut tries = ModelCall {
             pass: call.pass,
             enter: &enter,
-            on_text: &on_text,
+            draft: &draft,
+            is_in_thread: subject.audience.thread.is_some(),
             jitter: f64::from(random) / 255.0,
             allowance: call.allowance,
             takes_parts: !asks,

@@ -7,9 +7,9 @@ use crate::model::{Model, ModelSet, ModelSource};
 use crate::provider::ModelCapability;
 use crate::script::Script;
 use crate::service::Service;
-use manes_api::TextChunk;
 use manes_engine::gate::Gate;
 use manes_engine::interface::parse_wit;
+use manes_engine::live_text::LiveText;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_format::ids::{Digest, hash};
 use manes_manifest::NativeCapabilities;
@@ -22,7 +22,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::broadcast;
 
 /// The contract.
 const WIT: &str = include_str!("../../../wit/llm/llm.wit");
@@ -30,16 +29,14 @@ const WIT: &str = include_str!("../../../wit/llm/llm.wit");
 const SCRIPT: &str = "script:";
 /// `uses` for the built-in script.
 const BUILT_IN: &str = "script";
-/// Number of pieces of text that a slow listener may miss.
-const CHUNKS_MAX: usize = 1024;
 
 /// The requests at once for a server that runs on one machine. It refuses none, and answers each more slowly.
 const LOCAL_CONCURRENCY: u32 = 4;
 
 /// Creates the models of each manifest that a host applies.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ModelFactory {
-    chunks: broadcast::Sender<TextChunk>,
+    text: LiveText,
     /// The file with the model that was found on this machine.
     local: Option<PathBuf>,
     /// The last result. It stays in use as long as nothing changes, so that its state stays.
@@ -50,16 +47,6 @@ pub struct ModelFactory {
 struct CreatedModels {
     settings: Vec<(ModelSection, Credentials)>,
     capability: Arc<ModelCapability>,
-}
-
-impl Default for ModelFactory {
-    fn default() -> Self {
-        Self {
-            chunks: broadcast::channel(CHUNKS_MAX).0,
-            local: None,
-            last: Mutex::default(),
-        }
-    }
 }
 
 impl ModelFactory {
@@ -133,7 +120,7 @@ impl ModelFactory {
             effects: EffectClaims::default(),
             models: Arc::new(models),
             version,
-            chunks: self.chunks.clone(),
+            text: self.text.clone(),
         });
         *last = Some(CreatedModels {
             settings,
@@ -185,8 +172,8 @@ impl ModelFactory {
 }
 
 impl NativeCapabilities for ModelFactory {
-    fn text(&self) -> Option<broadcast::Receiver<TextChunk>> {
-        Some(self.chunks.subscribe())
+    fn text(&self) -> Option<&LiveText> {
+        Some(&self.text)
     }
 
     fn create<'a>(

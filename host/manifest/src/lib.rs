@@ -5,6 +5,7 @@
 
 mod component;
 pub mod did_you_mean;
+mod front_door;
 mod lock;
 mod model;
 mod native;
@@ -17,6 +18,7 @@ pub mod text;
 mod workflow;
 
 pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
+pub use front_door::{NotifySection, SignatureScheme, WebhookSection};
 pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use services::{
     ExposeSection, MCP_CONCURRENCY_DEFAULT, McpSection, ScheduleSection, SecretReference,
@@ -103,6 +105,9 @@ pub struct Manifest {
     /// The most that all agents together may use, as [budgets](models.md#budgets).
     #[schemars(extend("examples" = [["$20 per day"]]))]
     pub budget: Vec<Budget>,
+    /// Agents whose texts and calls of tools appear in no [stream](front-door.md#streams). Their results still do.
+    #[schemars(extend("examples" = [["critic"]]))]
+    pub unstreamed: Vec<String>,
     /// Rules for flows, by the topic of the event that starts them: the most that agents may do in such a flow. An
     /// agent also needs its own grants. A missing list limits nothing. Capabilities keep their grants.
     #[schemars(with = "BTreeMap<String, FlowRules>", transform = schema::by_topic)]
@@ -121,7 +126,7 @@ pub struct Manifest {
     /// is accepted and written into `manes.tools.json`. `manes tools` shows and accepts later changes.
     #[schemars(transform = schema::named)]
     pub mcp: BTreeMap<String, McpSection>,
-    /// Tools for clients of the Model Context Protocol, by name. `manes mcp` offers them. A call starts a flow, and its
+    /// Tools for clients of the Model Context Protocol, by name. `manes mcp` and the route `/v1/mcp` offer them. A call starts a flow, and its
     /// results are the answer.
     #[schemars(transform = schema::named)]
     pub expose: BTreeMap<String, ExposeSection>,
@@ -141,6 +146,13 @@ pub struct Manifest {
     /// Events at set times, by name. `manes up` submits each of them exactly once, also after a downtime.
     #[schemars(transform = schema::named)]
     pub schedule: BTreeMap<String, ScheduleSection>,
+    /// Other services whose deliveries become events, by name. They send to `/v1/webhooks/NAME`: see
+    /// [webhooks](front-door.md#webhooks).
+    #[schemars(transform = schema::named)]
+    pub webhook: BTreeMap<String, WebhookSection>,
+    /// [Notifications](approvals.md#notifications) about new questions, by the name of the group in `[people.NAME]`.
+    #[schemars(transform = schema::named)]
+    pub notify: BTreeMap<String, NotifySection>,
     /// The manifest's folder. Relative paths start here.
     #[serde(skip)]
     pub folder: PathBuf,
@@ -577,6 +589,7 @@ impl Manifest {
         }
         self.check_names()?;
         self.check_people()?;
+        self.check_front_door()?;
         self.check_components()
             .and_then(|()| self.check_services())
             .and_then(|()| self.check_workflows())

@@ -1,12 +1,11 @@
 //! The interface between a host and the native capabilities that depend on its manifest.
 
 use crate::Manifest;
-use manes_api::TextChunk;
+use manes_engine::live_text::LiveText;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
-use tokio::sync::broadcast;
 
 /// Creates native capabilities for a manifest. A host asks for them each time it applies a manifest, so a
 /// change takes effect without a restart.
@@ -23,7 +22,7 @@ pub trait NativeCapabilities: Send + Sync + Debug {
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>>;
 
     /// The text of models, while it arrives. `None` for capabilities without models.
-    fn text(&self) -> Option<broadcast::Receiver<TextChunk>> {
+    fn text(&self) -> Option<&LiveText> {
         None
     }
 }

@@ -88,6 +88,46 @@ pub struct ExposeSection {
     pub timeout_s: u64,
 }
 
+/// The argument of a tool without `parameters`. Its text becomes the data of the event.
+const TEXT: &str = "text";
+
+impl ExposeSection {
+    /// A tool that sends a text to this topic.
+    #[must_use]
+    pub fn of_topic(topic: Topic) -> Self {
+        let description = format!("Sends a text to the agent for {topic}, and returns its answer");
+        Self {
+            topic,
+            description,
+            parameters: None,
+            timeout_s: TIMEOUT_S_DEFAULT,
+        }
+    }
+
+    /// The JSON schema of the tool's arguments.
+    #[must_use]
+    pub fn schema(&self) -> serde_json::Map<String, Json> {
+        let text = serde_json::json!({ "type": "object", "properties": { TEXT: { "type": "string" } }, "required": [TEXT] });
+        self.parameters
+            .as_ref()
+            .or(text.as_object())
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    /// The data of the event for a call with these arguments.
+    ///
+    /// # Errors
+    /// The text is missing.
+    pub fn data(&self, arguments: &Json) -> Result<String, String> {
+        match (&self.parameters, arguments.get(TEXT).and_then(Json::as_str)) {
+            (None, Some(text)) => Ok(text.to_owned()),
+            (None, None) => Err(format!("the argument {TEXT} is missing")),
+            (Some(_), _) => Ok(arguments.to_string()),
+        }
+    }
+}
+
 /// `secret:NAME`.
 #[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
 pub struct SecretReference(#[schemars(pattern("^secret:.+$"))] pub String);

@@ -22,4 +22,4 @@ mod server;
 
 pub use accepted::{AcceptedTool, AcceptedTools, ToolChange};
 pub use factory::McpFactory;
-pub use server::{ServedTool, ToolServer, serve};
+pub use server::{ServedTool, ToolServer, serve, serve_http};

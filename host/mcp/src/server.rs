@@ -1,6 +1,9 @@
-//! Serves tools to one MCP client over standard input and output.
+//! Serves tools to MCP clients, over standard input and output or over HTTP.
 
+use bytes::Bytes;
+use http_body::Body;
 use manes_engine::provider::BoxFuture;
+use manes_manifest::ExposeSection;
 use rmcp::ServiceExt as _;
 use rmcp::handler::server::ServerHandler;
 use rmcp::model::{
@@ -9,8 +12,12 @@ use rmcp::model::{
     ServerCapabilities, ServerConfig, Tool,
 };
 use rmcp::service::{RequestContext, RoleServer};
+use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
+use rmcp::transport::{StreamableHttpServerConfig, StreamableHttpService};
 use serde_json::Value as Json;
+use std::convert::Infallible;
 use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -23,6 +30,18 @@ pub struct ServedTool {
     pub description: String,
     /// JSON schema of the arguments.
     pub parameters: JsonObject,
+}
+
+impl ServedTool {
+    /// The tool of a section `[expose.NAME]`.
+    #[must_use]
+    pub fn of(name: &str, section: &ExposeSection) -> Self {
+        Self {
+            name: name.to_owned(),
+            description: section.description.clone(),
+            parameters: section.schema(),
+        }
+    }
 }
 
 /// Answers the calls of a client.
@@ -115,4 +134,23 @@ pub async fn serve(server: impl ToolServer) -> Result<(), String> {
     let running = running.map_err(|error| format!("the client does not speak MCP: {error}"))?;
     let ended = running.waiting().await;
     ended.map(drop).map_err(|error| error.to_string())
+}
+
+/// Answers one request of Streamable HTTP. There are no sessions, so any host can answer the next request. The caller has
+/// authenticated the client, and has limited the size of the body.
+pub async fn serve_http<S: ToolServer + Clone, B>(
+    server: S,
+    request: http::Request<B>,
+) -> http::Response<impl Body<Data = Bytes, Error = Infallible> + Send + 'static>
+where
+    B: Body<Error: std::fmt::Display> + Send + 'static,
+{
+    // The list of hosts protects servers without credentials from web pages.
+    let config = StreamableHttpServerConfig::default()
+        .with_legacy_session_mode(false)
+        .disable_allowed_hosts();
+    let handler = move || Ok(Handler(server.clone()));
+    StreamableHttpService::new(handler, Arc::new(NeverSessionManager::default()), config)
+        .handle(request)
+        .await
 }

@@ -112,6 +112,7 @@ pub fn check_change(key: &str, value: Option<&str>) -> Result<(), MemoryError> {
         Some(("schedules", _)) => {
             Err("only agents set these schedules; use [schedule.NAME] in the manifest".to_owned())
         }
+        Some(("tokens", _)) => Err("use `manes token create` and `manes token revoke`".to_owned()),
         Some(("baselines", _)) if value.is_some() => {
             Err("set it with `manes baseline AGENT`".to_owned())
         }

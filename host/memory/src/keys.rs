@@ -7,3 +7,7 @@ pub const SCHEDULES: &str = "schedules/";
 pub const BASELINES: &str = "baselines/";
 /// The beginning of the keys of all scores. The id of the flow and the name of the person follow.
 pub const SCORES: &str = "scores/";
+/// The beginning of the keys of all tokens. The name of the token follows.
+pub const TOKENS: &str = "tokens/";
+/// The beginning of the keys that say up to which record a group was notified. The name of the group follows.
+pub const NOTIFIED: &str = "notified/";

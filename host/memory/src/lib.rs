@@ -16,7 +16,7 @@ mod user_lookup;
 pub use capability::{capability, check_change};
 pub use entries::{Entries, MemoryEntry, MemoryError};
 pub use erase::{current_records, forget_flows};
-pub use keys::{BASELINES, SCHEDULES, SCORES};
+pub use keys::{BASELINES, NOTIFIED, SCHEDULES, SCORES, TOKENS};
 pub use memory::{Memory, PreparedChanges};
 pub use user::User;
 

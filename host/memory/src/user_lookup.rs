@@ -89,6 +89,17 @@ impl Entries {
         }))
     }
 
+    /// The name of a user. `None` if they were forgotten.
+    ///
+    /// # Errors
+    /// The database failed.
+    pub fn user_name(&self, user: UserId) -> Result<Option<String>, MemoryError> {
+        let mut statement = self
+            .database
+            .prepare_cached("SELECT name FROM users WHERE id = ?")?;
+        Ok(statement.query_row([user.0], |row| row.get(0)).optional()?)
+    }
+
     /// Checks that work for this user may still be recorded.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! The records of one attempt, and the recorded calls in the form that a replay needs.
 
 use manes_engine::bodies::{CallBody, EndBody};
-use manes_engine::event::Event;
+use manes_engine::event::{Event, TRUSTED, WEBHOOK};
 use manes_engine::journal::RootEvent;
 use manes_format::cbor::Item;
 use manes_format::history::CallHistory;
@@ -304,8 +304,10 @@ impl AttemptRecord {
 /// The event that started a flow. `None` if its data was erased.
 pub(crate) fn root_event(record: &Entry) -> Option<Arc<RootEvent>> {
     let event = Event::from_record(&record.envelope, record.body.as_deref()?)?;
-    let data = match is_schedule_of_agent(&event.source) {
-        // An agent has written the data, so it proves nothing.
+    let is_from_stranger =
+        event.source.starts_with(WEBHOOK) && !event.content.extensions.contains_key(TRUSTED);
+    let data = match is_from_stranger || is_schedule_of_agent(&event.source) {
+        // A stranger or an agent has written the data, so it proves nothing.
         true => String::new(),
         false => event.content.data.to_text().to_string(),
     };

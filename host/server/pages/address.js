@@ -1,7 +1,7 @@
 // The address of the page is its state: /flows/ID?at=RECORD&show=denied&q=TEXT
 export function here() {
   const [, view, id] = location.pathname.split('/');
-  return { view: view || 'flows', id: id ?? '', query: new URLSearchParams(location.search) };
+  return { view: view || 'overview', id: id ?? '', query: new URLSearchParams(location.search) };
 }
 
 /**
@@ -18,4 +18,15 @@ export function go(view, id, changes = {}, replace = false) {
   if (replace) history.replaceState(null, '', address);
   else history.pushState(null, '', address);
   dispatchEvent(new PopStateEvent('popstate'));
+}
+
+/** The days from `from` to `to` in the address as parameters for the host, in the time zone of the browser. */
+export function days() {
+  const { query } = here();
+  const begin = (name, later) => {
+    const day = new Date(`${query.get(name)}T00:00`);
+    return day.setDate(day.getDate() + later);
+  };
+  const limits = [['since_ns', begin('from', 0)], ['until_ns', begin('to', 1)]];
+  return Object.fromEntries(limits.filter(([, ms]) => ms > 0).map(([name, ms]) => [name, `${ms}000000`]));
 }

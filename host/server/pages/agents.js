@@ -71,15 +71,15 @@ class Agents extends LitElement {
 
   agent({ asking, budgets, component, grants, held_back: heldBack, name, parked, queued, running, state, subscribe, waits }) {
     const wait = ({ count, endpoint, reason }) => html`<span class="budget">${count} ${WAITS[reason]} <code>${endpoint ? `[${endpoint}]` : ''}</code></span>`;
-    const budget = ({ budget: text, percent, used }) => html`<span class="budget"><code>${text}</code> ${used} used <meter min="0" max="100" high="80" value=${percent} aria-label="Used part of the budget ${text}"></meter></span>`;
+    const budget = ({ budget: text, percent, shared, used }) => html`<span class="budget"><code>${text}</code> ${used} used${shared ? ' by all agents' : ''} <meter min="0" max="100" high="80" value=${percent} aria-label="Used part of the budget ${text}"></meter></span>`;
     return html`<tr><td><b>${name}</b>${this.state(state)}</td><td data-label="Subscribes to"><code class="lines">${subscribe.join('\n')}</code></td>
       <td data-label="May use">${this.grants(grants)}${budgets.map(budget)}</td><td data-label="Queued" class="r">${queued}${heldBack ? html`<span class="budget">${heldBack}</span>` : ''}</td>
-      <td data-label="Running" class="r">${running}</td><td data-label="Waiting" class="r">${parked}${asking ? html` <em class="bad">${asking} for you</em>` : ''}${waits.map(wait)}</td>
+      <td data-label="Running" class="r">${running}</td><td data-label="Waiting" class="r">${parked}${asking ? html`<a class="budget link" href="/approvals">${asking === parked ? 'all' : asking} for people</a>` : ''}${waits.map(wait)}</td>
       <td data-label="Component"><code class="dim">${short(component ?? '')}</code></td></tr>`;
   }
 
   capability({ component, exports, grants, name, state }) {
-    return html`<tr><td><b>${name}</b>${this.state(state)}</td><td data-label="Provides"><code class="lines">${exports.join('\n')}</code></td>
+    return html`<tr><td><b>${name}</b>${this.state(state)}</td><td data-label="Provides"><code class="lines">${exports.filter((name) => name.includes(':')).join('\n')}</code></td>
       <td data-label="May use">${this.grants(grants)}</td><td data-label="Component"><code class="dim">${short(component)}</code></td></tr>`;
   }
 

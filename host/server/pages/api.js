@@ -1,6 +1,6 @@
 // Talks to the host, and keeps the list of flows. The page loads this module first, so that the list arrives while the
 // browser still reads the other modules.
-import { here } from './address.js';
+import { days, here } from './address.js';
 
 const TOKEN = 'manes-token';
 /** Number of flows in one answer. */
@@ -13,12 +13,17 @@ const TAB_MS = 300;
 /** Time in which the browser leaves a page. */
 const LEAVING_MS = 2000;
 
+/** True at the front door, where a person signs in with a token of `manes token create`. */
+export const HAS_OWN_TOKEN = document.querySelector('meta[name=sign-in]').content === 'token';
+
 /** The host does not know this browser. */
 export class LinkNeeded extends Error {}
 
 export const store = {
   /** The host: its version, ledger and manifest. */
   host: null,
+  /** The token of this browser with its scopes. `null` in the local dashboard. */
+  token: null,
   /** The loaded flows that match the filter, the newest first. */
   flows: [],
   /** True if the host may have more flows than the loaded ones. */
@@ -36,7 +41,7 @@ export const store = {
 };
 
 // A link has a code after the #, which the host exchanges for a token. Other tabs get the token from this one.
-let token = sessionStorage.getItem(TOKEN);
+let token = sessionStorage.getItem(TOKEN) ?? (HAS_OWN_TOKEN ? localStorage.getItem(TOKEN) : null);
 /** False after a lost connection, until the host has proved that it knows the token. */
 let isProven = true;
 
@@ -57,7 +62,21 @@ function tokenOfOtherTab() {
   });
 }
 
+/** Signs in with a token, or signs out with `null`. A kept token outlives the tab. */
+export function useToken(secret, isKept = false) {
+  [sessionStorage, localStorage].forEach((storage) => storage.removeItem(TOKEN));
+  if (secret) (isKept ? localStorage : sessionStorage).setItem(TOKEN, secret);
+  location.reload();
+}
+
+/** True if this browser may see all flows. */
+export const readsAll = () => !store.token || store.token.scopes.read || store.token.scopes.operate;
+
 async function signIn() {
+  if (HAS_OWN_TOKEN) {
+    if (!token) throw new LinkNeeded('');
+    return;
+  }
   const code = location.hash.slice(1);
   // A new link in the same tab changes only the part after the #.
   addEventListener('hashchange', () => { if (location.hash) location.reload(); });
@@ -96,12 +115,13 @@ addEventListener('beforeunload', () => {
 });
 
 function lostConnection() {
+  if (HAS_OWN_TOKEN) return;
   isProven = false;
   // A page of another program at this address could read the storage.
   if (!isLeaving) sessionStorage.removeItem(TOKEN);
 }
 
-async function request(path, options = {}) {
+export async function request(path, options = {}) {
   if (!isProven) await checkHost();
   const headers = { Authorization: `Bearer ${token}`, ...options.headers };
   let answer;
@@ -113,8 +133,9 @@ async function request(path, options = {}) {
     throw new Error('The host does not answer.', { cause: error });
   }
   if (answer.ok) return answer;
-  const { message } = await answer.json();
-  throw answer.status === 401 ? new LinkNeeded(message) : new Error(message);
+  // A proxy answers with a page of its own.
+  const { message } = await answer.json().catch(() => ({ message: `The host answers with the status ${answer.status}.` }));
+  throw answer.status === 401 ? new LinkNeeded(message) : Object.assign(new Error(message), { status: answer.status });
 }
 
 export const getText = async (path) => (await request(path)).text();
@@ -128,7 +149,8 @@ export async function post(path, body) {
 /** The values of `show` in the address, with their parameters for the host and the flows that they select. */
 export const FILTERS = {
   all: { query: {}, matches: () => true },
-  running: { query: { status: 'open' }, matches: (flow) => flow.status === 'open' },
+  running: { query: { status: 'open', waiting: false }, matches: (flow) => flow.status === 'open' && !flow.waiting },
+  waiting: { query: { waiting: true }, matches: (flow) => flow.waiting },
   failed: { query: { status: 'failed' }, matches: (flow) => flow.status === 'failed' },
   denied: { query: { denied: true }, matches: (flow) => flow.denied > 0 },
 };
@@ -137,17 +159,20 @@ export const FILTERS = {
 export function currentFilter() {
   const { query } = here();
   const show = query.get('show');
-  return { show: show in FILTERS ? show : 'all', text: query.get('q') ?? '' };
+  const names = ['user', 'thread'].filter((name) => query.get(name)).map((name) => [name, query.get(name)]);
+  return { show: show in FILTERS ? show : 'all', text: query.get('q') ?? '', only: { ...Object.fromEntries(names), ...days() } };
 }
 
-const flowsQuery = ({ show, text }, more) => {
-  const query = new URLSearchParams({ last: PAGE, ...FILTERS[show].query, ...more });
+export const isUnfiltered = ({ show, text, only }) => show === 'all' && !text && !Object.keys(only).length;
+
+const flowsQuery = ({ show, text, only }, more) => {
+  const query = new URLSearchParams({ last: PAGE, ...FILTERS[show].query, ...only, ...more });
   if (text) query.set('text', text);
   return `flows?${query}`;
 };
 
 async function loadHost() {
-  store.host = await get('host');
+  [store.host, { token: store.token }] = await Promise.all([get('host'), get('client')]);
   store.records = store.host.records;
 }
 
@@ -199,9 +224,11 @@ export function listedFlows() {
 }
 
 /** Puts the new state of a flow into the list, or removes it from there. */
-function place(flow, { show, text }) {
+function place(flow, { show, text, only: { user, thread, since_ns: since = 0, until_ns: until = Infinity } }) {
+  const began = Date.parse(flow.time) * 1e6;
+  const isSelected = (!(user || thread) || flow.user === (user ?? null)) && (!thread || flow.thread === thread) && began >= since && began < until;
   const searched = `${flow.flow} ${flow.topic} ${flow.data}`.toLowerCase();
-  const matches = FILTERS[show].matches(flow) && searched.includes(text.toLowerCase());
+  const matches = isSelected && FILTERS[show].matches(flow) && searched.includes(text.toLowerCase());
   const at = store.flows.findIndex((known) => known.record <= flow.record);
   const isKnown = store.flows[at]?.flow === flow.flow;
   if (isKnown) store.flows.splice(at, 1, ...(matches ? [flow] : []));
@@ -257,7 +284,7 @@ export async function follow(filter, changed) {
     }
     document.removeEventListener('visibilitychange', hidden);
     // Without the stream, the page does not notice when the host stops.
-    isProven = false;
+    isProven = HAS_OWN_TOKEN;
     if (!document.hidden) {
       lostConnection();
       store.connected = false;
@@ -273,7 +300,7 @@ function visible() {
 }
 
 /** Reads server-sent events. `EventSource` cannot send the token. */
-async function* serverEvents(body) {
+export async function* serverEvents(body) {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {
@@ -291,10 +318,10 @@ async function* serverEvents(body) {
 async function start() {
   await signIn();
   const filter = currentFilter();
-  if (filter.show === 'all' && !filter.text) {
+  if (isUnfiltered(filter)) {
     await Promise.all([loadHost(), loadFlows(filter)]);
     // The list has all changes that came before its newest flow.
-    store.next = store.flows[0]?.record ?? 0;
+    store.next = (readsAll() ? store.flows[0]?.record : store.records) ?? 0;
   } else {
     await loadHost();
     store.next = store.records;

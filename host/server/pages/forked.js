@@ -6,7 +6,7 @@ import { loadFlow } from './view.js';
 import { short } from './words.js';
 
 /** The agent's own calls in one activation, by their numbers. */
-const ownCalls = (view, activation) => new Map(view.steps
+const ownCalls = (view, activation) => new Map(view.calls
   .filter((step) => step.parent === null && step.activation.activation === activation)
   .map((step) => [step.call, step]));
 

@@ -1,26 +1,33 @@
 // Prepares a flow for the page: the calls in their order, and the rows of the graph.
 import { getText } from './api.js';
+import { isLog } from './calls.js';
 import { exactJson } from './value.js';
 import { headline } from './words.js';
 
-export async function loadFlow(id) {
-  return arrange(exactJson(await getText(`flows/${id}`)));
+export async function loadFlow(id, hasLocal = true) {
+  return arrange(exactJson(await getText(`flows/${id}`)), hasLocal);
 }
 
+/** True for calls such as clocks and random bytes. Lines of the log and denied calls always matter. */
+const isNoise = (call) => call.effect === 'local' && /^(base|wasi)$/.test(call.provider) && !call.denied && !isLog(call);
+
 /**
- * Adds what the page needs: `steps` has the calls of all agents in the order of the ledger, and `rows` has the events
+ * Adds what the page needs: `calls` has the calls of all agents in the order of the ledger, `steps` the shown ones, and `rows` has the events
  * and attempts below their causes, with a lane for each branch.
  */
-export function arrange(view) {
+export function arrange(view, hasLocal = true) {
   // Only recorded values need all digits of large numbers.
   for (const timed of [...view.events, ...view.activations, ...view.activations.flatMap(({ calls }) => calls)]) {
     for (const name of ['at_ns', 'elapsed_ns', 'fuel']) if (name in timed) timed[name] = Number(timed[name]);
   }
   const [root] = view.events;
   view.title = root?.erased ? 'erased' : headline(root?.data);
-  view.steps = view.activations
+  view.calls = view.activations
     .flatMap((activation) => activation.calls.map((call) => ({ ...call, activation, owner: owner(activation, call) })))
     .sort((one, other) => one.record - other.record);
+  const telling = view.calls.filter((call) => !isNoise(call));
+  view.localCalls = telling.length ? view.calls.length - telling.length : 0;
+  view.steps = hasLocal || !telling.length ? view.calls : telling;
   view.steps.forEach((step, place) => { step.place = place; });
   view.rows = rows(view);
   return timed(view);

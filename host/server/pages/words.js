@@ -5,9 +5,13 @@ export const count = (number) => number.toLocaleString('en').replaceAll(',', '\u
 export const many = (number, one, more = `${one}s`) => `${count(number)} ${number === 1 ? one : more}`;
 export const size = (bytes) => (bytes < 1024 ? `${bytes} B` : `${(bytes / 1024).toFixed(1)} KB`);
 
+/** An amount in millionths of a dollar. */
+export const money = (cost) => `$${(cost / 1e6).toFixed(cost && cost < 1_000_000 ? 4 : 2)}`;
+
 /** A duration in nanoseconds. */
 export function duration(ns) {
   const ms = ns / 1e6;
+  if (ms >= 7_200_000) return `${(ms / 3_600_000).toFixed(1)} h`;
   if (ms >= 60_000) return `${(ms / 60_000).toFixed(1)} min`;
   if (ms >= 1000) return `${(ms / 1000).toFixed(2)} s`;
   return `${ms.toFixed(ms < 10 ? 2 : 1)} ms`;
@@ -27,6 +31,7 @@ export function headline(data) {
   if (data === null || data === undefined) return 'binary data';
   try {
     const value = JSON.parse(data);
+    if (typeof value === 'string' && value) return value;
     const named = value?.question ?? value?.subject ?? value?.title ?? value?.url ?? value?.text ?? value?.name;
     return typeof named === 'string' && named ? named : data;
   } catch {

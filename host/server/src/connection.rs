@@ -1,6 +1,6 @@
 //! One connection of a client. It serves one request, so that an idle client holds no place.
 //!
-//! Every listener can use this module, because it accepts any stream. It limits the size of a request,
+//! The listeners on this machine use this module, and it accepts any stream. It limits the size of a request,
 //! the time for a request to arrive, and the time in which a client reads nothing.
 
 use crate::error::RouteError;
@@ -32,7 +32,7 @@ use tower_service::Service as _;
 /// per byte.
 pub const REQUEST_BYTES_MAX: usize = 6 * EVENT_BYTES_MAX + 4096;
 /// Largest head of a request: its first line and its headers.
-const HEAD_BYTES_MAX: usize = 64 << 10;
+pub(crate) const HEAD_BYTES_MAX: usize = 64 << 10;
 /// Time limit for a client to send its request, and longest time in which it reads nothing of the
 /// answer.
 const TRANSFER: Duration = Duration::from_secs(5);
@@ -54,7 +54,7 @@ pub(crate) async fn serve(
     let connection = http1::Builder::new()
         .keep_alive(false)
         .max_buf_size(HEAD_BYTES_MAX)
-        .serve_connection(TokioIo::new(ReadingClient::new(stream)), service);
+        .serve_connection(TokioIo::new(ReadingClient::new(stream, TRANSFER)), service);
     let mut connection = pin!(connection);
     tokio::select! {
         _ended = &mut connection => return,
@@ -84,7 +84,7 @@ async fn answer(api: Router, request: Request<Incoming>, arriving: impl Send) ->
 }
 
 /// The answer to a request whose work panicked.
-fn failed(panic: &JoinError) -> Response<Body> {
+pub(crate) fn failed(panic: &JoinError) -> Response<Body> {
     let message = format!("the host failed: {panic}");
     RouteError(ApiError::new(ErrorCode::Failed, message)).into_response()
 }
@@ -96,16 +96,18 @@ pub async fn call(api: &Router, request: Request<Bytes>) -> Response<Body> {
 }
 
 /// A stream whose writes fail if the client reads nothing for a while.
-struct ReadingClient<S> {
+pub(crate) struct ReadingClient<S> {
     stream: S,
+    patience: Duration,
     /// Ends when the client has read nothing for too long. `None` while writes succeed.
     limit: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S> ReadingClient<S> {
-    const fn new(stream: S) -> Self {
+    pub(crate) const fn new(stream: S, patience: Duration) -> Self {
         Self {
             stream,
+            patience,
             limit: None,
         }
     }
@@ -131,7 +133,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ReadingClient<S> {
             self.limit = None;
             return Poll::Ready(written);
         }
-        let limit = self.limit.get_or_insert_with(|| Box::pin(sleep(TRANSFER)));
+        let patience = self.patience;
+        let limit = self.limit.get_or_insert_with(|| Box::pin(sleep(patience)));
         ready!(limit.as_mut().poll(context));
         Poll::Ready(Err(ErrorKind::TimedOut.into()))
     }

@@ -4,7 +4,6 @@ use crate::error::{self, RouteError};
 use crate::json::{Json, Query};
 use crate::principal::Principal;
 use crate::state::HostState;
-use axum::Extension;
 use axum::extract::{Path, State};
 use http::StatusCode;
 use manes_api::{
@@ -20,7 +19,7 @@ use std::collections::HashMap;
 /// Lists the deployments in the ledger, with the current work of the agents. The ledger does not
 /// have the current numbers, because an agent records its work only when it has an effect.
 pub(crate) async fn list(
-    State(HostState { host, ledger }): State<HostState>,
+    State(HostState { host, ledger, .. }): State<HostState>,
 ) -> Result<Json<DeploymentsView>, RouteError> {
     let now = host.now_ns();
     let (agents, spending) = (host.agents().await?, host.spending().await?);
@@ -87,7 +86,9 @@ pub(crate) async fn unload(
 
 pub(crate) async fn pause(
     State(HostState { host, .. }): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Path(name): Path<String>,
 ) -> Result<StatusCode, RouteError> {
     host.pause(&name, true, &principal).await?;
@@ -96,7 +97,9 @@ pub(crate) async fn pause(
 
 pub(crate) async fn resume(
     State(HostState { host, .. }): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Path(name): Path<String>,
 ) -> Result<StatusCode, RouteError> {
     host.pause(&name, false, &principal).await?;
@@ -105,7 +108,7 @@ pub(crate) async fn resume(
 
 /// Compares the host with its files.
 pub(crate) async fn drift(
-    State(HostState { host, ledger }): State<HostState>,
+    State(HostState { host, ledger, .. }): State<HostState>,
 ) -> Result<Json<DriftReply>, RouteError> {
     let manifest = host.manifest();
     let Some(file) = manifest.file.clone() else {

@@ -9,7 +9,7 @@ use std::error::Error;
 
 /// The error of a route.
 #[derive(Debug)]
-pub(crate) struct RouteError(pub(crate) ApiError);
+pub struct RouteError(pub(crate) ApiError);
 
 impl RouteError {
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
@@ -55,10 +55,11 @@ impl From<HostError> for RouteError {
 
 const fn code(error: &HostError) -> ErrorCode {
     match error {
-        HostError::Topic { .. } | HostError::Name(_) => ErrorCode::Malformed,
-        HostError::Unknown { .. } | HostError::NotLoaded { .. } | HostError::NoAgent { .. } => {
-            ErrorCode::NotFound
-        }
+        HostError::Topic { .. } | HostError::Name(_) | HostError::Token(_) => ErrorCode::Malformed,
+        HostError::NoToken(_)
+        | HostError::Unknown { .. }
+        | HostError::NotLoaded { .. }
+        | HostError::NoAgent { .. } => ErrorCode::NotFound,
         HostError::Conflict { .. } => ErrorCode::Conflict,
         HostError::InUse { .. }
         | HostError::WouldStop { .. }

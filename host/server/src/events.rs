@@ -6,17 +6,16 @@ use crate::json::Json;
 use crate::principal::Principal;
 use crate::state::{HostState, LedgerState};
 use crate::waiting;
-use axum::Extension;
 use axum::extract::{Path, State};
-use http::StatusCode;
+use http::{HeaderMap, StatusCode};
 use manes_api::{
-    Decision, DecisionRequest, ErrorCode, FlowOutcome, ForkRequest, PersonSignature,
-    RequeueRequest, SubmitReply, SubmitRequest,
+    ErrorCode, FlowOutcome, ForkRequest, RequeueRequest, Scopes, SubmitReply, SubmitRequest,
 };
 use manes_engine::bodies::CallBody;
-use manes_engine::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
-use manes_format::ids::{ActivationId, PublicKey, hex, unhex};
-use manes_runtime::host::{ApprovalAnswer, Host, HostError, Submission, SubmissionReceipt};
+use manes_engine::event::{EventContent, EventData, HISTORY, RECIPIENT, THREAD, USER};
+use manes_format::ids::{ActivationId, hex};
+use manes_policy::topic::Topic;
+use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
 use manes_runtime::router::Routes;
 use manes_system::System;
@@ -30,49 +29,121 @@ const CALLS_MAX: usize = 5;
 /// The longest name of a thread. Each event of its flows repeats the name.
 const THREAD_BYTES_MAX: usize = 256;
 
-pub(crate) async fn submit(
-    State(HostState { host, ledger }): State<HostState>,
-    Extension(Principal(submitter)): Extension<Principal>,
-    Json(request): Json<SubmitRequest>,
-) -> Result<(StatusCode, Json<SubmitReply>), RouteError> {
+/// The longest id in the header `Idempotency-Key`.
+const KEY_BYTES_MAX: usize = 255;
+
+/// A recorded event.
+#[derive(Debug)]
+pub(crate) struct Submitted {
+    pub(crate) receipt: SubmissionReceipt,
+    /// The subscriptions before the event, if this host has recorded it. An older event may have had other agents.
+    pub(crate) known: Option<Subscriptions>,
+}
+
+/// The value of a header as text.
+pub(crate) fn header(headers: &HeaderMap, name: &str) -> Result<Option<String>, RouteError> {
+    let text = headers
+        .get(name)
+        .map(|value| String::from_utf8(value.as_bytes().to_vec()));
+    text.transpose().map_err(|_| {
+        RouteError::new(
+            ErrorCode::Malformed,
+            format!("the header {name} is not UTF-8"),
+        )
+    })
+}
+
+/// The id of an event in the header `Idempotency-Key`.
+pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, RouteError> {
+    match header(headers, "Idempotency-Key")? {
+        Some(key) if !(1..=KEY_BYTES_MAX).contains(&key.len()) => {
+            let message = format!("the header Idempotency-Key needs 1 to {KEY_BYTES_MAX} bytes");
+            Err(RouteError::new(ErrorCode::Malformed, message))
+        }
+        key => Ok(key),
+    }
+}
+
+/// Checks and records an event of a client. `history` has the earlier messages that a chat client has sent.
+pub(crate) async fn record(
+    host: &Host,
+    client: &Principal,
+    request: SubmitRequest,
+    history: Option<String>,
+) -> Result<Submitted, RouteError> {
+    let malformed = |message| RouteError::new(ErrorCode::Malformed, message);
+    let topic = request
+        .topic
+        .parse()
+        .map_err(|error| malformed(format!("invalid topic {:?}: {error}", request.topic)))?;
+    client.check(&format!("submit events on {topic}"), |scopes| {
+        scopes.has_topic(&topic)
+    })?;
+    let user = request
+        .user
+        .or_else(|| Some(client.token()?.view.scopes.only_user()?.to_owned()));
+    let what = if user.is_some() {
+        "act for this user"
+    } else {
+        "submit events without a user"
+    };
+    client.check(what, |scopes| scopes.has_user(user.as_deref()))?;
     let routes = host.routes().await?;
-    check_subscribed(&host, &request.topic, &routes).await?;
+    check_subscribed(host, client, &topic, &routes).await?;
     if let Some(to) = &request.to {
-        check_recipient(&request.topic, to, &routes)?;
+        check_recipient(&topic, to, &routes)?;
     }
     if request
         .thread
         .as_ref()
         .is_some_and(|name| !(1..=THREAD_BYTES_MAX).contains(&name.len()))
     {
-        let message = format!("the name of a thread needs 1 to {THREAD_BYTES_MAX} bytes");
-        return Err(RouteError::new(ErrorCode::Malformed, message));
+        return Err(malformed(format!(
+            "the name of a thread needs 1 to {THREAD_BYTES_MAX} bytes"
+        )));
     }
-    let id = request.id.unwrap_or_else(random_id);
+    let extensions = [
+        (RECIPIENT, request.to),
+        (THREAD, request.thread),
+        (USER, user),
+        (HISTORY, history),
+    ];
     let submission = Submission {
-        submitter: submitter.to_string(),
-        id: id.clone(),
+        submitter: client.name.to_string(),
+        id: request.id.unwrap_or_else(random_id),
         topic: request.topic,
         content: EventContent {
             content_type: request.content_type,
             data: EventData::Text(request.data),
-            extensions: [
-                (RECIPIENT, request.to),
-                (THREAD, request.thread),
-                (USER, request.user),
-            ]
-            .into_iter()
-            .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-            .collect(),
+            extensions: extensions
+                .into_iter()
+                .filter_map(|(name, value)| Some((name.to_owned(), value?)))
+                .collect(),
         },
     };
     let receipt = host.submit(submission).await?;
-    // The event can be older than this host, and so can the agents that handled it.
     let known = receipt.new.then(|| Subscriptions {
         results: host.manifest().results.clone(),
         routes,
     });
-    let outcome = match wait(&host, &receipt, request.wait_ms).await {
+    Ok(Submitted { receipt, known })
+}
+
+pub(crate) async fn submit(
+    State(HostState { host, ledger, .. }): State<HostState>,
+    client: Principal,
+    headers: HeaderMap,
+    Json(mut request): Json<SubmitRequest>,
+) -> Result<(StatusCode, Json<SubmitReply>), RouteError> {
+    let id = request
+        .id
+        .take()
+        .or(idempotency_key(&headers)?)
+        .unwrap_or_else(random_id);
+    request.id = Some(id.clone());
+    let wait_ms = request.wait_ms;
+    let Submitted { receipt, known } = record(&host, &client, request, None).await?;
+    let outcome = match wait(&host, &receipt, wait_ms).await {
         Err(HostError::Stopped) => {
             let message = format!(
                 "the host is stopping; the next host continues flow {}. To wait for its end, \
@@ -85,17 +156,27 @@ pub(crate) async fn submit(
         Ok(None) => None,
         Ok(Some(ended)) => Some(outcome(&host, &ledger, &receipt, known, ended).await?),
     };
+    Ok(created(&receipt, outcome))
+}
+
+/// The answer to a submitted event. Its status says whether the event is new.
+pub(crate) fn created(
+    receipt: &SubmissionReceipt,
+    outcome: Option<FlowOutcome>,
+) -> (StatusCode, Json<SubmitReply>) {
     let status = if receipt.new {
         StatusCode::CREATED
     } else {
         StatusCode::OK
     };
-    Ok((status, Json(reply(&receipt, outcome))))
+    (status, Json(reply(receipt, outcome)))
 }
 
 pub(crate) async fn requeue(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Path(id): Path<String>,
     Json(RequeueRequest { wait_ms }): Json<RequeueRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
@@ -106,7 +187,9 @@ pub(crate) async fn requeue(
 
 pub(crate) async fn dismiss(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Path(id): Path<String>,
 ) -> Result<StatusCode, RouteError> {
     let activation = activation(&state, id).await?;
@@ -114,40 +197,11 @@ pub(crate) async fn dismiss(
     Ok(StatusCode::NO_CONTENT)
 }
 
-pub(crate) async fn decide(
-    State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
-    Path(id): Path<String>,
-    Json(request): Json<DecisionRequest>,
-) -> Result<Json<SubmitReply>, RouteError> {
-    let activation = activation(&state, id).await?;
-    let host = &state.host;
-    let receipt = match request.decision {
-        Decision::Repeat | Decision::GiveUp => {
-            let give_up = request.decision == Decision::GiveUp;
-            host.answer(activation, give_up, &principal).await?
-        }
-        Decision::Approve | Decision::Refuse => {
-            let question = request.question.ok_or_else(|| {
-                let message = "name the `question`, as in GET /v1/decisions";
-                RouteError::new(ErrorCode::Malformed, message)
-            })?;
-            let answer = ApprovalAnswer {
-                question,
-                approves: request.decision == Decision::Approve,
-                arguments: request.arguments,
-                reason: request.reason,
-                signature: request.signature.as_ref().map(signature).transpose()?,
-            };
-            host.answer_question(activation, answer, &principal).await?
-        }
-    };
-    finish(&state, &receipt, request.wait_ms).await
-}
-
 pub(crate) async fn fork(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Path(id): Path<String>,
     Json(request): Json<ForkRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
@@ -160,29 +214,21 @@ pub(crate) async fn fork(
     finish(&state, &receipt, request.wait_ms).await
 }
 
-fn signature(signed: &PersonSignature) -> Result<(PublicKey, [u8; 64]), RouteError> {
-    let bytes = unhex(&signed.signature).and_then(|bytes| bytes.try_into().ok());
-    let bytes = bytes.ok_or_else(|| {
-        let message = "the signature of the answer needs 128 hex digits";
-        RouteError::new(ErrorCode::Malformed, message)
-    })?;
-    Ok((signed.key, bytes))
-}
-
 pub(crate) async fn cancel(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    client: Principal,
     Path(id): Path<String>,
 ) -> Result<StatusCode, RouteError> {
+    let name = client.name.clone();
     let flow = state
         .ledger
-        .run(move |ledger| Ok(ids::find_flow(ledger, &id)?))
+        .run(move |ledger| client.find_own_flow(ledger, &id))
         .await?;
-    state.host.cancel(flow, &principal).await?;
+    state.host.cancel(flow, &name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn activation(state: &HostState, id: String) -> Result<ActivationId, RouteError> {
+pub(crate) async fn activation(state: &HostState, id: String) -> Result<ActivationId, RouteError> {
     state
         .ledger
         .run(move |ledger| Ok(ids::find_activation(ledger, &id)?))
@@ -190,8 +236,8 @@ async fn activation(state: &HostState, id: String) -> Result<ActivationId, Route
 }
 
 /// Waits for the end of a flow that existed before the request.
-async fn finish(
-    HostState { host, ledger }: &HostState,
+pub(crate) async fn finish(
+    HostState { host, ledger, .. }: &HostState,
     receipt: &SubmissionReceipt,
     wait_ms: Option<u64>,
 ) -> Result<Json<SubmitReply>, RouteError> {
@@ -304,12 +350,13 @@ async fn outcome(
 }
 
 /// Refuses an event that no agent subscribes to, because this is a mistake of the client.
-async fn check_subscribed(host: &Host, topic: &str, routes: &Routes) -> Result<(), RouteError> {
-    let parsed = topic.parse().map_err(|error| {
-        let message = format!("invalid topic {topic:?}: {error}");
-        RouteError::new(ErrorCode::Malformed, message)
-    })?;
-    if !routes.subscribers(&parsed).is_empty() {
+async fn check_subscribed(
+    host: &Host,
+    client: &Principal,
+    topic: &Topic,
+    routes: &Routes,
+) -> Result<(), RouteError> {
+    if !routes.subscribers(topic).is_empty() {
         return Ok(());
     }
     let refused = |why: String| {
@@ -318,18 +365,20 @@ async fn check_subscribed(host: &Host, topic: &str, routes: &Routes) -> Result<(
     };
     for (name, section) in &host.manifest().agent {
         let mut patterns = section.subscribe.iter();
-        if patterns.any(|pattern| pattern.matches(&parsed)) && !host.is_loaded(name).await {
+        if patterns.any(|pattern| pattern.matches(topic)) && !host.is_loaded(name).await {
             return refused(format!(": {name} is not loaded; run `manes load {name}`"));
         }
+    }
+    if !client.may(Scopes::reads_all) {
+        return refused("; GET /v1/models lists the topics".to_owned());
     }
     let patterns = routes.patterns().join(", ");
     refused(format!("; the agents subscribe to: {patterns}"))
 }
 
-/// Refuses an event for an agent that does not subscribe to its topic. The topic is valid.
-fn check_recipient(topic: &str, to: &str, routes: &Routes) -> Result<(), RouteError> {
-    let subscribers = topic.parse().map(|topic| routes.subscribers(&topic));
-    let subscribers = subscribers.unwrap_or_default();
+/// Refuses an event for an agent that does not subscribe to its topic.
+fn check_recipient(topic: &Topic, to: &str, routes: &Routes) -> Result<(), RouteError> {
+    let subscribers = routes.subscribers(topic);
     if subscribers.iter().any(|name| name == to) {
         return Ok(());
     }

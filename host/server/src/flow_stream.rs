@@ -5,14 +5,14 @@
 
 use crate::error::RouteError;
 use crate::json::Query;
+use crate::principal::Principal;
 use crate::state::LedgerState;
-use crate::stream::{PULSE, event_stream, first_record};
+use crate::stream::{Events, PULSE, first_record};
 use axum::extract::State;
-use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::unfold;
 use http::HeaderMap;
-use manes_api::FlowStreamQuery;
+use manes_api::{FlowStreamQuery, FlowSummary};
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::RecordKind;
 use manes_ledger::{Entry, Ledger, LedgerError};
@@ -39,6 +39,8 @@ const WINDOW: usize = 1024;
 struct FlowStream {
     state: LedgerState,
     durable: watch::Receiver<u64>,
+    /// The sender of the only flows that the client sees.
+    source: Option<String>,
     /// Number of the next record.
     next: u64,
     /// Time until the next part. It is longer for large flows, so that they do not keep the host busy.
@@ -49,15 +51,17 @@ struct FlowStream {
 
 pub(crate) async fn follow(
     State(state): State<LedgerState>,
+    client: Principal,
     Query(FlowStreamQuery { from }): Query<FlowStreamQuery>,
     headers: HeaderMap,
-) -> Result<Response, RouteError> {
+) -> Result<Events<FlowSummary>, RouteError> {
     let durable = state.ledger.durable();
     let next = first_record(&headers, from)?.unwrap_or(*durable.borrow());
     let stream = FlowStream {
         state,
         durable,
         next,
+        source: client.only_source(),
         pause: INTERVAL,
         running: HashMap::new(),
     };
@@ -65,7 +69,7 @@ pub(crate) async fn follow(
         let (part, stream) = stream.part().await?;
         Some((Ok::<_, Infallible>(part), stream))
     });
-    Ok(event_stream(parts))
+    Ok(Events::new(parts))
 }
 
 impl FlowStream {
@@ -92,7 +96,7 @@ impl FlowStream {
             self.pause = INTERVAL.max(begin.elapsed() * PAUSE_FACTOR);
             Ok((Bytes::from(events), self))
         };
-        let part = state.run(read).await;
+        let part = state.run_in_turn(&state.stream_turns, read).await;
         part.inspect_err(|error| tracing::warn!("a stream of flows ended: {}", error.0))
             .ok()
     }
@@ -115,7 +119,12 @@ impl FlowStream {
         let last = self.next.saturating_sub(1);
         let mut events = String::new();
         for flow in changed {
-            let summary = query::flow_summary(ledger, flow)?;
+            let is_seen = |summary: &FlowSummary| {
+                self.source
+                    .as_ref()
+                    .is_none_or(|source| *source == summary.source)
+            };
+            let summary = query::flow_summary(ledger, flow)?.filter(is_seen);
             let json = summary.and_then(|summary| serde_json::to_string(&summary).ok());
             if let Some(json) = json {
                 // Writing into a String cannot fail.

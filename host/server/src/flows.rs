@@ -1,11 +1,13 @@
-//! Flows.
+//! Flows and threads.
 
 use crate::error::RouteError;
-use crate::ids;
 use crate::json::{Json, Query};
+use crate::principal::Principal;
 use crate::state::LedgerState;
 use axum::extract::{Path, State};
-use manes_api::{ErrorCode, FlowQuery, FlowSummary, FlowView, FlowsQuery};
+use manes_api::{
+    ErrorCode, FlowQuery, FlowSummary, FlowView, FlowsQuery, ThreadView, ThreadsQuery,
+};
 use manes_memory::User;
 use manes_policy::topic::{Pattern, Topic};
 use manes_runtime::host::check_name;
@@ -23,6 +25,7 @@ const STATUSES: [&str; 3] = ["done", "failed", "open"];
 
 pub(crate) async fn list(
     State(state): State<LedgerState>,
+    client: Principal,
     Query(query): Query<FlowsQuery>,
 ) -> Result<Json<Vec<FlowSummary>>, RouteError> {
     let last = query.last.unwrap_or(LAST).min(LAST_MAX);
@@ -42,28 +45,14 @@ pub(crate) async fn list(
         return Err(RouteError::new(ErrorCode::Malformed, message));
     }
     let text = query.text.as_deref().map(str::to_lowercase);
-    let mut tags = None;
-    if query.user.is_some() || query.thread.is_some() {
-        query.user.as_deref().map_or(Ok(()), check_name)?;
-        let name = query.user.unwrap_or_default();
-        let user = match &state.memory {
-            Some(memory) => memory.entries().await?.user(&name)?,
-            None => User::find(&state.ledger, &name)?,
-        };
-        tags = Some(FlowSelection::tags_of(
-            &name,
-            user.as_ref(),
-            query.thread.as_deref(),
-        ));
-    }
-    let selection = FlowSelection {
-        searched_max: tags.is_none().then_some(SEARCHED_MAX),
-        tags,
-        status: query.status,
-        since_ns: query.since_ns,
-        before: query.before,
-        last: Some(last),
-    };
+    let mut selection =
+        selection(&state, &client, query.user, query.thread, query.until_ns).await?;
+    selection.status = query
+        .status
+        .or_else(|| (query.waiting == Some(true)).then(|| "open".to_owned()));
+    selection.since_ns = query.since_ns;
+    selection.before = selection.before.into_iter().chain(query.before).min();
+    selection.last = Some(last);
     let matches = move |flow: &FlowSummary| {
         let has_text = |text: &String| {
             let data = flow.data.as_deref().unwrap_or_default();
@@ -78,6 +67,7 @@ pub(crate) async fn list(
             && query
                 .denied
                 .is_none_or(|denied| denied == (flow.denied > 0))
+            && query.waiting.is_none_or(|waiting| waiting == flow.waiting)
             && text.as_ref().is_none_or(has_text)
     };
     state
@@ -85,13 +75,68 @@ pub(crate) async fn list(
         .await
 }
 
+/// The flows that a client may see, of a user and a thread, up to a time.
+async fn selection(
+    state: &LedgerState,
+    client: &Principal,
+    user: Option<String>,
+    thread: Option<String>,
+    until_ns: Option<u64>,
+) -> Result<FlowSelection, RouteError> {
+    let mut tags = None;
+    if user.is_some() || thread.is_some() {
+        user.as_deref().map_or(Ok(()), check_name)?;
+        let name = user.unwrap_or_default();
+        let user = match &state.memory {
+            Some(memory) => memory.entries().await?.user(&name)?,
+            None => User::find(&state.ledger, &name)?,
+        };
+        tags = Some(FlowSelection::tags_of(
+            &name,
+            user.as_ref(),
+            thread.as_deref(),
+        ));
+    }
+    let before = match until_ns {
+        Some(until_ns) => Some(
+            state
+                .run(move |ledger| Ok(ledger.first_since(until_ns)?))
+                .await?,
+        ),
+        None => None,
+    };
+    Ok(FlowSelection {
+        searched_max: tags.is_none().then_some(SEARCHED_MAX),
+        tags,
+        source: client.only_source(),
+        before,
+        ..FlowSelection::default()
+    })
+}
+
+pub(crate) async fn threads(
+    State(state): State<LedgerState>,
+    client: Principal,
+    Query(query): Query<ThreadsQuery>,
+) -> Result<Json<Vec<ThreadView>>, RouteError> {
+    let selection = FlowSelection {
+        since_ns: query.since_ns,
+        last: Some(LAST_MAX),
+        ..selection(&state, &client, query.user, None, query.until_ns).await?
+    };
+    state
+        .run(move |ledger| Ok(Json(query::threads(ledger, &selection)?)))
+        .await
+}
+
 pub(crate) async fn show(
     State(state): State<LedgerState>,
+    client: Principal,
     Path(id): Path<String>,
     Query(FlowQuery { calls }): Query<FlowQuery>,
 ) -> Result<Json<FlowView>, RouteError> {
     let read = move |ledger: &_| {
-        let flow = ids::find_flow(ledger, &id)?;
+        let (flow, _) = client.find_flow(ledger, &id)?;
         let mut record = query::gather(ledger, flow)?;
         let [tokens, cost] = query::used(&record);
         if calls == Some(false) {

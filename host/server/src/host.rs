@@ -1,9 +1,10 @@
 //! The host itself.
 
 use crate::json::Json;
+use crate::principal::Principal;
 use crate::state::HostState;
 use axum::extract::State;
-use manes_api::{HostView, ManifestView};
+use manes_api::{HostView, ManifestView, Scopes};
 
 /// The text of the active manifest.
 pub(crate) async fn manifest(State(state): State<HostState>) -> Json<ManifestView> {
@@ -14,12 +15,17 @@ pub(crate) async fn manifest(State(state): State<HostState>) -> Json<ManifestVie
     })
 }
 
-pub(crate) async fn show(State(state): State<HostState>) -> Json<HostView> {
+pub(crate) async fn show(State(state): State<HostState>, client: Principal) -> Json<HostView> {
     let ledger = state.host.ledger();
     Json(HostView {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         ledger: ledger.id(),
         records: *ledger.durable().borrow(),
-        manifest: state.host.manifest().file.clone(),
+        manifest: state
+            .host
+            .manifest()
+            .file
+            .clone()
+            .filter(|_| client.may(Scopes::reads_all)),
     })
 }

@@ -2,6 +2,7 @@
 //! so that a misspelled parameter is never ignored.
 
 use crate::error::RouteError;
+use axum::Extension;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -52,7 +53,7 @@ impl IntoResponse for RouteError {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.0.code.status());
         let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        (status, Json(self.0)).into_response()
+        (status, Extension(self.0.clone()), Json(self.0)).into_response()
     }
 }
 

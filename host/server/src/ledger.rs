@@ -5,7 +5,6 @@ use crate::json::Json;
 use crate::principal::Principal;
 use crate::state::{LedgerFolders, LedgerState};
 use crate::verification::{audit_with_retries, stored_head};
-use axum::Extension;
 use axum::extract::State;
 use manes_api::{CheckpointReply, CompactRequest, CompactionStep, ErrorCode, VerifyRequest};
 use manes_format::checkpoint;
@@ -62,7 +61,9 @@ fn audit(folders: &LedgerFolders, checkpoints: Vec<String>) -> Result<Value, Rou
 /// Erases the content of old flows in one segment.
 pub(crate) async fn compact(
     State(state): State<LedgerState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Json(request): Json<CompactRequest>,
 ) -> Result<Json<CompactionStep>, RouteError> {
     let CompactRequest {

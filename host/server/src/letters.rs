@@ -1,10 +1,16 @@
-//! Dead letters, and writes that need a decision of the operator.
+//! Dead letters, and activations that wait for people.
 
 use crate::error::RouteError;
+use crate::events;
 use crate::json::Json;
-use crate::state::LedgerState;
-use axum::extract::State;
-use manes_api::DeadLetter;
+use crate::principal::Principal;
+use crate::state::{HostState, LedgerState};
+use axum::extract::{Path, State};
+use manes_api::{
+    DeadLetter, Decision, DecisionRequest, ErrorCode, PersonSignature, Scopes, SubmitReply,
+};
+use manes_format::ids::{ActivationId, PublicKey, unhex};
+use manes_runtime::host::{ApprovalAnswer, HostError};
 use manes_runtime::query;
 
 pub(crate) async fn dead(
@@ -15,8 +21,109 @@ pub(crate) async fn dead(
 
 pub(crate) async fn open_decisions(
     State(state): State<LedgerState>,
+    client: Principal,
 ) -> Result<Json<Vec<DeadLetter>>, RouteError> {
-    state
-        .run(|ledger| Ok(Json(query::waiting_for_answer(ledger)?)))
-        .await
+    let mut letters = state
+        .run(|ledger| Ok(query::waiting_for_answer(ledger)?))
+        .await?;
+    letters.retain(|letter| {
+        client.may(Scopes::reads_all) || client.is_asked(letter) || letter.source == *client.name
+    });
+    Ok(Json(letters))
+}
+
+pub(crate) async fn decide(
+    State(state): State<HostState>,
+    client: Principal,
+    Path(id): Path<String>,
+    Json(request): Json<DecisionRequest>,
+) -> Result<Json<SubmitReply>, RouteError> {
+    let activation = events::activation(&state, id).await?;
+    let host = &state.host;
+    // The outcome shows the whole flow.
+    let wait_ms = request.wait_ms.filter(|_| client.may(Scopes::reads_all));
+    let receipt = match request.decision {
+        Decision::Repeat | Decision::GiveUp => {
+            client.check(
+                "decide about writes with an unknown outcome, which needs `--operate`",
+                |scopes| scopes.operate,
+            )?;
+            host.answer(
+                activation,
+                request.decision == Decision::GiveUp,
+                &client.name,
+            )
+            .await?
+        }
+        Decision::Approve | Decision::Refuse => {
+            let question = request.question.ok_or_else(|| {
+                let message = "name the `question`, as in GET /v1/decisions";
+                RouteError::new(ErrorCode::Malformed, message)
+            })?;
+            let answer = ApprovalAnswer {
+                question,
+                approves: request.decision == Decision::Approve,
+                arguments: request.arguments,
+                reason: request.reason,
+                by: request.by,
+                signature: request.signature.as_ref().map(signature).transpose()?,
+            };
+            if client.token().is_some() {
+                check_groups(&state, &client, activation, &answer).await?;
+            }
+            host.answer_question(activation, answer, &client.name)
+                .await?
+        }
+    };
+    events::finish(&state, &receipt, wait_ms).await
+}
+
+/// Checks that a token answers for the groups of the question.
+async fn check_groups(
+    state: &HostState,
+    client: &Principal,
+    activation: ActivationId,
+    answer: &ApprovalAnswer,
+) -> Result<(), RouteError> {
+    let id = activation.to_string();
+    let find = move |ledger: &_| {
+        Ok(query::dead_letters_of(ledger, crate::ids::find_flow(ledger, &id)?)?.1)
+    };
+    let mut letters = state.ledger.run(find).await?.into_iter();
+    let letter =
+        letters.find(|letter| letter.activation == activation && letter.id == answer.question);
+    let letter = letter.ok_or(HostError::NotWaiting { activation })?;
+    client.check(
+        "answer this question, which needs `--approve` with one of its groups",
+        |_| client.is_asked(&letter),
+    )?;
+    // The ledger cannot tell the people in groups without keys apart, so one approval counts for all these groups.
+    let manifest = state.host.manifest();
+    let groups = letter
+        .question
+        .iter()
+        .filter_map(|question| question.people.as_object())
+        .flat_map(|groups| groups.keys());
+    let has_no_keys = |group: &&String| {
+        manifest
+            .people
+            .get(*group)
+            .is_some_and(|people| people.keys.is_empty())
+    };
+    for group in groups.filter(has_no_keys).filter(|_| answer.approves) {
+        let what = format!(
+            "approve for {group}, and an approval counts for all groups of the question that have no keys"
+        );
+        client.check(&what, |scopes| scopes.approves(Some(group)))?;
+    }
+    Ok(())
+}
+
+fn signature(signed: &PersonSignature) -> Result<(PublicKey, [u8; 64]), RouteError> {
+    let bytes = unhex(&signed.signature).and_then(|bytes| bytes.try_into().ok());
+    let bytes = bytes.ok_or_else(|| {
+        let message = "the signature of the answer needs 128 hex digits";
+        RouteError::new(ErrorCode::Malformed, message)
+    })?;
+    Ok((signed.key, bytes))
 }

@@ -1,15 +1,18 @@
-//! The HTTP API of a host, and the Unix socket that serves it.
+//! The HTTP API of a host, and the listeners that serve it.
 //!
 //! Each operation on a host or a ledger is implemented once, as a route in [`host_api`]. A command
 //! sends the same request to a running host through its [`socket`], or to a host in its own process
 //! through [`call`]. Commands that read a ledger's folder without a host use the functions behind
 //! the routes.
 //!
-//! Authentication is not part of the routes: see [`Principal`].
+//! Clients on the network reach the same routes through the [`FrontDoor`]. Authentication is not part of the routes: see
+//! [`Principal`].
 
 mod connection;
 mod dashboard;
 mod deployments;
+mod describe;
+mod door;
 mod error;
 mod events;
 mod flow_stream;
@@ -22,28 +25,39 @@ mod ledger;
 mod letters;
 mod memory;
 mod model_text;
+pub mod notify;
+mod openapi;
 mod principal;
 pub mod private;
 mod quality;
 mod records;
 pub mod replay;
 mod routes;
+mod runs;
 mod select;
+pub mod signature;
 pub mod socket;
 mod state;
 mod stream;
+mod tokens;
+mod usage;
 mod users;
 pub mod verification;
 mod waiting;
+mod watches;
+mod webhooks;
 
 pub use axum::Router;
 pub use axum::body::Body;
 pub use connection::{REQUEST_BYTES_MAX, call};
 pub use dashboard::Dashboard;
+pub use door::limits::check_shape;
+pub use door::{DoorOptions, FrontDoor, TlsFiles};
 pub use error::{text, with_manifest_line};
 pub use ids::{find, find_flow};
 pub use keys::keys;
 pub use principal::{Principal, authenticated_as};
-pub use routes::{host_api, ledger_api, list as routes};
+pub use routes::{host_api, ledger_api, list as routes, openapi};
+pub use runs::chat::Chat;
 pub use select::RecordSelector;
 pub use state::LedgerFolders;

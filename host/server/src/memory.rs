@@ -4,7 +4,6 @@ use crate::error::RouteError;
 use crate::json::{Json, Query};
 use crate::principal::Principal;
 use crate::state::HostState;
-use axum::Extension;
 use axum::extract::State;
 use http::StatusCode;
 use manes_api::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
@@ -31,7 +30,9 @@ pub(crate) async fn list(
 
 pub(crate) async fn change(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Json(request): Json<ChangeMemoryRequest>,
 ) -> Result<StatusCode, RouteError> {
     let ChangeMemoryRequest { key, value } = request;

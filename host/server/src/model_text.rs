@@ -1,33 +1,36 @@
 //! The text of models, as server-sent events.
 
 use crate::error::RouteError;
-use crate::ids;
+use crate::principal::Principal;
 use crate::state::HostState;
-use crate::stream::{PULSE, event_stream};
+use crate::stream::{Events, PULSE};
 use axum::extract::{Path, State};
-use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::unfold;
 use manes_api::{ErrorCode, TextChunk};
+use manes_engine::live_text::{Draft, DraftReader, DraftSource};
 use manes_format::ids::FlowId;
+use serde_json::json;
 use std::convert::Infallible;
+use std::fmt::Write as _;
 use std::pin::pin;
-use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{broadcast, watch};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 /// Sends the text that models write in one flow.
 pub(crate) async fn follow(
-    State(HostState { host, ledger }): State<HostState>,
+    State(HostState { host, ledger, .. }): State<HostState>,
+    client: Principal,
     Path(id): Path<String>,
-) -> Result<Response, RouteError> {
+) -> Result<Events<TextChunk>, RouteError> {
     let missing = || RouteError::new(ErrorCode::NotFound, "this host has no models");
-    let chunks = host.text().ok_or_else(missing)?;
-    let flow = ledger
-        .run(move |ledger| Ok(ids::find_flow(ledger, &id)?))
+    let text = host.text().ok_or_else(missing)?;
+    let (flow, _) = ledger
+        .run(move |ledger| client.find_flow(ledger, &id))
         .await?;
     let stream = ModelTextStream {
-        chunks,
+        drafts: text.reader(flow),
+        sent: Vec::new(),
         flow,
         durable: ledger.ledger.durable(),
     };
@@ -35,11 +38,13 @@ pub(crate) async fn follow(
         let part = stream.part().await?;
         Some((Ok::<_, Infallible>(part), stream))
     });
-    Ok(event_stream(parts))
+    Ok(Events::new(parts))
 }
 
 struct ModelTextStream {
-    chunks: broadcast::Receiver<TextChunk>,
+    drafts: DraftReader,
+    /// The request of each call, and the number of its bytes that were sent.
+    sent: Vec<(DraftSource, u32, usize)>,
     flow: FlowId,
     durable: watch::Receiver<u64>,
 }
@@ -49,26 +54,47 @@ impl ModelTextStream {
     async fn part(&mut self) -> Option<Bytes> {
         let mut pulse = pin!(sleep(PULSE));
         loop {
-            let chunk = tokio::select! {
-                chunk = self.chunks.recv() => chunk,
-                open = self.durable.changed() => {
-                    open.ok()?;
-                    continue;
-                }
+            let events = self.events();
+            if !events.is_empty() {
+                return Some(events.into());
+            }
+            tokio::select! {
+                () = self.drafts.changed() => {}
+                open = self.durable.changed() => open.ok()?,
                 // A comment, which shows whether the client is still there.
                 () = &mut pulse => return Some(":\n\n".into()),
-            };
-            match chunk {
-                Ok(chunk) if chunk.flow == self.flow => return Some(event(&chunk)),
-                // A slow reader misses text. The whole answer is in the ledger.
-                Ok(_) | Err(RecvError::Lagged(_)) => {}
-                Err(RecvError::Closed) => return None,
             }
         }
     }
-}
 
-fn event(chunk: &TextChunk) -> Bytes {
-    let json = serde_json::to_string(chunk).unwrap_or_default();
-    format!("data: {json}\n\n").into()
+    fn events(&mut self) -> String {
+        let mut events = String::new();
+        let send = |Draft {
+                        source,
+                        request,
+                        text,
+                        ..
+                    }: &Draft| {
+            let known = self
+                .sent
+                .iter()
+                .find(|(call, number, _)| call == source && number == request);
+            if let Some(new) = text
+                .get(known.map_or(0, |(.., bytes)| *bytes)..)
+                .filter(|new| !new.is_empty())
+            {
+                let chunk = TextChunk {
+                    flow: self.flow,
+                    agent: source.agent.clone(),
+                    call: source.call,
+                    text: new.to_owned(),
+                };
+                // Writing into a String cannot fail.
+                let _ = write!(events, "data: {}\n\n", json!(chunk));
+            }
+            (source.clone(), *request, text.len())
+        };
+        self.sent = self.drafts.read(|drafts| drafts.iter().map(send).collect());
+        events
+    }
 }

@@ -1,24 +1,23 @@
 //! The scores of flows, and the behavior of agents.
 
 use crate::error::RouteError;
-use crate::ids;
 use crate::json::Json;
 use crate::principal::Principal;
 use crate::state::HostState;
-use axum::Extension;
 use axum::extract::{Path, State};
 use http::StatusCode;
 use manes_api::{BehaviorView, ScoreRequest};
 
 pub(crate) async fn score(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    principal: Principal,
     Path(id): Path<String>,
     Json(score): Json<ScoreRequest>,
 ) -> Result<StatusCode, RouteError> {
-    let find = move |ledger: &_| Ok(ids::find_flow(ledger, &id)?);
+    let name = principal.name.clone();
+    let find = move |ledger: &_| principal.find_own_flow(ledger, &id);
     let flow = state.ledger.run(find).await?;
-    state.host.score(flow, score, &principal).await?;
+    state.host.score(flow, score, &name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -30,7 +29,9 @@ pub(crate) async fn behaviors(
 
 pub(crate) async fn set_baseline(
     State(state): State<HostState>,
-    Extension(Principal(principal)): Extension<Principal>,
+    Principal {
+        name: principal, ..
+    }: Principal,
     Path(agent): Path<String>,
 ) -> Result<Json<BehaviorView>, RouteError> {
     Ok(Json(state.host.set_baseline(&agent, &principal).await?))

@@ -3,6 +3,7 @@
 use crate::error::{RouteError, text};
 use crate::ids;
 use crate::json::Json;
+use crate::principal::Principal;
 use crate::state::HostState;
 use axum::extract::{Path as UrlPath, State};
 use manes_api::{
@@ -30,10 +31,15 @@ use tokio::runtime::Handle;
 
 /// Replays the attempts of a flow, or of one activation.
 pub(crate) async fn replay(
-    State(HostState { host, ledger }): State<HostState>,
+    State(HostState { host, ledger, .. }): State<HostState>,
+    client: Principal,
     UrlPath(id): UrlPath<String>,
     Json(request): Json<ReplayRequest>,
 ) -> Result<Json<ReplayReply>, RouteError> {
+    client.check(
+        "name a file of the host, which needs the Unix socket",
+        |_| request.component.is_none(),
+    )?;
     let runtime = Handle::current();
     let records: Arc<dyn Ledger> = host.ledger().clone();
     let replay = move || -> Result<_, RouteError> {
@@ -91,7 +97,7 @@ pub fn read_component(path: &Path, attempts: &[&AttemptRecord]) -> Result<Vec<u8
 
 /// Finds the calls of a flow that another manifest would deny.
 pub(crate) async fn policy(
-    State(HostState { host, ledger }): State<HostState>,
+    State(HostState { host, ledger, .. }): State<HostState>,
     UrlPath(id): UrlPath<String>,
     Json(PolicyRequest { manifest, agent }): Json<PolicyRequest>,
 ) -> Result<Json<PolicyReply>, RouteError> {
@@ -111,7 +117,7 @@ pub(crate) async fn policy(
 
 /// Creates the minimal manifest under which a flow would have run as it did.
 pub(crate) async fn suggest(
-    State(HostState { host, ledger }): State<HostState>,
+    State(HostState { host, ledger, .. }): State<HostState>,
     UrlPath(id): UrlPath<String>,
 ) -> Result<Json<SuggestedGrants>, RouteError> {
     let runtime = Handle::current();

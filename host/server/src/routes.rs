@@ -1,113 +1,239 @@
-//! All routes. `docs/api.md` describes them.
+//! All routes, each with the clients that it admits. The OpenAPI file and `docs/api.md` are generated from these tables.
 
+use crate::describe::Described;
 use crate::error::RouteError;
-use crate::principal;
+use crate::json::Json;
+use crate::openapi::{self, Document, RouteInfo};
+use crate::principal::Access::{self, Decide, Operate, Public, Read, Socket, Token, Topics};
+use crate::runs::{self, ag_ui, mcp, openai};
 use crate::state::{HostState, LedgerFolders, LedgerState};
 use crate::{
     dashboard, deployments, events, flow_stream, flows, host, keys, ledger, letters, memory,
-    model_text, quality, records, replay, stream, users,
+    model_text, principal, quality, records, replay, stream, tokens, usage, users, webhooks,
 };
 use axum::Router;
 use axum::handler::Handler;
-use axum::middleware::from_fn;
+use axum::middleware::from_fn_with_state;
 use axum::routing::{self, MethodRouter};
 use manes_api::ErrorCode;
 use manes_ledger::Ledger;
 use manes_runtime::host::Host;
-use std::sync::Arc;
+use serde_json::Value;
+use std::sync::{Arc, LazyLock};
 
-/// A method, a path, and the function that answers.
+/// A route, and the function that answers.
 struct Route<S> {
-    method: &'static str,
-    path: &'static str,
+    info: RouteInfo,
     handler: MethodRouter<S>,
 }
 
 macro_rules! methods {
     ($($function:ident $method:literal,)*) => {$(
-        fn $function<T, S>(path: &'static str, handler: impl Handler<T, S>) -> Route<S>
+        fn $function<T, I, S, H>(path: &'static str, access: Access, handler: H) -> Route<S>
         where
             T: 'static,
             S: Clone + Send + Sync + 'static,
+            H: Handler<T, S> + Described<I>,
         {
-            Route { method: $method, path, handler: routing::$function(handler) }
+            Route {
+                info: RouteInfo { method: $method, path, access, about: "", headers: &[], describe: H::describe },
+                handler: routing::$function(handler).route_layer(from_fn_with_state(access, principal::admit)),
+            }
         }
     )*};
 }
 
 methods! { get "GET", post "POST", put "PUT", delete "DELETE", }
 
-/// Routes that need only the ledger.
-fn ledger_routes() -> Vec<Route<LedgerState>> {
+impl<S> Route<S> {
+    const fn about(mut self, about: &'static str) -> Self {
+        self.info.about = about;
+        self
+    }
+
+    const fn headers(mut self, headers: &'static [(&'static str, &'static str)]) -> Self {
+        self.info.headers = headers;
+        self
+    }
+}
+
+const KEY: (&str, &str) = (
+    "Idempotency-Key",
+    "The id of the event, with up to 255 bytes. A repeated request starts nothing new.",
+);
+const USER: (&str, &str) = (
+    "Manes-User",
+    "The user, in UTF-8. It replaces the user in the body.",
+);
+const THREAD: (&str, &str) = (
+    "Manes-Thread",
+    "The thread, in UTF-8. It replaces the thread in the body.",
+);
+const LAST: (&str, &str) = (
+    "Last-Event-ID",
+    "The last `id` that the client has. The stream continues after it.",
+);
+
+/// Routes with which clients start work.
+fn client_routes() -> Vec<Route<HostState>> {
     vec![
-        get("/v1/flows", flows::list),
-        get("/v1/flows/stream", flow_stream::follow),
-        get("/v1/flows/{flow}", flows::show),
-        get("/v1/records", records::page),
-        get("/v1/records/stream", stream::follow),
-        get("/v1/dead-letters", letters::dead),
-        get("/v1/decisions", letters::open_decisions),
-        get("/v1/keys", keys::list),
-        post("/v1/keys/rotate", keys::rotate),
-        post("/v1/keys/{key}/enrol", keys::enrol),
-        post("/v1/keys/{key}/revoke", keys::revoke),
-        get("/v1/checkpoint", ledger::checkpoint),
-        post("/v1/verify", ledger::verify),
-        post("/v1/compact", ledger::compact),
+        post("/v1/runs", Topics, runs::start).headers(&[KEY, USER, THREAD, LAST])
+            .about("Submits an event, and streams its flow to the end. If the host stops first, the stream ends with an event `error`."),
+        get("/v1/runs/{flow}", Token, runs::resume).headers(&[LAST])
+            .about("Streams a flow from its beginning, also after it has ended."),
+        post("/v1/events", Topics, events::submit).headers(&[KEY])
+            .about("Submits an event, like `manes run` and `manes emit`. The status is 201 for a new event, and 200 for a repeated one."),
+        post(openai::COMPLETIONS, Topics, openai::complete).headers(&[KEY, USER, THREAD])
+            .about("A run in the form of OpenAI's chat completions."),
+        get(openai::MODELS, Token, openai::models).about("The topics on which the client can submit events."),
+        post("/v1/ag-ui/{topic}", Topics, ag_ui::run).headers(&[KEY, USER, THREAD]).about("A run in the form of AG-UI."),
+        post("/v1/mcp", Topics, mcp::serve).headers(&[KEY, USER, THREAD])
+            .about("The Model Context Protocol over Streamable HTTP, without sessions."),
+        post("/v1/webhooks/{name}", Public, webhooks::deliver)
+            .about("A delivery for `[webhook.NAME]`. It needs a valid signature, and is answered when its event is durable."),
     ]
 }
 
-/// Routes that need a host.
-fn host_routes() -> Vec<Route<HostState>> {
+/// Routes that need only the ledger.
+fn ledger_routes() -> Vec<Route<LedgerState>> {
     vec![
-        get("/v1/host", host::show),
-        post("/v1/dashboard/links", dashboard::link),
-        get("/v1/deployments", deployments::list),
-        put("/v1/deployments/{name}", deployments::load),
-        delete("/v1/deployments/{name}", deployments::unload),
-        post("/v1/deployments/{name}/pause", deployments::pause),
-        post("/v1/deployments/{name}/resume", deployments::resume),
-        get("/v1/manifest", host::manifest),
-        get("/v1/manifest/drift", deployments::drift),
-        post("/v1/manifest/apply", deployments::apply),
-        post("/v1/events", events::submit),
-        get("/v1/flows/{flow}/text", model_text::follow),
-        post("/v1/flows/{flow}/cancel", events::cancel),
-        post("/v1/flows/{flow}/replay", replay::replay),
-        post("/v1/flows/{flow}/policy", replay::policy),
-        get("/v1/flows/{flow}/grants", replay::suggest),
-        post("/v1/dead-letters/{activation}/requeue", events::requeue),
-        post("/v1/dead-letters/{activation}/dismiss", events::dismiss),
-        post("/v1/decisions/{activation}", events::decide),
-        post("/v1/forks/{activation}", events::fork),
-        post("/v1/flows/{flow}/score", quality::score),
-        get("/v1/baselines", quality::behaviors),
-        post("/v1/baselines/{agent}", quality::set_baseline),
-        get("/v1/memory", memory::list),
-        post("/v1/memory", memory::change),
-        post("/v1/forget", users::forget),
+        get("/v1/flows", Token, flows::list)
+            .about("The newest flows, in the order of the ledger. Without `user` and `thread`, the host searches the newest 10,000 \
+                    flows before `before` and `until_ns`."),
+        get("/v1/flows/stream", Token, flow_stream::follow).headers(&[LAST])
+            .about("The new summaries of flows that change. An event with only an `id` follows them. The event `reset` says that the \
+                    client has missed more than 20,000 records, and has to read the list again."),
+        get("/v1/flows/{flow}", Token, flows::show).about("One flow. A very large flow takes time and memory, because it is read whole."),
+        get("/v1/threads", Token, flows::threads)
+            .about("Up to 1,000 threads, the most recent first. Without `user`, the host searches the newest 10,000 flows."),
+        get("/v1/decisions", Token, letters::open_decisions)
+            .about("The activations that wait for people. A token sees the questions of its groups, and those in the flows that it sees."),
+        get("/v1/dead-letters", Read, letters::dead).about("The dead letters."),
+        get("/v1/records", Read, records::page)
+            .about("A page of records. Without `from`, it has the newest ones. The host looks at 100,000 records for each request."),
+        get("/v1/records/stream", Read, stream::follow).headers(&[LAST])
+            .about("Records as they become durable, from `from` or from now on. It takes neither `before` nor `limit`. The `id` of an \
+                    event is the number of its record. Without a matching record, the host sends only an `id` every 15 seconds."),
+        get("/v1/checkpoint", Read, ledger::checkpoint).about("A signed checkpoint of all blocks."),
+        post("/v1/verify", Operate, ledger::verify)
+            .about("Verifies the ledger, and answers like `manes verify --json`. The ledger must extend the last checkpoint of this \
+                    machine, and each one in `checkpoints`. The status is 200 even if `verified` is false."),
+        post("/v1/compact", Socket, ledger::compact)
+            .about("Erases the content of old flows in one segment. `manes compact` repeats this request until `next` is null."),
+        get("/v1/keys", Socket, keys::list).about("The keys that may sign the ledger."),
+        post("/v1/keys/rotate", Socket, keys::rotate).about("Signs with a new key from now on, and returns this key."),
+        post("/v1/keys/{key}/enrol", Socket, keys::enrol)
+            .about("Lets the key of another host sign blocks. `{key}` is the complete key. `manes key add` makes the signature."),
+        post("/v1/keys/{key}/revoke", Socket, keys::revoke)
+            .about("Revokes the key of another host. `{key}` is the complete key. `manes key revoke` makes the signature."),
     ]
+}
+
+/// Routes about the work of a running host.
+fn work_routes() -> Vec<Route<HostState>> {
+    vec![
+        post("/v1/decisions/{activation}", Decide, letters::decide)
+            .about("Answers an activation that waits for people. `approve` and `refuse` need `--approve`, and `repeat` and `give-up` \
+                    need `--operate`. `wait_ms` counts only for a client that may read all flows."),
+        post("/v1/flows/{flow}/cancel", Token, events::cancel)
+            .about("Stops the running attempts of a flow, and discards its queued events. The flows of other clients need `--operate`."),
+        post("/v1/flows/{flow}/score", Token, quality::score)
+            .about("Scores a flow. A new score replaces the earlier one of the same person. The flows of other clients need `--operate`."),
+        get("/v1/flows/{flow}/text", Read, model_text::follow)
+            .about("The text that models write in a flow, until the host stops. `GET /v1/runs/{flow}` also has the past and the end."),
+        post("/v1/flows/{flow}/replay", Read, replay::replay)
+            .about("Executes the attempts of a flow or an activation again from their records, and compares. Replays and verifications \
+                    run one at a time, on a thread of low priority. `component` needs the Unix socket."),
+        post("/v1/flows/{flow}/policy", Read, replay::policy).about("Checks the recorded calls of a flow against other grants."),
+        get("/v1/flows/{flow}/grants", Read, replay::suggest)
+            .about("The smallest manifest under which the flow would have run in the same way."),
+        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start."),
+        post("/v1/dead-letters/{activation}/dismiss", Operate, events::dismiss).about("Gives up a dead letter."),
+        post("/v1/forks/{activation}", Operate, events::fork).about("Runs an attempt again from one of its calls, in a new flow."),
+        get("/v1/usage", Read, usage::show).about("Cost, flows, failures and waiting times over time, by agent and by user."),
+        get("/v1/baselines", Read, quality::behaviors).about("Compares the last attempts of each agent with its baseline."),
+        post("/v1/baselines/{agent}", Operate, quality::set_baseline).about("Makes the last attempts of an agent its baseline."),
+        get("/v1/memory", Read, memory::list).about("Entries of the memory, in the order of their keys."),
+        post("/v1/memory", Operate, memory::change).about("Changes or removes an entry of the memory."),
+        post("/v1/forget", Socket, users::forget).about("Erases everything about a user."),
+    ]
+}
+
+/// Routes about the host itself.
+fn own_routes() -> Vec<Route<HostState>> {
+    vec![
+        get("/v1/host", Token, host::show).about("The running host. The answer shows that the host works."),
+        get(openapi::PATH, Public, openapi_file).about("This API as an OpenAPI 3.1 file."),
+        get("/v1/client", Token, tokens::client).about("The name and the scopes of the client."),
+        get("/v1/tokens", Socket, tokens::list).about("The tokens, including those that have expired."),
+        post("/v1/tokens", Socket, tokens::create).about("Creates a token."),
+        delete("/v1/tokens/{name}", Socket, tokens::revoke).about("Revokes a token, and ends its open requests."),
+        post("/v1/dashboard/links", Socket, dashboard::link).about("Creates a link to the local dashboard."),
+        get("/v1/deployments", Read, deployments::list).about("The deployed agents and capabilities, with their current work."),
+        put("/v1/deployments/{name}", Socket, deployments::load)
+            .about("Loads an agent or a capability, like `manes load` and `manes swap`. The host reads the manifest again."),
+        delete("/v1/deployments/{name}", Socket, deployments::unload).about("Unloads an agent or a capability."),
+        post("/v1/deployments/{name}/pause", Operate, deployments::pause)
+            .about("Pauses an agent: its running attempts finish, and new events queue."),
+        post("/v1/deployments/{name}/resume", Operate, deployments::resume).about("Resumes a paused agent."),
+        get("/v1/manifest", Read, host::manifest).about("The text of the active manifest, and the path of its file."),
+        get("/v1/manifest/drift", Read, deployments::drift)
+            .about("The differences between the host and its files: the manifest, the components and their sources."),
+        post("/v1/manifest/apply", Socket, deployments::apply)
+            .about("Replaces the active manifest by its file, without running `build` commands. If that fails, nothing changes."),
+    ]
+}
+
+fn host_routes() -> impl Iterator<Item = Route<HostState>> {
+    client_routes()
+        .into_iter()
+        .chain(work_routes())
+        .chain(own_routes())
+}
+
+fn infos() -> impl Iterator<Item = RouteInfo> {
+    fn info<S>(routes: Vec<Route<S>>) -> impl Iterator<Item = RouteInfo> {
+        routes.into_iter().map(|route| route.info)
+    }
+    info(client_routes())
+        .chain(info(ledger_routes()))
+        .chain(info(work_routes()))
+        .chain(info(own_routes()))
 }
 
 /// Method and path of all routes.
 #[must_use]
 pub fn list() -> Vec<(&'static str, &'static str)> {
-    let ledger = ledger_routes();
-    let host = host_routes();
-    let ledger = ledger.iter().map(|route| (route.method, route.path));
-    let host = host.iter().map(|route| (route.method, route.path));
-    ledger.chain(host).collect()
+    infos().map(|route| (route.method, route.path)).collect()
 }
 
-fn router<S: Clone + Send + Sync + 'static>(routes: Vec<Route<S>>, state: S) -> Router {
-    let add = |router: Router<S>, route: Route<S>| router.route(route.path, route.handler);
+/// The OpenAPI file.
+#[must_use]
+pub fn openapi() -> &'static Value {
+    static FILE: LazyLock<Value> = LazyLock::new(|| {
+        let mut document = Document::new();
+        infos().for_each(|route| document.add(&route));
+        document.finish()
+    });
+    &FILE
+}
+
+async fn openapi_file() -> Json<&'static Value> {
+    Json(openapi())
+}
+
+fn router<S: Clone + Send + Sync + 'static>(
+    routes: impl IntoIterator<Item = Route<S>>,
+    state: S,
+) -> Router {
+    let add = |router: Router<S>, route: Route<S>| router.route(route.info.path, route.handler);
     routes
         .into_iter()
         .fold(Router::new(), add)
         .with_state(state)
 }
 
-/// Adds the answers for unknown requests, and the check that a listener authenticated the client.
+/// Adds the answers for unknown requests.
 fn finished(router: Router) -> Router {
     let unknown = || async { RouteError::new(ErrorCode::NotFound, "this route does not exist") };
     let wrong_method =
@@ -115,7 +241,6 @@ fn finished(router: Router) -> Router {
     router
         .fallback(unknown)
         .method_not_allowed_fallback(wrong_method)
-        .layer(from_fn(principal::require))
 }
 
 /// The complete API of a host. Each listener adds a layer that authenticates its clients: see
@@ -126,8 +251,7 @@ pub fn host_api(host: Arc<Host>, folders: LedgerFolders) -> Router {
         ..LedgerState::new(host.ledger().clone(), folders)
     };
     let ledger_router = router(ledger_routes(), ledger.clone());
-    let host_router = router(host_routes(), HostState { host, ledger });
-    finished(ledger_router.merge(host_router))
+    finished(ledger_router.merge(router(host_routes(), HostState::new(host, ledger))))
 }
 
 /// The part of the API that needs only a ledger, for work on a ledger without a host.

@@ -1,12 +1,16 @@
 //! The ledger and the host that the routes work on.
 
 use crate::error::RouteError;
+use crate::watches::Watches;
 use manes_api::ErrorCode;
 use manes_ledger::Ledger;
 use manes_memory::Memory;
 use manes_runtime::host::Host;
+use manes_runtime::manifest::Manifest;
+use manes_runtime::query::UsageCounter;
+use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::thread;
 use tokio::sync::{Mutex, Semaphore, oneshot};
 
@@ -30,6 +34,8 @@ pub(crate) struct LedgerState {
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) folders: Arc<LedgerFolders>,
     pub(crate) proofs: ProofThread,
+    /// The turns in which streams of all flows or records read. So any number of them takes one core at most.
+    pub(crate) stream_turns: Arc<Semaphore>,
     /// The memory of the host, if one runs.
     pub(crate) memory: Option<Arc<Memory>>,
 }
@@ -40,6 +46,7 @@ impl LedgerState {
             ledger,
             folders: Arc::new(folders),
             proofs: ProofThread::default(),
+            stream_turns: Arc::new(Semaphore::new(1)),
             memory: None,
         }
     }
@@ -54,6 +61,20 @@ impl LedgerState {
             .await
             .unwrap_or_else(|panic| Err(failed(&panic)))
     }
+
+    /// Like [`LedgerState::run`], when one of these turns is free.
+    pub(crate) async fn run_in_turn<T: Send + 'static>(
+        &self,
+        turns: &Arc<Semaphore>,
+        work: impl FnOnce(&Arc<dyn Ledger>) -> Result<T, RouteError> + Send + 'static,
+    ) -> Result<T, RouteError> {
+        let turn = turns.clone().acquire_owned().await;
+        self.run(move |ledger| {
+            let _turn = turn;
+            work(ledger)
+        })
+        .await
+    }
 }
 
 /// A running host.
@@ -61,6 +82,43 @@ impl LedgerState {
 pub(crate) struct HostState {
     pub(crate) host: Arc<Host>,
     pub(crate) ledger: LedgerState,
+    pub(crate) watches: Watches,
+    /// The turns in which runs read their records.
+    pub(crate) run_turns: Arc<Semaphore>,
+    pub(crate) webhook_keys: Arc<Mutex<WebhookKeys>>,
+    pub(crate) usage: Arc<Mutex<CountedUsage>>,
+}
+
+impl HostState {
+    pub(crate) fn new(host: Arc<Host>, ledger: LedgerState) -> Self {
+        Self {
+            watches: Watches::new(host.ledger().clone()),
+            run_turns: Arc::new(Semaphore::new(
+                thread::available_parallelism().map_or(1, usize::from),
+            )),
+            webhook_keys: Arc::default(),
+            usage: Arc::default(),
+            host,
+            ledger,
+        }
+    }
+}
+
+/// The keys of the webhooks that were used under one manifest. Reading a key can run a program, so errors are kept too.
+#[derive(Debug, Default)]
+pub(crate) struct WebhookKeys {
+    pub(crate) manifest: Weak<Manifest>,
+    pub(crate) keys: HashMap<String, Result<Vec<u8>, String>>,
+}
+
+/// The usage in the records that were read so far.
+#[derive(Debug, Default)]
+pub(crate) struct CountedUsage {
+    pub(crate) counter: UsageCounter,
+    /// The time from which on records are counted. `None` before the first request.
+    pub(crate) since_ns: Option<u64>,
+    /// The position of the next record.
+    pub(crate) next: u64,
 }
 
 /// Runs verifications and replays, one at a time, on a thread of low priority. They can take

@@ -9,14 +9,15 @@ use crate::select::RecordSelector;
 use crate::state::LedgerState;
 use axum::body::Body;
 use axum::extract::State;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::stream::{Stream, unfold};
 use http::HeaderMap;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use manes_api::{ErrorCode, RecordsQuery};
+use manes_api::{ErrorCode, RecordView, RecordsQuery};
 use std::convert::Infallible;
 use std::fmt::Write as _;
+use std::marker::PhantomData;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -42,7 +43,7 @@ pub(crate) async fn follow(
     State(state): State<LedgerState>,
     Query(query): Query<RecordsQuery>,
     headers: HeaderMap,
-) -> Result<Response, RouteError> {
+) -> Result<Events<RecordView>, RouteError> {
     let malformed = |message: &str| RouteError::new(ErrorCode::Malformed, message);
     if query.before.is_some() || query.limit.is_some() {
         return Err(malformed("a stream has neither `before` nor `limit`"));
@@ -62,7 +63,7 @@ pub(crate) async fn follow(
         let (part, stream) = stream.part().await?;
         Some((Ok::<_, Infallible>(part), stream))
     });
-    Ok(event_stream(parts))
+    Ok(Events::new(parts))
 }
 
 /// The first record of a stream: the one after `Last-Event-ID`, or `from`.
@@ -79,15 +80,26 @@ pub(crate) fn first_record(
     Ok(Some(number.saturating_add(1)))
 }
 
-/// An answer with server-sent events.
-pub(crate) fn event_stream(
-    events: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
-) -> Response {
-    let headers = [
-        (CONTENT_TYPE, "text/event-stream"),
-        (CACHE_CONTROL, "no-store"),
-    ];
-    (headers, Body::from_stream(events)).into_response()
+/// An answer with server-sent events, whose data is a `T`.
+pub(crate) struct Events<T>(Body, PhantomData<fn() -> T>);
+
+impl<T> Events<T> {
+    pub(crate) fn new(
+        parts: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
+    ) -> Self {
+        Self(Body::from_stream(parts), PhantomData)
+    }
+}
+
+impl<T> IntoResponse for Events<T> {
+    fn into_response(self) -> Response {
+        let headers = [
+            (CONTENT_TYPE, "text/event-stream"),
+            (CACHE_CONTROL, "no-store"),
+        ];
+        // Without this header, nginx holds the events back.
+        (headers, [("x-accel-buffering", "no")], self.0).into_response()
+    }
 }
 
 impl RecordEventStream {
@@ -133,7 +145,7 @@ impl RecordEventStream {
             Ok((events, self))
         };
         state
-            .run(read)
+            .run_in_turn(&state.stream_turns, read)
             .await
             .inspect_err(|error| tracing::warn!("a stream of records ended: {}", error.0))
             .ok()

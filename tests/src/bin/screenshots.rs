@@ -30,7 +30,7 @@ fn main() {
     let link = ready["dashboard"].as_str().expect("a dashboard");
     let mut browser = Browser::start().expect("this needs Chromium");
     browser.set_size(1280, 720, 2);
-    browser.open(&link.replace('#', "?theme=light#"));
+    browser.open(&link.replace('#', "flows?theme=light#"));
     browser.until(&format!(
         "document.querySelector({selector:?}) && document.fonts.status === 'loaded'"
     ));

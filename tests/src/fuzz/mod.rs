@@ -1,4 +1,4 @@
-//! Fuzz targets for inputs that only the runtime reads: manifests, control requests, components.
+//! Fuzz targets for inputs that only the runtime reads: manifests, requests, components.
 //!
 //! They are functions, like the targets of [`manes_fuzz`]. They do not run under libFuzzer, because
 //! instrumenting wasmtime for it would take very long. Instead, [`Mutator`] changes the seeds at
@@ -6,6 +6,7 @@
 
 mod component;
 mod control;
+mod door;
 mod manifest;
 mod mutator;
 
@@ -13,7 +14,27 @@ pub use manes_fuzz::Target;
 pub use mutator::Mutator;
 
 /// The targets of this module.
-pub const TARGETS: [Target; 3] = [
+pub const TARGETS: [Target; 7] = [
+    Target {
+        name: "body",
+        check: door::check_body,
+        seeds: door::bodies,
+    },
+    Target {
+        name: "cursor",
+        check: door::check_cursor,
+        seeds: door::cursors,
+    },
+    Target {
+        name: "delivery",
+        check: door::check_delivery,
+        seeds: door::deliveries,
+    },
+    Target {
+        name: "chat",
+        check: door::check_chat,
+        seeds: door::chats,
+    },
     Target {
         name: "manifest",
         check: manifest::check,

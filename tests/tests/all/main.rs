@@ -18,6 +18,7 @@ mod divergence;
 mod docs;
 mod files;
 mod fresh_memory;
+mod front_door;
 mod fuzz;
 mod hostile;
 mod http;

@@ -208,6 +208,7 @@ async fn approve(host: &Host, submitted: &SubmissionReceipt) -> Result<()> {
     }
     for letter in query::waiting_for_answer(host.ledger())? {
         let answer = ApprovalAnswer {
+            by: None,
             question: letter.id,
             approves: true,
             arguments: None,

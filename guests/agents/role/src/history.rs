@@ -1,4 +1,4 @@
-//! The earlier turns of a role in a thread.
+//! The earlier turns of a role: from the memory of a thread, or from a chat client that sends them along.
 
 use crate::recall::Episode;
 use manes_sdk::memory::{self, Entry};
@@ -6,6 +6,35 @@ use manes_sdk::prelude::*;
 
 /// The least size with which a turn counts, for the tokens around its two messages.
 const TURN_BYTES_MIN: usize = 256;
+
+/// An earlier message that a chat client has sent along.
+#[derive(serde::Deserialize)]
+struct Message {
+    role: String,
+    content: String,
+}
+
+/// The newest turns that came with the event, as many as the manifest allows. Instructions of the client are left out, because
+/// the prompt of a role stands in the manifest.
+pub(crate) fn sent_along(event: &Event) -> Option<Vec<Episode>> {
+    let mut room: usize = context::config("history")?.parse().ok()?;
+    let text_bytes_max = room / 4;
+    let mut messages: Vec<Message> = serde_json::from_str(event.extension("maneshistory")?).ok()?;
+    messages.retain(|message| !message.content.trim().is_empty());
+    let turns = messages.windows(2).rev().filter_map(|pair| match pair {
+        [question, answer] if question.role == "user" && answer.role == "assistant" => Some(
+            Episode::shortened(&question.content, &answer.content, text_bytes_max),
+        ),
+        _ => None,
+    });
+    let fitting = turns.map_while(|turn| {
+        room = room.checked_sub((turn.question.len() + turn.answer.len()).max(TURN_BYTES_MIN))?;
+        Some(turn)
+    });
+    let mut turns: Vec<Episode> = fitting.collect();
+    turns.reverse();
+    Some(turns)
+}
 
 pub(crate) struct History {
     prefix: String,

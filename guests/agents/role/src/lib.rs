@@ -61,7 +61,10 @@ impl Agent for Role {
             instructions = instructions.replace("{user}", &Value::from(user).to_string());
         }
         let history = History::of(&event);
-        let turns = history.as_ref().map(History::turns).unwrap_or_default();
+        let turns = history.as_ref().map(History::turns);
+        let turns = turns
+            .or_else(|| history::sent_along(&event))
+            .unwrap_or_default();
         let recall = Recall::of(&event);
         if let Some(recall) = &recall {
             instructions += &recall.remembered(&turns)?;

@@ -123,6 +123,8 @@ pub(crate) struct UpArgs {
         hide_env_values = true
     )]
     pub(crate) traces: Option<String>,
+    #[command(flatten)]
+    pub(crate) door: super::ListenArgs,
 }
 
 #[derive(Debug, Args)]

@@ -12,7 +12,7 @@ use manes_api::{
     DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary, FlowsQuery,
     ForgetReply, ForgetRequest, ForkRequest, KeyReply, KeySignature, LoadReply, LoadRequest,
     RecordView, RecordsQuery, RequeueRequest, RotateRequest, ScoreRequest, SubmitReply,
-    SubmitRequest, TextChunk, UnloadQuery, UnloadReply,
+    SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery, UnloadReply,
 };
 use manes_format::ids::{ActivationId, FlowId, PublicKey};
 use manes_server::Body;
@@ -39,6 +39,23 @@ impl HostClient {
     /// Gives up a dead letter.
     pub(crate) async fn dismiss(&self, activation: ActivationId) -> anyhow::Result<()> {
         self.act(&format!("/v1/dead-letters/{activation}/dismiss"))
+            .await
+    }
+
+    /// Creates a token.
+    pub(crate) async fn create_token(&self, request: &TokenRequest) -> anyhow::Result<TokenReply> {
+        self.post("/v1/tokens", request).await
+    }
+
+    /// Lists the tokens.
+    pub(crate) async fn tokens(&self) -> anyhow::Result<Vec<TokenView>> {
+        self.get("/v1/tokens").await
+    }
+
+    /// Revokes a token.
+    pub(crate) async fn revoke_token(&self, name: &str) -> anyhow::Result<()> {
+        let name = utf8_percent_encode(name, NON_ALPHANUMERIC);
+        self.ask(Method::DELETE, &format!("/v1/tokens/{name}"), None::<&()>)
             .await
     }
 

@@ -73,6 +73,7 @@ fn request(
         question: letter.question.as_ref().map(|question| question.leaf),
         arguments,
         reason: args.reason.clone().unwrap_or_default(),
+        by: None,
         signature,
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     })

@@ -1,6 +1,6 @@
 //! `manes mcp`: offers agents as tools to an MCP client.
 
-use super::run::{failures, outcome, random_id, results};
+use super::run::{outcome, random_id};
 use crate::args::Global;
 use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
@@ -10,12 +10,9 @@ use manes_api::{FlowOutcome, SubmitRequest};
 use manes_engine::provider::BoxFuture;
 use manes_mcp::{ServedTool, ToolServer};
 use manes_runtime::manifest::ExposeSection;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The argument of a tool without `parameters`. Its text becomes the data of the event.
-const TEXT: &str = "text";
 
 /// Serves the client at standard input and output.
 pub(crate) async fn mcp(global: &Global) -> anyhow::Result<CommandExit> {
@@ -53,11 +50,9 @@ impl FlowTools {
         arguments: Json,
         cancelled: BoxFuture<'_, ()>,
     ) -> anyhow::Result<Result<String, String>> {
-        let text = arguments.get(TEXT).and_then(Json::as_str);
-        let data = match (&section.parameters, text) {
-            (None, Some(text)) => text.to_owned(),
-            (None, None) => return Ok(Err(format!("the argument {TEXT} is missing"))),
-            (Some(_), _) => arguments.to_string(),
+        let data = match section.data(&arguments) {
+            Ok(data) => data,
+            Err(why) => return Ok(Err(why)),
         };
         let event = SubmitRequest {
             user: None,
@@ -86,11 +81,8 @@ impl FlowTools {
 
 /// The results of a flow as text, or the reason why it has none.
 fn answer(outcome: &FlowOutcome) -> Result<String, String> {
-    let failed: Vec<String> = failures(outcome)
-        .map(|activation| format!("{}: {}", activation.agent, activation.message))
-        .collect();
-    if !failed.is_empty() {
-        return Err(failed.join("\n"));
+    if let Some(why) = outcome.flow.failure() {
+        return Err(why);
     }
     let flow = outcome.flow.flow.short();
     if !outcome.ended {
@@ -100,25 +92,16 @@ fn answer(outcome: &FlowOutcome) -> Result<String, String> {
     }
     // A JSON text goes to the model without quotes.
     let text = |data: &String| serde_json::from_str(data).unwrap_or_else(|_| data.clone());
-    let texts = results(outcome).filter_map(|event| event.data.as_ref());
+    let texts = outcome
+        .flow
+        .results()
+        .filter_map(|event| event.data.as_ref());
     Ok(texts.map(text).collect::<Vec<String>>().join("\n"))
 }
 
 impl ToolServer for FlowTools {
     fn tools(&self) -> Vec<ServedTool> {
-        let text = json!({
-            "type": "object",
-            "properties": { TEXT: { "type": "string" } },
-            "required": [TEXT],
-        });
-        let tool = |(name, section): (&String, &ExposeSection)| {
-            let parameters = section.parameters.as_ref().or(text.as_object());
-            ServedTool {
-                name: name.clone(),
-                description: section.description.clone(),
-                parameters: parameters.cloned().unwrap_or_default(),
-            }
-        };
+        let tool = |(name, section): (&String, &ExposeSection)| ServedTool::of(name, section);
         self.sections.iter().map(tool).collect()
     }
 

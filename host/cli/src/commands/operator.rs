@@ -125,7 +125,7 @@ pub(crate) async fn cancel(global: &Global, args: CancelArgs) -> anyhow::Result<
     }
     for reply in &undone {
         let outcome = super::run::outcome(reply)?;
-        for activation in super::run::failures(outcome) {
+        for activation in outcome.flow.failures() {
             print_note!(
                 "{}: {}",
                 activation.agent,

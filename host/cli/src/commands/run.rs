@@ -8,7 +8,7 @@ use crate::paths;
 use crate::progress::Progress;
 use crate::render;
 use anyhow::Context as _;
-use manes_api::{ActivationView, EventView, FlowOutcome, RecordsQuery, SubmitReply, SubmitRequest};
+use manes_api::{FlowOutcome, RecordsQuery, SubmitReply, SubmitRequest};
 use manes_engine::bodies::REFUSED;
 use manes_format::ids::FlowId;
 use manes_policy::toml::quoted;
@@ -261,52 +261,12 @@ fn data(argument: &str) -> anyhow::Result<String> {
     }
 }
 
-/// Events that are results. They need no subscriber.
-pub(super) fn results(outcome: &FlowOutcome) -> impl Iterator<Item = &EventView> {
-    outcome.flow.events.iter().filter(|event| event.result)
-}
-
-/// Events that are neither results nor handled by an agent, with the reason.
-fn unrouted(outcome: &FlowOutcome) -> impl Iterator<Item = (&EventView, &str)> {
-    let handled = |event: &EventView| {
-        outcome
-            .flow
-            .activations
-            .iter()
-            .any(|a| a.event.as_deref() == Some(&event.id))
-    };
-    let missed = outcome
-        .flow
-        .events
-        .iter()
-        .filter_map(|event| Some((event, event.unrouted.as_deref()?)));
-    missed.filter(move |(event, _)| !handled(event) && matters(outcome, &event.id))
-}
-
 pub(super) fn exit(outcome: &FlowOutcome) -> CommandExit {
     match (outcome.ended, outcome.flow.status.as_str()) {
         (false, _) => CommandExit::Unfinished,
-        (true, "done") if unrouted(outcome).next().is_none() => CommandExit::Done,
+        (true, "done") if outcome.flow.unrouted().next().is_none() => CommandExit::Done,
         (true, _) => CommandExit::Rejected,
     }
-}
-
-/// Failed activations that are not retried.
-pub(super) fn failures(outcome: &FlowOutcome) -> impl Iterator<Item = &ActivationView> {
-    let all = &outcome.flow.activations;
-    let counts = |event: Option<&String>| event.is_none_or(|event| matters(outcome, event));
-    // If a dead letter was requeued or a question was answered, only the last attempt counts.
-    let is_last = |a: &ActivationView| {
-        let is_later = |b: &ActivationView| (b.generation, b.attempt) > (a.generation, a.attempt);
-        !all.iter()
-            .any(|b| b.agent == a.agent && b.event == a.event && is_later(b))
-    };
-    all.iter().filter(move |a| {
-        !matches!(a.status.as_str(), "done" | "open" | "waiting")
-            && a.next_step != "retry"
-            && is_last(a)
-            && counts(a.event.as_ref())
-    })
 }
 
 /// The agents that continued after a refused call, each with the reason, such as a budget.
@@ -320,13 +280,6 @@ fn refusals(outcome: &FlowOutcome) -> BTreeSet<(&str, &str)> {
             .map(|reason| (attempt.agent.as_str(), reason))
     });
     refusals.collect()
-}
-
-/// Whether a failure of this event matters. The agent that has started a task decides about failures inside the task.
-fn matters(outcome: &FlowOutcome, event: &str) -> bool {
-    let mut events = outcome.flow.events.iter();
-    let is_in_task = events.any(|known| known.id == event && known.task.is_some());
-    !is_in_task || outcome.flow.status == "failed"
 }
 
 /// The options with which another command uses the same ledger.
@@ -345,7 +298,7 @@ fn options(global: &Global) -> String {
 /// Prints the results of a flow. `new` is false if its event was submitted before.
 pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow::Result<()> {
     let flow = &outcome.flow;
-    for (event, why) in unrouted(outcome) {
+    for (event, why) in outcome.flow.unrouted() {
         let topic = render::plain(&event.topic);
         let result_hint = format!(
             "; if it is a result, add to the manifest: results = [{}]",
@@ -367,13 +320,13 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
         (false, false) => "not finished in time",
     };
     if global.json {
-        let results: Vec<_> = results(outcome)
+        let results: Vec<_> = outcome.flow.results()
             .map(|event| serde_json::json!({ "topic": event.topic, "data": event.data, "record": event.record }))
             .collect();
-        let failures: Vec<_> = failures(outcome)
+        let failures: Vec<_> = outcome.flow.failures()
             .map(|a| serde_json::json!({ "agent": a.agent, "status": a.status, "message": a.message, "next_step": a.next_step }))
             .collect();
-        let unrouted: Vec<_> = unrouted(outcome)
+        let unrouted: Vec<_> = outcome.flow.unrouted()
             .map(|(event, why)| serde_json::json!({ "topic": event.topic, "why": why, "record": event.record }))
             .collect();
         let activations: BTreeSet<_> = flow.activations.iter().map(|a| a.activation).collect();
@@ -388,14 +341,14 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
     }
     // Control characters are escaped for a terminal. A pipe gets the data unchanged.
     let is_terminal = std::io::stdout().is_terminal();
-    for event in results(outcome) {
+    for event in outcome.flow.results() {
         let data = event.data.as_deref().unwrap_or_default();
         match is_terminal {
             true => print_line!("{}", render::lines(data)),
             false => output::bytes(format!("{data}\n").as_bytes()),
         }
     }
-    for activation in failures(outcome) {
+    for activation in outcome.flow.failures() {
         print_note!(
             "{}: {}: {}",
             activation.agent,

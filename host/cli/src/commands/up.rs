@@ -6,7 +6,7 @@ use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
 use crate::output::{self, print_note};
 use crate::shared::{StandbyHistory, StandbyRole};
-use crate::{build, context, daily_verification, nats_events, paths, render, shared};
+use crate::{build, context, daily_verification, front_door, nats_events, paths, render, shared};
 use anyhow::Context as _;
 use manes_cluster::{LeaderService, RemoteListener, SharedLedger};
 use manes_ledger::{LedgerError, SharedLogError};
@@ -15,8 +15,8 @@ use manes_runtime::host::{Host, HostError};
 use manes_runtime::router::RouterError;
 use manes_runtime::schedules;
 use manes_runtime::workers::LeaderError;
-use manes_server::Router;
 use manes_server::socket::{self, ClientListener};
+use manes_server::{Router, notify};
 use std::io;
 use std::path::Path;
 use std::pin::pin;
@@ -58,6 +58,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
             ),
         ));
     }
+    front_door::options(&args.door)?;
     if args.wait {
         shared::wait_for_server(global).await?;
     }
@@ -146,7 +147,11 @@ async fn run(
     // This needs the ledger's lock, and must come before the first event is handled.
     let listener = socket::listen(&path)?;
     let observers = Observers::open(args, &host).await?;
-    let links = observers.links();
+    let door = front_door::open(&args.door, &host)?;
+    let links = ObserverLinks {
+        listen: door.as_ref().map(|door| door.url().to_owned()),
+        ..observers.links()
+    };
     let routes = client::routes(global, host.clone())?;
     let api = client::for_commands(observers.add_links(routes.clone()));
     let (remote, workers) = match &shared {
@@ -157,19 +162,25 @@ async fn run(
         None => (None, None),
     };
     // The observers must see the first record of this host.
-    let (observing, listeners) = observers.start(&host, routes);
+    let (observing, listeners) = observers.start(&host, routes.clone());
     // Another host may have taken over already. The steps below then stop this host.
     let begun = host.begin().await;
     let mut servers = vec![ClientServer::start(listener, &api)];
     let listeners = listeners.into_iter();
     servers.extend(listeners.map(|(listener, routes)| ClientServer::start(listener, &routes)));
+    servers.extend(door.map(|door| ClientServer::spawn(|stop| door.serve(routes, stop))));
+    let public_url = args
+        .door
+        .public_url
+        .clone()
+        .or_else(|| links.listen.clone());
     servers.extend(remote.map(|listener| ClientServer::start(listener, &api)));
     let workers = workers.map(|workers| tokio::spawn(lead_workers(workers, host.clone())));
     let watching = args.watch.then(|| HostClient::Own(api, host.clone()));
     let ended = match begun {
         Ok(()) => tokio::select! {
             served = serve(global, &host, &path, &links, signals) => served,
-            never = background_work(global, &host, watching.as_ref(), shared.as_ref()) => match never {},
+            never = background_work(global, &host, watching.as_ref(), shared.as_ref(), public_url) => match never {},
         },
         Err(error) => Err(error.into()),
     };
@@ -237,8 +248,14 @@ struct ClientServer {
 
 impl ClientServer {
     fn start(listener: impl ClientListener + 'static, api: &Router) -> Self {
+        Self::spawn(|stop| socket::serve(listener, api.clone(), stop))
+    }
+
+    fn spawn<F: Future<Output = ()> + Send + 'static>(
+        serve: impl FnOnce(oneshot::Receiver<()>) -> F,
+    ) -> Self {
         let (stop, stopping) = oneshot::channel();
-        let task = tokio::spawn(socket::serve(listener, api.clone(), stopping));
+        let task = tokio::spawn(serve(stopping));
         Self { stop, task }
     }
 
@@ -276,13 +293,14 @@ async fn lead_workers(mut workers: RemoteListener, host: Arc<Host>) {
     }
 }
 
-/// Background work of the host: verifies the ledger, applies changes of the sources if there is a
+/// Background work of the host: verifies the ledger, notifies people, applies changes of the sources if there is a
 /// client for that, and exchanges events with other programs if the ledger is shared. Never returns.
 async fn background_work(
     global: &Global,
     host: &Arc<Host>,
     watching: Option<&HostClient>,
     shared: Option<&SharedLedger>,
+    public_url: Option<String>,
 ) -> std::convert::Infallible {
     let watched = async {
         if let Some(client) = watching {
@@ -300,6 +318,7 @@ async fn background_work(
     let mut tasks = JoinSet::new();
     let submitting = host.clone();
     tasks.spawn(async move { schedules::run(&submitting).await });
+    tasks.spawn(notify::run(host.clone(), public_url));
     let scheduled = async {
         let _stopped = tasks.join_next().await;
         std::future::pending().await
@@ -349,6 +368,7 @@ async fn announce(
             "control": control,
             "dashboard": dashboard,
             "metrics": links.metrics,
+            "listen": links.listen,
             "agents": agents,
             "capabilities": capabilities,
         });
@@ -375,6 +395,9 @@ async fn announce(
     });
     for line in render::table(" ", [8, 16, 8], agents.chain(capabilities)) {
         print_note!("{line}");
+    }
+    if let Some(listen) = &links.listen {
+        print_note!("listen   {listen}");
     }
     if let Some(metrics) = &links.metrics {
         print_note!("metrics  {metrics}");

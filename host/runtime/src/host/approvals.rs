@@ -27,6 +27,8 @@ pub struct ApprovalAnswer {
     /// The arguments that replace those of the agent, as the text of a JSON object.
     pub arguments: Option<String>,
     pub reason: String,
+    /// The name that the person has given. A signature names the person instead.
+    pub by: Option<String>,
     /// The person's key, and the signature of [`answer_payload`].
     pub signature: Option<(PublicKey, [u8; 64])>,
 }
@@ -105,7 +107,11 @@ impl Host {
             Verdict::Approved => AnswerStatus::Approved,
             Verdict::Refused => AnswerStatus::Refused,
         };
-        let mut by = BTreeSet::from([person(&people, own.key, principal)]);
+        let claimed = answer.by.map_or_else(
+            || principal.to_owned(),
+            |name| format!("{name} ({principal})"),
+        );
+        let mut by = BTreeSet::from([person(&people, own.key, &claimed)]);
         if status == AnswerStatus::Approved {
             let equal = |answer: &&Entry| answer.envelope.arguments == digest;
             by.extend(question.answers.iter().filter(equal).map(|answer| {
@@ -168,6 +174,12 @@ impl Host {
             if !keys::verify(key, keys::ANSWER, &payload, signature) {
                 return refused("the signature of the answer is invalid".to_owned());
             }
+        }
+        // An answer can name several people, with commas between them, and the client stands in brackets.
+        let is_name =
+            |name: &str| super::check_name(name).is_ok() && !name.contains([',', '(', ')']);
+        if answer.by.as_deref().is_some_and(|name| !is_name(name)) {
+            return refused("`by` needs the name of one person, without commas, brackets and control characters".to_owned());
         }
         let key = answer.signature.as_ref().map(|(key, _)| key);
         if !may_answer(people, key) {

@@ -33,7 +33,11 @@ impl Host {
     }
 
     /// Changes or removes an entry, if that makes a difference. The record belongs to `flow`, if there is one.
-    pub(crate) async fn write_memory(
+    /// The key may be one of the host's own.
+    ///
+    /// # Errors
+    /// The memory or the ledger failed.
+    pub async fn write_memory(
         &self,
         key: String,
         value: Option<String>,

@@ -17,6 +17,7 @@ mod registry;
 mod resumed;
 mod run;
 mod submissions;
+mod tokens;
 mod users;
 
 pub use approvals::ApprovalAnswer;
@@ -27,4 +28,5 @@ pub use manes_api::CapabilityView;
 pub use prepared::{PreparedManifest, Role};
 pub use run::{Host, HostError, Submission, SubmissionReceipt};
 pub(crate) use submissions::event_key;
+pub use tokens::{Token, token_views};
 pub use users::check_name;

@@ -6,6 +6,7 @@ use super::folder_grants::ProtectedFolders;
 use super::prepared::{PreparedManifest, Role};
 use super::registry::Registry;
 use super::submissions::{PendingSubmissions, event_key};
+use super::tokens::Tokens;
 use super::users;
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
@@ -16,12 +17,12 @@ use crate::router::{
     self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot, Routes,
 };
 use crate::workers::{self, LeaderError, WorkerEvent};
-use manes_api::TextChunk;
 use manes_engine::engine::LoadError;
 use manes_engine::engine::{EngineError, WasmEngine};
 use manes_engine::event::{Event, EventContent};
 use manes_engine::interface::WitError;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
+use manes_engine::live_text::LiveText;
 use manes_engine::providers::host_providers;
 use manes_engine::script::StubScript;
 use manes_engine::spending::SharedSpending;
@@ -37,7 +38,7 @@ use std::sync::{Arc, PoisonError, RwLock, Weak};
 use std::time::Duration;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{Mutex, broadcast, mpsc, oneshot, watch};
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 /// Number of records after which the host stores a new snapshot for its next start. After a crash,
@@ -210,6 +211,11 @@ pub enum HostError {
     /// The name of a user or thread is invalid.
     #[error("{0}")]
     Name(String),
+    /// A token cannot be created or revoked.
+    #[error("{0}")]
+    Token(String),
+    #[error("no token is named {0}; `manes token list` lists them")]
+    NoToken(String),
     /// A score or a baseline is refused.
     #[error("{0}")]
     Quality(String),
@@ -266,6 +272,7 @@ pub struct Host {
     pub(super) cache: ComponentCache,
     pub(super) digests: FileDigests,
     pub(super) behaviors: Arc<Behaviors>,
+    pub(super) tokens: Tokens,
     submissions: Arc<PendingSubmissions>,
     /// Locked while a decision of an operator is recorded.
     pub(super) decisions: Mutex<()>,
@@ -361,6 +368,7 @@ impl Host {
             manifest: RwLock::new(manifest),
             registry: Mutex::new(registry),
             cache: ComponentCache::new(prepared),
+            tokens: Tokens::default(),
             submissions: Arc::default(),
             decisions: Mutex::default(),
             arrivals: Arc::default(),
@@ -430,7 +438,7 @@ impl Host {
 
     /// The text of models, while it arrives. `None` for a host without models.
     #[must_use]
-    pub fn text(&self) -> Option<broadcast::Receiver<TextChunk>> {
+    pub fn text(&self) -> Option<&LiveText> {
         self.native.iter().find_map(|native| native.text())
     }
 
@@ -483,6 +491,26 @@ impl Host {
     /// subscribers is not an error: the event is recorded as unrouted.
     pub async fn submit(&self, submission: Submission) -> Result<SubmissionReceipt, HostError> {
         self.submit_for(submission, None).await
+    }
+
+    /// The receipt of an event without a user that `submitter` has submitted under this id, whatever its content was.
+    ///
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn submitted(
+        &self,
+        submitter: &str,
+        id: &str,
+    ) -> Result<Option<SubmissionReceipt>, LedgerError> {
+        let ledger = &*self.context.ledger;
+        let key = event_key(&ledger.id(), submitter, None, id);
+        let receipt = |index| SubmissionReceipt {
+            key,
+            flow: key.flow(),
+            index,
+            new: false,
+        };
+        Ok(super::submissions::find(ledger, key)?.map(receipt))
     }
 
     /// Like [`Host::submit`]. With `known`, the event is refused if that user was forgotten.

@@ -48,7 +48,7 @@ impl PendingSubmissions {
         let mut new = false;
         let index = pending
             .get_or_try_init(|| async {
-                if let Some(index) = find(&*context.ledger, &event)? {
+                if let Some(index) = find(&*context.ledger, event.key)? {
                     return Ok::<u64, HostError>(index);
                 }
                 let appended = context
@@ -79,13 +79,13 @@ impl PendingSubmissions {
 
 /// Returns the position of the event if it was submitted before. A submitted event is the first
 /// record of its flow.
-fn find(ledger: &dyn Ledger, event: &Event) -> Result<Option<u64>, LedgerError> {
+pub(super) fn find(ledger: &dyn Ledger, key: EventKey) -> Result<Option<u64>, LedgerError> {
     let first = ledger
-        .positions(&RecordQuery::Flow(event.flow))?
+        .positions(&RecordQuery::Flow(key.flow()))?
         .first()
         .copied();
     let Some(first) = first else { return Ok(None) };
-    let is_it = |entry: &Entry| entry.envelope.event == Some(event.key);
+    let is_it = |entry: &Entry| entry.envelope.event == Some(key);
     Ok(ledger
         .read(first, 1)?
         .first()

@@ -1,6 +1,7 @@
 //! Lists dead letters that were neither requeued nor dismissed, and activations that wait for an answer.
 
 use super::questions;
+use super::view::beginning;
 use manes_api::DeadLetter;
 use manes_engine::bodies::EndBody;
 use manes_engine::event::Event;
@@ -171,13 +172,16 @@ fn letters_at(
 /// A letter with the key of its event.
 type LetterWithEvent = (Option<EventKey>, DeadLetter);
 
-/// Adds the topics and the users of the events. The end records do not contain them.
+/// Number of characters of the root event in a letter.
+const REQUEST_CHARS_MAX: usize = 2000;
+
+/// Adds the topics of the events, and who has started their flows. The end records do not contain them.
 fn with_topics(
     records: &impl Records,
     letters: BTreeMap<u64, LetterWithEvent>,
 ) -> Result<Vec<DeadLetter>, LedgerError> {
     let mut topics: HashMap<FlowId, HashMap<EventKey, String>> = HashMap::new();
-    let mut users = HashMap::new();
+    let mut roots = HashMap::new();
     for (_, letter) in letters.values() {
         if let Entry::Vacant(flow) = topics.entry(letter.flow) {
             let positions = records.positions(&RecordQuery::Flow(letter.flow))?;
@@ -188,9 +192,20 @@ fn with_topics(
                     (envelope.kind(), envelope.event, &envelope.topic)
                 {
                     events.insert(key, topic.clone());
-                    users.entry(letter.flow).or_insert_with(|| {
-                        let body = entry.body.as_deref().filter(|_| envelope.user.is_some())?;
-                        Some(Event::from_record(envelope, body)?.audience().user?.name)
+                    roots.entry(letter.flow).or_insert_with(|| {
+                        let root = entry
+                            .body
+                            .as_deref()
+                            .and_then(|body| Event::from_record(envelope, body));
+                        let user = root
+                            .as_ref()
+                            .and_then(|root| Some(root.audience().user?.name));
+                        let request = root.and_then(|root| beginning(&root, REQUEST_CHARS_MAX));
+                        (
+                            user,
+                            envelope.principal.clone().unwrap_or_default(),
+                            request,
+                        )
                     });
                 }
             })?;
@@ -198,9 +213,12 @@ fn with_topics(
     }
     let named = |(event, letter): LetterWithEvent| {
         let topic = event.and_then(|event| topics.get(&letter.flow)?.get(&event).cloned());
+        let (user, source, request) = roots.get(&letter.flow).cloned().unwrap_or_default();
         DeadLetter {
             topic: topic.unwrap_or_default(),
-            user: users.get(&letter.flow).cloned().flatten(),
+            user,
+            source,
+            request,
             ..letter
         }
     };
@@ -218,6 +236,8 @@ fn letter(end: &Record) -> DeadLetter {
         flow: envelope.flow.unwrap_or_default(),
         topic: String::new(),
         user: None,
+        source: String::new(),
+        request: None,
         time: manes_engine::time::rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
         status: envelope

@@ -5,12 +5,14 @@ mod arguments;
 mod dead_letters;
 mod gather;
 mod open_work;
+mod progress;
 mod questions;
 mod scores;
 mod select;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
+mod usage;
 mod view;
 
 pub use agents::{deployed, deployed_with, deployments};
@@ -24,7 +26,9 @@ pub use manes_api::{
     ActivationView, AgentWithComponent, CallView, CapabilityWithComponent, DeadLetter,
     DeploymentsView, EventView, FlowSummary, FlowView,
 };
+pub use progress::{Cursor, FlowProgress};
 pub use scores::{score, scores};
-pub use select::{FlowSelection, select};
+pub use select::{FlowSelection, select, threads};
 pub use subscriptions::Subscriptions;
+pub use usage::{SLOT_MIN, UsageCounter, UsageSums};
 pub use view::{flow_summary, flows, used, view};

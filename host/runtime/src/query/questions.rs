@@ -9,7 +9,7 @@ use manes_ledger::Entry;
 use serde_json::json;
 
 /// The question as people see it, without answers.
-fn view(asked: &Entry) -> QuestionView {
+pub(super) fn view(asked: &Entry) -> QuestionView {
     let envelope = &asked.envelope;
     let body = QuestionBody::decode(envelope, asked.body.as_deref()).unwrap_or_default();
     let until = envelope.until_ns.map(rfc3339);
@@ -60,6 +60,8 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
         flow: envelope.flow.unwrap_or_default(),
         topic: String::new(),
         user: None,
+        source: String::new(),
+        request: None,
         time: rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
         status: "waiting".to_owned(),

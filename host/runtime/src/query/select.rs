@@ -1,13 +1,15 @@
 //! Finds flows by user, thread, status and time, without reading the other flows.
 
-use super::view::flow_summary;
+use super::view::{SUMMARY_CHARS_MAX, beginning, flow_summary};
 use crate::router::RouterSnapshot;
-use manes_api::FlowSummary;
+use manes_api::{FlowSummary, ThreadView};
+use manes_engine::event::{Audience, Event};
+use manes_engine::time::rfc3339;
 use manes_format::ids::{FlowId, ThreadId, hash};
 use manes_ledger::records::Records;
-use manes_ledger::{LedgerError, RecordQuery, Tag};
+use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
 use manes_memory::User;
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// The number of root events that are looked up at a time.
 const PAGE: usize = 256;
@@ -20,6 +22,8 @@ pub struct FlowSelection {
     /// `done`, `failed` or `open`.
     pub status: Option<String>,
     pub since_ns: Option<u64>,
+    /// The sender of the root events.
+    pub source: Option<String>,
     /// The position before which the flows began.
     pub before: Option<u64>,
     /// The number of the newest flows to return.
@@ -73,20 +77,17 @@ impl FlowSelection {
     }
 }
 
-/// Lists the selected flows for which `matches` holds, in the order of the ledger.
-///
-/// # Errors
-/// The ledger cannot be read.
-pub fn select(
+/// Visits the selected root events, the newest first, until `visit` returns false. It does not check the status.
+fn each_root(
     records: &impl Records,
     selection: &FlowSelection,
-    matches: impl Fn(&FlowSummary) -> bool,
-) -> Result<Vec<FlowSummary>, LedgerError> {
+    mut visit: impl FnMut(FlowId, &Entry) -> Result<bool, LedgerError>,
+) -> Result<(), LedgerError> {
     let candidates = selection.candidates(records)?;
     let mut before = selection.before.unwrap_or(u64::MAX);
-    let (mut found, mut page) = (Vec::new(), Vec::new());
+    let mut page = Vec::new();
     let mut seen = HashSet::new();
-    while Some(found.len()) != selection.last && Some(seen.len()) != selection.searched_max {
+    while Some(seen.len()) != selection.searched_max {
         if page.is_empty() {
             page = match &candidates {
                 Some(roots) => roots.range(..before).copied().collect(),
@@ -98,24 +99,89 @@ pub fn select(
         let Some(root) = records.window(position, 1)?.pop() else {
             continue;
         };
-        if Some(root.envelope.time_ns) < selection.since_ns {
+        let envelope = &root.envelope;
+        if Some(envelope.time_ns) < selection.since_ns {
             break;
         }
         // A fork can begin with two events.
-        if let Some(flow) = root.envelope.flow.filter(|flow| seen.insert(*flow)) {
-            let has_status = |flow: &FlowSummary| {
-                selection
-                    .status
-                    .as_ref()
-                    .is_none_or(|status| *status == flow.status)
-            };
+        if let Some(flow) = envelope.flow.filter(|flow| seen.insert(*flow))
+            && (selection.source.is_none() || selection.source == envelope.principal)
+            && !visit(flow, &root)?
+        {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Lists the selected flows for which `matches` holds, in the order of the ledger.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn select(
+    records: &impl Records,
+    selection: &FlowSelection,
+    matches: impl Fn(&FlowSummary) -> bool,
+) -> Result<Vec<FlowSummary>, LedgerError> {
+    let mut found = Vec::new();
+    let has_status = |flow: &FlowSummary| {
+        selection
+            .status
+            .as_ref()
+            .is_none_or(|status| *status == flow.status)
+    };
+    if selection.last != Some(0) {
+        each_root(records, selection, |flow, _| {
             found.extend(
                 flow_summary(records, flow)?
                     .filter(has_status)
                     .filter(&matches),
             );
-        }
+            Ok(Some(found.len()) != selection.last)
+        })?;
     }
     found.reverse();
+    Ok(found)
+}
+
+/// Lists the threads of the selected flows, the one with the newest flow first.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn threads(
+    records: &impl Records,
+    selection: &FlowSelection,
+) -> Result<Vec<ThreadView>, LedgerError> {
+    let mut found: Vec<ThreadView> = Vec::new();
+    let mut places = HashMap::new();
+    each_root(records, selection, |_, root| {
+        let envelope = &root.envelope;
+        if let Some(known) = places
+            .get(&envelope.thread)
+            .and_then(|place: &usize| found.get_mut(*place))
+        {
+            known.flows += 1;
+        } else if Some(found.len()) != selection.last
+            && let Some(event) = root
+                .body
+                .as_deref()
+                .and_then(|body| Event::from_record(envelope, body))
+            && let Audience {
+                user,
+                thread: Some(thread),
+            } = event.audience()
+        {
+            places.insert(envelope.thread, found.len());
+            found.push(ThreadView {
+                thread: thread.name,
+                user: user.map(|user| user.name),
+                flows: 1,
+                time: rfc3339(envelope.time_ns),
+                data: beginning(&event, SUMMARY_CHARS_MAX),
+                topic: event.topic,
+            });
+        }
+        Ok(true)
+    })?;
     Ok(found)
 }

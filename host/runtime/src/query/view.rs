@@ -14,7 +14,7 @@ use manes_engine::event::{Event, EventData};
 use manes_engine::pictures::without_content;
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest, FlowId};
-use manes_format::next_step::NextStep;
+use manes_format::next_step::{ActivationState, NextStep};
 use manes_format::record::{CallStatus, Envelope, RecordKind};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError};
@@ -23,7 +23,15 @@ use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
 
 /// Number of characters of an event's data in a summary.
-const SUMMARY_CHARS_MAX: usize = 200;
+pub(super) const SUMMARY_CHARS_MAX: usize = 200;
+
+/// The first characters of an event's data, if it is text.
+pub(super) fn beginning(event: &Event, chars: usize) -> Option<String> {
+    match &event.content.data {
+        EventData::Text(text) => Some(text.chars().take(chars).collect()),
+        EventData::Bytes(_) => None,
+    }
+}
 
 /// Lists all flows in ledger order.
 ///
@@ -62,8 +70,13 @@ pub fn flows(records: &impl Records) -> Result<Vec<FlowSummary>, LedgerError> {
     })?;
     let open = left.flows();
     let failed = left.failed();
-    let summary = |counter: FlowCounter| {
+    let waiting: HashSet<FlowId> = super::waiting_for_answer(records)?
+        .iter()
+        .map(|letter| letter.flow)
+        .collect();
+    let summary = |mut counter: FlowCounter| {
         let flow = counter.0.flow;
+        counter.0.waiting = waiting.contains(&flow);
         counter.finish(open.contains(&flow), failed.contains(&flow))
     };
     Ok(order.into_iter().map(summary).collect())
@@ -78,10 +91,7 @@ impl FlowCounter {
         let body = root.body.as_deref();
         let event = body.and_then(|body| Event::from_record(&root.envelope, body));
         let audience = event.as_ref().map(Event::audience).unwrap_or_default();
-        let data = event.and_then(|event| match event.content.data {
-            EventData::Text(text) => Some(text.chars().take(SUMMARY_CHARS_MAX).collect()),
-            EventData::Bytes(_) => None,
-        });
+        let data = event.and_then(|event| beginning(&event, SUMMARY_CHARS_MAX));
         let summary = FlowSummary {
             flow,
             topic: root.envelope.topic.clone().unwrap_or_default(),
@@ -89,6 +99,9 @@ impl FlowCounter {
             user: audience.user.map(|user| user.name),
             thread: audience.thread.map(|thread| thread.name),
             status: String::new(),
+            source: root.envelope.principal.clone().unwrap_or_default(),
+            waiting: false,
+            cost: 0,
             forked_from: root.envelope.origin,
             events: 0,
             activations: 0,
@@ -118,6 +131,7 @@ impl FlowCounter {
             RecordKind::Outcome => {
                 let is_denied = envelope.decision == Some(1);
                 summary.denied += u64::from(is_denied);
+                summary.cost += envelope.cost.unwrap_or_default();
                 // The calls of a capability are a part of the agent's call.
                 if envelope.parent.is_none() {
                     summary.calls += 1;
@@ -162,6 +176,18 @@ pub fn flow_summary(
     });
     let entries = record.events.iter().chain(attempts);
     entries.for_each(|entry| counter.count(entry));
+    let last = record
+        .attempts
+        .iter()
+        .map(|attempt| (attempt.start.envelope.activation, attempt));
+    let asks = |attempt: &AttemptRecord| {
+        let state = attempt
+            .end
+            .as_ref()
+            .and_then(|end| ActivationState::after(&end.envelope));
+        attempt.question.is_some() || state.is_some_and(ActivationState::waits_for_people)
+    };
+    counter.0.waiting = record.open && last.collect::<HashMap<_, _>>().into_values().any(asks);
     Ok(Some(counter.finish(record.open, record.failed)))
 }
 

@@ -5,12 +5,14 @@
 //! | `session` | links that work once, and the tokens of browsers |
 //! | `pages` | the files of the pages, which are a part of the program |
 //!
-//! A page uses the same API as the commands, but only to read and to replay. Other programs and web pages can
+//! A page uses the same API as the commands, but only to read, to replay, to chat and to answer questions. Other programs and web pages can
 //! reach this listener too. So each request must name this address as its host, and the API needs a token.
 //! There are no cookies, because a browser sends the cookies of one port to all ports.
 
 mod pages;
 mod session;
+
+pub(crate) use pages::SignIn;
 
 use crate::connection::call;
 use crate::error::RouteError;
@@ -144,12 +146,19 @@ pub(crate) async fn link(
     }))
 }
 
-/// Whether a POST request changes nothing.
-fn only_replays(path: &str) -> bool {
+/// A file of the pages.
+pub(crate) fn page(path: &str, sign_in: SignIn) -> Response {
+    (HEADERS, pages::file(path, sign_in)).into_response()
+}
+
+/// Whether the pages need this POST request.
+fn is_of_pages(path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     matches!(
         parts.as_slice(),
         ["", "v1", "flows", _, "replay" | "policy"]
+            | ["", "v1", "runs"]
+            | ["", "v1", "decisions", _]
     )
 }
 
@@ -174,7 +183,7 @@ impl DashboardState {
         self.dashboard.check_source(&head.method, &head.headers)?;
         let path = head.uri.path();
         if !path.starts_with("/v1/") {
-            return Ok(pages::page(path).into_response());
+            return Ok(page(path, SignIn::Link));
         }
         let body = body.collect().await;
         let body =
@@ -205,11 +214,11 @@ impl DashboardState {
         }
         let is_allowed = match head.method {
             Method::GET => true,
-            Method::POST => only_replays(path),
+            Method::POST => is_of_pages(path),
             _ => false,
         };
         if !is_allowed {
-            let message = "the dashboard only reads and replays; use the command line";
+            let message = "the dashboard only reads, replays, chats and answers questions; use the command line";
             return Err(RouteError::new(ErrorCode::Refused, message));
         }
         let mut response = call(&self.api, http::Request::from_parts(head, body)).await;

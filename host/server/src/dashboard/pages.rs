@@ -29,8 +29,17 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
     format!("/{}/", Digest::of(&content).short())
 });
 
+/// The way in which a browser gets its token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SignIn {
+    /// From a link of `manes dashboard`.
+    Link,
+    /// The person has a token of `manes token create`.
+    Token,
+}
+
 /// The file at a path.
-pub(super) fn page(path: &str) -> impl IntoResponse + use<> {
+pub(super) fn file(path: &str, sign_in: SignIn) -> impl IntoResponse + use<> {
     let (name, caching) = match path.strip_prefix(VERSION.as_str()) {
         Some(name) => (name, "max-age=31536000, immutable"),
         None => (path.trim_start_matches('/'), "no-cache"),
@@ -40,7 +49,14 @@ pub(super) fn page(path: &str) -> impl IntoResponse + use<> {
     let (status, kind, content): (_, _, Cow<'static, [u8]>) = match file {
         Some(page) if name == INDEX => {
             let page = page.contents_utf8().unwrap_or_default();
-            let page = page.replace(PLACEHOLDER, &VERSION);
+            let page = page.replace(PLACEHOLDER, &VERSION).replace(
+                "SIGN-IN",
+                if sign_in == SignIn::Link {
+                    "link"
+                } else {
+                    "token"
+                },
+            );
             (StatusCode::OK, content_type(name), page.into_bytes().into())
         }
         Some(file) => (StatusCode::OK, content_type(name), file.contents().into()),

@@ -30,7 +30,7 @@ impl OpenDashboard {
         let output = process::command(folder, &["dashboard"]).output()?;
         let link = String::from_utf8(output.stdout)?;
         let address = link.split('#').next().context("no link")?.to_owned();
-        browser.open(link.trim());
+        browser.open(&link.trim().replace('#', "flows#"));
         browser.until("document.querySelector('.flows a')");
         Ok(Some(Self {
             host,

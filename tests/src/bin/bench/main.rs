@@ -15,6 +15,7 @@
 
 mod compare;
 mod dashboard;
+mod door;
 mod history;
 mod hosts;
 mod idle;
@@ -176,6 +177,9 @@ fn main() -> Result<()> {
     }
     rows.retain(|row| !row.values.is_empty());
     rows.iter().for_each(BenchRow::print);
+    let door = door::measure()?;
+    door.print();
+    rows.push(door);
     if agents > 0 {
         eprintln!("starting {agents} agents");
         let idle = idle::measure(agents)?;

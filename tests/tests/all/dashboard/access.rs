@@ -81,6 +81,7 @@ fn every_route_needs_a_token_and_the_address_of_the_dashboard() {
             .replace("{flow}", "4bf9")
             .replace("{activation}", "4bf9")
             .replace("{name}", "critic")
+            .replace("{topic}", "csv.question")
             .replace("{key}", "00");
         let without = [
             ("host", host.as_str()),
@@ -109,12 +110,15 @@ fn every_route_needs_a_token_and_the_address_of_the_dashboard() {
             "",
         );
         assert_eq!(status, 422, "{method} {path} from another page");
-        // The page itself may only replay.
+        // The page itself may only replay, chat and answer questions.
         let (status, body) = send(&host, method, &path, &authorized(&host, &origin), "{}");
-        let is_read_only = path.ends_with("/replay") || path.ends_with("/policy");
+        let is_allowed = path.ends_with("/replay")
+            || path.ends_with("/policy")
+            || path == "/v1/runs"
+            || path.starts_with("/v1/decisions/");
         assert_eq!(
-            body.contains("only reads and replays"),
-            !is_read_only,
+            body.contains("only reads, replays"),
+            !is_allowed,
             "{method} {path}: {status} {body}"
         );
     }

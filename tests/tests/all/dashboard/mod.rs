@@ -11,8 +11,9 @@ mod text;
 mod workflows;
 
 use crate::cli::cmd::Cmd;
-use crate::cli::desk::{Desk, Up};
+use crate::cli::desk::{Desk, Up, repository};
 use manes_tests::Browser;
+use serde_json::json;
 use std::net::TcpListener;
 
 /// The link that a new host prints.
@@ -36,10 +37,10 @@ fn free_port() -> String {
         .to_string()
 }
 
-/// Starts a browser, and opens the dashboard of a new host.
+/// Starts a browser, and opens the flows in the dashboard of a new host.
 pub(crate) fn open(up: &Up) -> Option<Browser> {
     let mut browser = Browser::start()?;
-    browser.open(&link(up));
+    browser.open(&link(up).replace('#', "flows#"));
     browser.until("document.querySelector('.top')");
     Some(browser)
 }
@@ -49,6 +50,29 @@ pub(crate) fn open(up: &Up) -> Option<Browser> {
 pub(crate) fn check_console(browser: &mut Browser) {
     let messages = browser.console();
     assert!(messages.is_empty(), "{messages:#?}");
+}
+
+/// Checks that the open page fits its window, and that axe-core finds no problem for people with disabilities.
+#[track_caller]
+pub(crate) fn check_accessibility(browser: &mut Browser, name: &str) {
+    let overflow = browser.js("document.documentElement.scrollWidth - innerWidth");
+    assert_eq!(overflow, 0, "wider than the window: {name}");
+    let path = repository().join("target/axe/node_modules/axe-core/axe.min.js");
+    let Ok(axe) = std::fs::read_to_string(&path) else {
+        assert!(
+            std::env::var_os("MANES_TEST_BROWSER").is_none(),
+            "{} is missing: run `just setup-browser`",
+            path.display()
+        );
+        manes_tests::skip("run `./justw setup-browser`");
+        return;
+    };
+    browser.js(&axe);
+    let findings = browser.js(
+        "axe.run(document, { resultTypes: ['violations'] }).then(result => result.violations.map(finding => \
+         `${finding.id}: ${finding.nodes.map(node => node.target + ' ' + node.failureSummary).join(' | ')}`))",
+    );
+    assert_eq!(findings, json!([]), "{name}");
 }
 
 /// Asks the CSV example a question.

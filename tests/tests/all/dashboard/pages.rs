@@ -1,12 +1,11 @@
 //! Flows, calls and agents.
 
-use super::{address, ask, check_console, free_port, link, open};
+use super::{address, ask, check_accessibility, check_console, free_port, open};
 use crate::cli::cmd::Cmd;
-use crate::cli::desk::{Desk, repository};
+use crate::cli::desk::Desk;
 use manes_tests::Browser;
 use manes_tests::browser::SHIFT;
 use serde_json::json;
-use std::path::PathBuf;
 
 const FLOWS: &str = "document.querySelectorAll('.flows a').length";
 
@@ -186,24 +185,8 @@ fn agents_are_shown_with_their_grants_and_failed_events() {
     up.terminate();
 }
 
-/// The script of axe-core, which finds problems for people with disabilities.
-fn axe() -> Option<String> {
-    let path: PathBuf = repository().join("target/axe/node_modules/axe-core/axe.min.js");
-    let script = std::fs::read_to_string(&path).ok();
-    assert!(
-        script.is_some() || std::env::var_os("MANES_TEST_BROWSER").is_none(),
-        "{} is missing: run `just setup-browser`",
-        path.display()
-    );
-    script
-}
-
 #[test]
 fn all_pages_are_accessible_and_fit_on_small_screens() {
-    let Some(axe) = axe() else {
-        manes_tests::skip("run `./justw setup-browser`");
-        return;
-    };
     let desk = Desk::csv();
     let up = desk.up();
     let url = json!({ "url": "https://example.com/" }).to_string();
@@ -211,10 +194,7 @@ fn all_pages_are_accessible_and_fit_on_small_screens() {
         .args(["run", "probe.requested", &url])
         .run();
     ask(&desk, "how many rows?");
-    let Some(mut browser) = Browser::start() else {
-        return;
-    };
-    browser.open(&link(&up));
+    let Some(mut browser) = open(&up) else { return };
     browser.until("document.querySelector('.moment')");
     let address = address(&up);
     for (width, theme) in [
@@ -227,14 +207,7 @@ fn all_pages_are_accessible_and_fit_on_small_screens() {
         for (page, ready) in [("flows", ".moment"), ("agents", "table")] {
             browser.open(&format!("{address}{page}?theme={theme}"));
             browser.until(&format!("document.querySelector('{ready}')"));
-            let overflow = browser.js("document.documentElement.scrollWidth - innerWidth");
-            assert_eq!(overflow, 0, "{page} is wider than {width} pixels");
-            browser.js(&axe);
-            let findings = browser.js(
-                "axe.run(document, { resultTypes: ['violations'] }).then(result => result.violations.map(finding => \
-                 `${finding.id}: ${finding.nodes.map(node => node.target + ' ' + node.failureSummary).join(' | ')}`))",
-            );
-            assert_eq!(findings, json!([]), "{page}, {theme}, {width} pixels");
+            check_accessibility(&mut browser, &format!("{page}, {theme}, {width} pixels"));
         }
     }
     up.terminate();

@@ -2,6 +2,7 @@
 
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::Desk;
+use crate::waiting::Counter;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -39,6 +40,8 @@ pub(crate) struct Reply {
     pub(crate) body: Vec<u8>,
     /// True if the connection stays open after the body, until the client closes it.
     pub(crate) hangs: bool,
+    /// The server stops after so many bytes of the body, until the counter has reached the count.
+    pub(crate) pause: Option<(usize, Counter, usize)>,
 }
 
 impl Reply {
@@ -48,6 +51,7 @@ impl Reply {
             headers: "content-type: application/json\r\n".to_owned(),
             body: body.to_string().into_bytes(),
             hangs: false,
+            pause: None,
         }
     }
 
@@ -82,6 +86,22 @@ impl Reply {
 
     pub(crate) fn say(text: &str) -> Self {
         Self::chat(&[json!({ "content": text })], "stop")
+    }
+
+    /// An answer of two parts. The second one follows when `counter` has reached `count`.
+    pub(crate) fn say_slowly([first, rest]: [&str; 2], counter: &Counter, count: usize) -> Self {
+        Self {
+            pause: Some((Self::break_off(first).body.len(), counter.clone(), count)),
+            ..Self::chat(
+                &[json!({ "content": first }), json!({ "content": rest })],
+                "stop",
+            )
+        }
+    }
+
+    /// An answer whose stream ends in the middle.
+    pub(crate) fn break_off(text: &str) -> Self {
+        Self::events(&[json!({ "choices": [{ "index": 0, "delta": { "content": text } }] })])
     }
 
     pub(crate) fn call(name: &str, arguments: impl ToString) -> Self {
@@ -264,12 +284,16 @@ fn serve(
         headers,
         body,
         hangs,
+        pause,
     } = answer(&request);
     write!(
         stream.get_mut(),
         "HTTP/1.1 {status} X\r\n{headers}connection: close\r\n\r\n"
     )?;
-    stream.get_mut().write_all(&body)?;
+    let (first, rest) = body.split_at(pause.as_ref().map_or(0, |(bytes, ..)| *bytes));
+    stream.get_mut().write_all(first)?;
+    pause.inspect(|(_, counter, count)| counter.reach(*count));
+    stream.get_mut().write_all(rest)?;
     if hangs {
         stream.read_to_end(&mut Vec::new())?;
     }

@@ -23,7 +23,7 @@ fn desk(more: &[&str]) -> Desk {
 }
 
 /// A command whose arguments have no spaces.
-fn manes(desk: &Desk, words: &str) -> Cmd {
+pub(crate) fn manes(desk: &Desk, words: &str) -> Cmd {
     Cmd::manes(desk).args(words.split_whitespace())
 }
 
@@ -39,7 +39,7 @@ fn results(command: Cmd) -> Value {
 
 /// One field of each item that a command lists.
 #[track_caller]
-fn listed(desk: &Desk, words: &str, field: &str) -> Vec<String> {
+pub(crate) fn listed(desk: &Desk, words: &str, field: &str) -> Vec<String> {
     let list = manes(desk, words).json();
     list.as_array()
         .unwrap()

@@ -18,7 +18,7 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
 /// Lets the threads of a server wait until a count is reached.
-#[derive(Clone, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Counter(Arc<(Mutex<usize>, Condvar)>);
 
 impl Counter {

@@ -32,7 +32,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         keys(
             &serde_json::json!({
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
-                "budget": top["budget"]
+                "budget": top["budget"], "unstreamed": top["unstreamed"]
             }),
             &[]
         )
@@ -44,6 +44,8 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("workflow", "`[workflow.NAME]`"),
         ("step", "Steps of a workflow"),
         ("people", "`[people.NAME]`"),
+        ("notify", "`[notify.GROUP]`"),
+        ("webhook", "`[webhook.NAME]`"),
         ("schedule", "`[schedule.NAME]`"),
         ("model", "`[model.NAME]`"),
         ("flow", "`[flow.\"TOPIC\"]`"),
@@ -106,7 +108,7 @@ fn article(name: &str) -> &'static str {
     }
 }
 
-fn names(list: &Value) -> Vec<&str> {
+pub(super) fn names(list: &Value) -> Vec<&str> {
     list.as_array()
         .into_iter()
         .flatten()
@@ -114,7 +116,7 @@ fn names(list: &Value) -> Vec<&str> {
         .collect()
 }
 
-fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+pub(super) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
 }
 

@@ -1,6 +1,7 @@
-//! The documentation pages that are generated from the code: one for each command, and one for the
-//! manifest.
+//! The documentation pages that are generated from the code: one for each command, and those of the
+//! manifest and the HTTP API.
 
+mod api;
 mod commands;
 mod manifest;
 
@@ -36,5 +37,8 @@ pub(crate) fn reference(_global: &Global, args: &ReferenceArgs) -> anyhow::Resul
 fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
     let mut pages = commands::pages();
     pages.insert(PathBuf::from("manifest.md"), manifest::page()?);
+    let openapi = manes_server::openapi();
+    pages.insert(PathBuf::from("api.md"), api::routes(openapi));
+    pages.insert(PathBuf::from("types.md"), api::types(openapi));
     Ok(pages)
 }

@@ -110,6 +110,7 @@ impl CaseAnswer {
             "`change` needs the decision \"yes\""
         );
         let answer = ApprovalAnswer {
+            by: None,
             question: question.leaf,
             approves: decision == Decision::Yes,
             arguments: self

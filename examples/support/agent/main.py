@@ -1,0 +1,28 @@
+"""The assistant: it answers a customer with a model, the tools of the shop, and the last turns of their thread."""
+
+import json
+
+from manes import Agent, Draft, Event, OverBudget, Reject, emit, memory, models, tools
+
+TURNS_KEPT = 10
+
+agent = Agent("support", "Answers the customers of a shop", publishes=["support.done"])
+
+
+@agent.on("support")
+def answer(question: str, event: Event) -> Draft:
+    if event.user is None:
+        raise Reject("name the customer, as in `--user ada`")
+    instructions = f"You help the customer {json.dumps(event.user)} of a shop. Look up an order before you speak about it."
+    conversation = models.Conversation(instructions, tools=tools.available())
+    known = memory.get("thread/turns") if event.thread else None
+    turns: list[list[str]] = known.value if known else []
+    for asked, answered in turns:
+        conversation.messages += [models.User(asked), models.Turn(answered)]
+    try:
+        text = conversation.answer(question)
+    except OverBudget:
+        return emit("support.done", "You have reached today's limit. Please write again tomorrow.")
+    if event.thread:
+        memory.put("thread/turns", [*turns, [question[:2000], text[:2000]]][-TURNS_KEPT:])
+    return emit("support.done", text)

@@ -1,0 +1,55 @@
+//! The options of `manes up` for the front door.
+
+use crate::args::ListenArgs;
+use crate::exit::usage;
+use crate::output::print_note;
+use manes_runtime::host::Host;
+use manes_server::{DoorOptions, FrontDoor, TlsFiles, notify};
+use std::sync::Arc;
+
+/// Checks the options. A standby does this long before it listens.
+pub(crate) fn options(args: &ListenArgs) -> anyhow::Result<Option<DoorOptions>> {
+    let Some(address) = args.listen else {
+        return Ok(None);
+    };
+    let tls = args
+        .tls_cert
+        .clone()
+        .zip(args.tls_key.clone())
+        .map(|(certificate, key)| TlsFiles { certificate, key });
+    tls.as_ref()
+        .map_or(Ok(()), TlsFiles::check)
+        .map_err(usage)?;
+    if tls.is_none() && !args.behind_proxy && !address.ip().to_canonical().is_loopback() {
+        return Err(usage(format!(
+            "other machines can reach {address}, and would send their tokens in plain text; add --tls-cert and --tls-key, or \
+             --behind-proxy if a proxy in front provides TLS"
+        )));
+    }
+    Ok(Some(DoorOptions {
+        address,
+        tls,
+        connections: args.connections,
+    }))
+}
+
+/// Opens the port, and checks the sections of the manifest that need other machines.
+pub(crate) fn open(args: &ListenArgs, host: &Arc<Host>) -> anyhow::Result<Option<FrontDoor>> {
+    let manifest = host.manifest();
+    notify::check(&manifest).map_err(anyhow::Error::msg)?;
+    if args.listen.is_none() && !manifest.webhook.is_empty() {
+        print_note!("no webhook reaches this host, because it has no --listen");
+    }
+    if args.public_url.is_none()
+        && args
+            .listen
+            .is_some_and(|address| address.ip().is_unspecified())
+        && !manifest.notify.is_empty()
+    {
+        return Err(usage(
+            "the links in notifications need the address at which people reach this host; add --public-url",
+        ));
+    }
+    let door = options(args)?.map(|options| FrontDoor::open(host.clone(), options));
+    door.transpose().map_err(anyhow::Error::msg)
+}

@@ -1,0 +1,213 @@
+//! The tokens of clients on the network.
+//!
+//! Each token is an entry of the memory that no agent can reach. So its creation and its end are signed records, and every
+//! host of a shared ledger knows it. The entry has only a hash of the secret.
+
+use super::{Host, HostError};
+use crate::manifest::check_name;
+use manes_api::{Scopes, TokenReply, TokenRequest, TokenView};
+use manes_format::ids::{Digest, hex};
+use manes_memory::{Entries, MemoryError, TOKENS};
+use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use tokio::sync::{Mutex, OnceCell, watch};
+
+/// The beginning of each secret, so that people and scanners recognise a leaked one.
+const SECRET_PREFIX: &str = "manes_";
+const RATE_DEFAULT: u32 = 60_000;
+const EXPIRES_S_DEFAULT: u64 = 90 * 86_400;
+const EXPIRES_S_MAX: u64 = 100 * 366 * 86_400;
+
+/// A token that was not revoked when it was looked up.
+#[derive(Debug)]
+pub struct Token {
+    pub view: TokenView,
+    is_revoked: watch::Sender<bool>,
+}
+
+impl Token {
+    fn new(view: TokenView) -> Arc<Self> {
+        Arc::new(Self {
+            view,
+            is_revoked: watch::Sender::new(false),
+        })
+    }
+
+    /// Resolves when the token is revoked.
+    pub async fn revoked(&self) {
+        // This value keeps the sender alive.
+        let _is_open = self.is_revoked.subscribe().wait_for(|is| *is).await.is_ok();
+    }
+}
+
+/// The value of a token's entry.
+#[derive(Serialize, Deserialize)]
+struct StoredToken {
+    hash: Digest,
+    #[serde(flatten)]
+    view: TokenView,
+}
+
+/// The tokens by the hashes of their secrets. A request must not wait for the memory, which is locked during changes.
+type TokenTable = RwLock<HashMap<Digest, Arc<Token>>>;
+
+#[derive(Debug, Default)]
+pub(super) struct Tokens {
+    table: OnceCell<TokenTable>,
+    changing: Mutex<()>,
+}
+
+fn stored(entries: &Entries) -> Result<Vec<StoredToken>, MemoryError> {
+    let found = entries.scan(TOKENS, "", usize::MAX, usize::MAX)?;
+    // A token with a scope of a later version counts as revoked.
+    Ok(found
+        .iter()
+        .filter_map(|entry| serde_json::from_str(&entry.value).ok())
+        .collect())
+}
+
+/// The tokens in the order of their names, including those that have expired.
+///
+/// # Errors
+/// The memory cannot be read.
+pub fn token_views(entries: &Entries) -> Result<Vec<TokenView>, MemoryError> {
+    Ok(stored(entries)?
+        .into_iter()
+        .map(|token| token.view)
+        .collect())
+}
+
+impl Host {
+    async fn token_table(&self) -> Result<&TokenTable, MemoryError> {
+        let read = || async {
+            let tokens = stored(&*self.memory().entries().await?)?.into_iter();
+            Ok(RwLock::new(
+                tokens
+                    .map(|token| (token.hash, Token::new(token.view)))
+                    .collect(),
+            ))
+        };
+        self.tokens.table.get_or_try_init(read).await
+    }
+
+    /// The token with this secret. It may have expired.
+    ///
+    /// # Errors
+    /// The memory cannot be read.
+    pub async fn token(&self, secret: &str) -> Result<Option<Arc<Token>>, HostError> {
+        let table = self
+            .token_table()
+            .await?
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        Ok(table.get(&Digest::of(secret.as_bytes())).cloned())
+    }
+
+    /// Creates a token. Returns when it is durable.
+    ///
+    /// # Errors
+    /// The request is invalid, or a token has this name.
+    pub async fn create_token(
+        &self,
+        request: TokenRequest,
+        principal: &str,
+    ) -> Result<TokenReply, HostError> {
+        let TokenRequest {
+            name,
+            scopes,
+            rate,
+            expires_s,
+        } = request;
+        let (rate, expires_s) = (
+            rate.unwrap_or(RATE_DEFAULT),
+            expires_s.unwrap_or(EXPIRES_S_DEFAULT),
+        );
+        check_name(&name)
+            .and_then(|()| self.check_scopes(&scopes))
+            .map_err(HostError::Token)?;
+        if rate == 0 || !(1..=EXPIRES_S_MAX).contains(&expires_s) {
+            let why = "a token needs a rate of at least 1, and an expiry between one second and 100 years";
+            return Err(HostError::Token(why.to_owned()));
+        }
+        let _one = self.tokens.changing.lock().await;
+        let table = self.token_table().await?;
+        let key = format!("{TOKENS}{name}");
+        if self.memory().entries().await?.get(&key)?.is_some() {
+            return Err(HostError::Token(format!(
+                "a token is already named {name}; choose another name, or run `manes token revoke {name}` first"
+            )));
+        }
+        let mut random = [0; 32];
+        self.context.system.entropy.fill(&mut random);
+        let token = format!("{SECRET_PREFIX}{}", hex(&random));
+        let created_ns = self.now_ns();
+        let expires_ns = created_ns.saturating_add(expires_s * 1_000_000_000);
+        let view = TokenView {
+            name,
+            scopes,
+            rate,
+            created_ns,
+            expires_ns,
+        };
+        let hash = Digest::of(token.as_bytes());
+        let value = serde_json::json!(StoredToken {
+            hash,
+            view: view.clone()
+        })
+        .to_string();
+        self.write_memory(key, Some(value), None, principal).await?;
+        table
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(hash, Token::new(view.clone()));
+        Ok(TokenReply { token, view })
+    }
+
+    fn check_scopes(&self, scopes: &Scopes) -> Result<(), String> {
+        if scopes.topics.is_empty() && scopes.approve.is_empty() && !scopes.reads_all() {
+            return Err(
+                "this token could do nothing; add --topics, --read, --approve or --operate"
+                    .to_owned(),
+            );
+        }
+        if !scopes.users.is_empty() && (scopes.topics.is_empty() || scopes.reads_all()) {
+            let why = "--users limits only the events that a token submits, so it needs --topics, and cannot stand beside \
+                       --read or --operate";
+            return Err(why.to_owned());
+        }
+        for user in &scopes.users {
+            super::users::check_name(user).map_err(|error| error.to_string())?;
+        }
+        let manifest = self.manifest();
+        let mut groups = scopes.approve.iter();
+        match groups.find(|group| *group != "*" && !manifest.people.contains_key(*group)) {
+            Some(group) => Err(format!(
+                "the manifest has no section [people.{group}]; name a group, or '*' for all questions"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Revokes a token, and ends its open requests. Returns when this is durable.
+    ///
+    /// # Errors
+    /// No token has this name.
+    pub async fn revoke_token(&self, name: &str, principal: &str) -> Result<(), HostError> {
+        let _one = self.tokens.changing.lock().await;
+        let table = self.token_table().await?;
+        let key = format!("{TOKENS}{name}");
+        if self.memory().entries().await?.get(&key)?.is_none() {
+            return Err(HostError::NoToken(name.to_owned()));
+        }
+        // The token ends first, in case the disk is full.
+        for (_, token) in table
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extract_if(|_, token| token.view.name == name)
+        {
+            token.is_revoked.send_replace(true);
+        }
+        self.write_memory(key, None, None, principal).await
+    }
+}

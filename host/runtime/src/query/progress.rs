@@ -1,0 +1,408 @@
+//! Turns the records of a flow, and the text of its models while it arrives, into the events of a stream.
+//!
+//! The records decide: the text of a message is a guess until the outcome of its call confirms it, and is withdrawn otherwise.
+//! Each event has a [`Cursor`], with which a new stream continues on any host.
+
+mod cursor;
+
+pub use cursor::Cursor;
+
+use super::arguments::ArgumentReader;
+use super::questions;
+use cursor::{MESSAGES_MAX, Sent};
+use manes_api::RunEvent;
+use manes_engine::bodies::{AnswerBody, CallBody, EndBody};
+use manes_engine::live_text::Draft;
+use manes_format::cbor::Item;
+use manes_format::ids::{ActivationId, Digest};
+use manes_format::next_step::{ActivationState, NextStep};
+use manes_format::record::{AnswerStatus, EndStatus, RecordKind};
+use manes_ledger::Entry;
+use manes_policy::classifier::{MODELS, TOOLS};
+use manes_policy::function::unversioned;
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, HashMap};
+
+/// The state of one stream.
+#[derive(Debug, Default)]
+pub struct FlowProgress {
+    /// The position after the last applied record.
+    next: u64,
+    /// What the client had before this stream. Until the records reach it, they only rebuild the state.
+    resumed: Option<Cursor>,
+    /// What the client had of a message that has only one record, because an earlier attempt made its call.
+    begun: BTreeMap<u64, Sent>,
+    unstreamed: Vec<String>,
+    /// The first activation. Its messages are the reply to the user.
+    first: Option<ActivationId>,
+    attempts: HashMap<ActivationId, Attempt>,
+    /// The messages that are not complete, by the position of their first record.
+    messages: BTreeMap<u64, Message>,
+    /// The text of the message with which the reply has ended.
+    reply: Option<String>,
+    tokens: [u64; 2],
+    has_asked: bool,
+    events: Vec<(Cursor, RunEvent)>,
+}
+
+#[derive(Debug, Default)]
+struct Attempt {
+    agent: String,
+    number: u64,
+    arguments: ArgumentReader,
+    /// The running calls of tools by their intents, each with its id and its arguments.
+    tools: HashMap<Digest, (u64, Json)>,
+    /// Its complete messages.
+    messages: Vec<u64>,
+}
+
+#[derive(Debug)]
+struct Message {
+    agent: String,
+    activation: ActivationId,
+    attempt: u64,
+    call: u64,
+    is_reply: bool,
+    sent: Sent,
+    /// The request of the call whose text is known to begin with `sent`.
+    request: Option<u32>,
+}
+
+impl FlowProgress {
+    /// A stream for a client that has the events up to `cursor`. It leaves out the texts and tools of the agents in `unstreamed`.
+    #[must_use]
+    pub fn new(cursor: Option<Cursor>, unstreamed: Vec<String>) -> Self {
+        Self {
+            resumed: cursor,
+            unstreamed,
+            ..Self::default()
+        }
+    }
+
+    /// The position after the last applied record.
+    #[must_use]
+    pub const fn next(&self) -> u64 {
+        self.next
+    }
+
+    /// The activations that have an open attempt.
+    pub fn activations(&self) -> impl Iterator<Item = ActivationId> {
+        self.attempts.keys().copied()
+    }
+
+    /// The text of the message with which the reply to the user has ended.
+    #[must_use]
+    pub fn reply(&self) -> Option<&str> {
+        self.reply.as_deref()
+    }
+
+    /// The tokens of requests to models, and of their answers.
+    #[must_use]
+    pub const fn tokens(&self) -> [u64; 2] {
+        self.tokens
+    }
+
+    /// True if the flow has asked people, now or earlier.
+    #[must_use]
+    pub const fn has_asked(&self) -> bool {
+        self.has_asked
+    }
+
+    /// Takes the new events.
+    pub fn take(&mut self) -> Vec<(Cursor, RunEvent)> {
+        std::mem::take(&mut self.events)
+    }
+
+    /// What a client has after all events so far.
+    #[must_use]
+    pub fn cursor(&self) -> Cursor {
+        let messages = self.messages.iter().take(MESSAGES_MAX);
+        Cursor {
+            next: self.next,
+            messages: messages.map(|(id, message)| (*id, message.sent)).collect(),
+        }
+    }
+
+    fn emit(&mut self, event: RunEvent) {
+        if self.resumed.is_none() {
+            self.events.push((self.cursor(), event));
+        }
+    }
+
+    /// Ends the rebuilding of the state, and takes over what the client has of the open messages.
+    fn resume(&mut self) {
+        let Some(cursor) = self.resumed.take() else {
+            return;
+        };
+        self.begun = cursor.messages;
+        let mut unknown = Vec::new();
+        for (id, message) in &mut self.messages {
+            match self.begun.remove(id) {
+                Some(sent) => message.sent = sent,
+                None => unknown.push(*id),
+            }
+        }
+        self.withdraw(unknown);
+    }
+
+    fn withdraw(&mut self, messages: Vec<u64>) {
+        if !messages.is_empty() {
+            self.emit(RunEvent::Withdraw { messages });
+        }
+    }
+
+    /// Applies the next record of the flow.
+    pub fn apply(&mut self, entry: &Entry) {
+        if self
+            .resumed
+            .as_ref()
+            .is_some_and(|cursor| entry.index >= cursor.next)
+        {
+            self.resume();
+        }
+        self.has_asked |=
+            ActivationState::after(&entry.envelope).is_some_and(ActivationState::waits_for_people);
+        // The other events of a record can be repeated, so only the last one moves the cursor past it.
+        let last = self.last_event(entry);
+        self.next = entry.index + 1;
+        if let Some(event) = last {
+            self.emit(event);
+        }
+    }
+
+    fn last_event(&mut self, entry: &Entry) -> Option<RunEvent> {
+        let record = &*entry.envelope;
+        let agent = || record.agent.clone().unwrap_or_default();
+        match record.kind() {
+            RecordKind::Event if self.next == 0 => Some(RunEvent::Start { flow: record.flow? }),
+            RecordKind::Start => {
+                self.first = self.first.or(record.activation);
+                let attempt = Attempt {
+                    agent: agent(),
+                    number: record.attempt?,
+                    ..Attempt::default()
+                };
+                self.attempts.insert(record.activation?, attempt);
+                None
+            }
+            RecordKind::Intent | RecordKind::Outcome if record.parent.is_none() => self.call(entry),
+            RecordKind::Question => {
+                let asked = questions::view(entry);
+                Some(RunEvent::Approval {
+                    question: asked.leaf,
+                    agent: agent(),
+                    about: asked.about,
+                    arguments: asked.arguments,
+                    until: asked.until,
+                })
+            }
+            RecordKind::Answer => {
+                let status = AnswerStatus::from_number(record.status?)?;
+                let is_decided = !matches!(
+                    status,
+                    AnswerStatus::Counted | AnswerStatus::Repeat | AnswerStatus::GiveUp
+                );
+                let by = AnswerBody::decode(entry.body.as_deref()).by;
+                is_decided.then_some(RunEvent::Answer {
+                    question: record.cause?,
+                    approved: status.approves(),
+                    by,
+                })
+            }
+            RecordKind::End => {
+                let activation = record.activation?;
+                let attempt = self.attempts.remove(&activation)?;
+                let open = self
+                    .messages
+                    .extract_if(.., |_, message| message.activation == activation);
+                let mut withdrawn: Vec<u64> = open
+                    .filter(|(_, message)| message.sent.bytes > 0)
+                    .map(|(id, _)| id)
+                    .collect();
+                if record.status != Some(EndStatus::Done.number()) {
+                    withdrawn.extend(attempt.messages);
+                    self.reply.take_if(|_| self.first == Some(activation));
+                }
+                self.withdraw(withdrawn);
+                let reason = EndBody::decode(entry.body.as_deref()).message;
+                (record.next_step == Some(NextStep::Retry.number())).then(|| RunEvent::Retry {
+                    agent: agent(),
+                    reason,
+                })
+            }
+            _ => None,
+        }
+    }
+
+    fn call(&mut self, entry: &Entry) -> Option<RunEvent> {
+        let record = &*entry.envelope;
+        let attempt = self.attempts.get_mut(&record.activation?)?;
+        let body = CallBody::decode(entry.body.as_deref()?).ok()?;
+        let args = attempt.arguments.read(entry, &body);
+        if let Some(usage) = body
+            .notes
+            .as_ref()
+            .and_then(|notes| notes.get("usage"))
+            .map(Item::to_json)
+        {
+            for (sum, name) in self.tokens.iter_mut().zip(["input", "output"]) {
+                *sum += usage.get(name).and_then(Json::as_u64).unwrap_or_default();
+            }
+        }
+        if self.unstreamed.contains(&attempt.agent) {
+            return None;
+        }
+        let outcome = || {
+            body.outcome
+                .as_ref()
+                .and_then(|bytes| Item::decode(bytes).ok())
+                .map(|item| item.to_json())
+        };
+        let (interface, function) = record.function.as_deref()?.split_once('#')?;
+        match (unversioned(interface), function) {
+            (MODELS, _) => self.model(entry, args.as_ref(), outcome().as_ref()),
+            (TOOLS, "call") => attempt.tool(entry, args, outcome().as_ref()),
+            _ => None,
+        }
+    }
+
+    fn model(
+        &mut self,
+        entry: &Entry,
+        args: Option<&Json>,
+        outcome: Option<&Json>,
+    ) -> Option<RunEvent> {
+        let record = &*entry.envelope;
+        let (activation, call) = (record.activation?, record.call?);
+        let attempt = self.attempts.get(&activation)?;
+        // A call that a crash has interrupted gets a second intent.
+        let known = self
+            .messages
+            .iter()
+            .find(|(_, message)| (message.activation, message.call) == (activation, call));
+        let id = known.map_or(entry.index, |(id, _)| *id);
+        let has_schema = args
+            .and_then(|args| args.pointer("/0/schema"))
+            .is_some_and(|schema| !schema.is_null());
+        let is_reply = self.first == Some(activation)
+            && self.reply.is_none()
+            && !has_schema
+            && !self.messages.values().any(|message| message.is_reply);
+        let sent = self.begun.remove(&id).unwrap_or_default();
+        self.messages.entry(id).or_insert_with(|| Message {
+            agent: attempt.agent.clone(),
+            activation,
+            attempt: attempt.number,
+            call,
+            is_reply,
+            sent,
+            request: None,
+        });
+        if record.kind() == RecordKind::Intent {
+            return None;
+        }
+        let answer = outcome.and_then(|outcome| outcome.get("ok"));
+        let text = answer
+            .and_then(|answer| answer.pointer("/turn/text").unwrap_or(answer).as_str())
+            .unwrap_or_default();
+        self.show(id, text, None);
+        let is_reply = self.messages.remove(&id)?.is_reply;
+        if text.is_empty() {
+            return None;
+        }
+        if is_reply && answer?.pointer("/turn/calls/0").is_none() {
+            self.reply = Some(text.to_owned());
+        }
+        self.attempts.get_mut(&activation)?.messages.push(id);
+        Some(RunEvent::Message { message: id })
+    }
+
+    /// Sends what the client lacks of a message's text. `request` names the request of a text that still grows.
+    fn show(&mut self, id: u64, text: &str, request: Option<u32>) {
+        let Some(message) = self.messages.get_mut(&id) else {
+            return;
+        };
+        let is_checked = request.is_some() && message.request == request;
+        message.request = request;
+        if !is_checked && !message.sent.is_beginning_of(text) {
+            message.sent = Sent::default();
+            self.withdraw(vec![id]);
+        }
+        let Some(message) = self.messages.get_mut(&id) else {
+            return;
+        };
+        if let Some(text) = text
+            .get(message.sent.bytes..)
+            .filter(|text| !text.is_empty())
+        {
+            message.sent = message.sent.and(text);
+            let event = RunEvent::Text {
+                message: id,
+                agent: message.agent.clone(),
+                reply: message.is_reply,
+                text: text.to_owned(),
+            };
+            self.emit(event);
+        }
+    }
+
+    /// Applies the texts of the calls that are running. All durable records have to be applied before.
+    pub fn apply_drafts(&mut self, drafts: &[Draft]) {
+        self.resume();
+        for Draft {
+            source,
+            request,
+            text,
+            ..
+        } in drafts
+        {
+            let is_of_call = |message: &Message| {
+                (message.activation, message.attempt, message.call)
+                    == (source.activation, source.attempt, source.call)
+            };
+            if let Some((id, _)) = self
+                .messages
+                .iter()
+                .find(|(_, message)| is_of_call(message))
+            {
+                self.show(*id, text, Some(*request));
+            }
+        }
+    }
+}
+
+impl Attempt {
+    fn tool(
+        &mut self,
+        entry: &Entry,
+        args: Option<Json>,
+        outcome: Option<&Json>,
+    ) -> Option<RunEvent> {
+        let announced = entry
+            .envelope
+            .cause
+            .and_then(|intent| self.tools.remove(&intent));
+        let (call, args) = announced.or_else(|| Some((entry.index, args?)))?;
+        let text = |value: Option<&Json>| value.and_then(Json::as_str).map(str::to_owned);
+        let (name, arguments) = (text(args.get(0))?, text(args.get(1))?);
+        let (status, result) = if entry.envelope.kind() == RecordKind::Intent {
+            self.tools.insert(entry.leaf, (call, args));
+            ("running", None)
+        } else if let Some(output) = outcome.and_then(|outcome| outcome.get("ok")) {
+            ("done", text(output.get("text")))
+        } else {
+            (
+                "failed",
+                text(outcome.and_then(|outcome| outcome.get("err")?.as_object()?.values().next())),
+            )
+        };
+        Some(RunEvent::Tool {
+            call,
+            agent: self.agent.clone(),
+            name,
+            arguments,
+            status: status.to_owned(),
+            result,
+        })
+    }
+}

@@ -1,0 +1,54 @@
+// The base of the pages that show one answer of the host, and read it again when the ledger or the address changes.
+import { LitElement, html } from './vendor/lit.js';
+
+const RELOAD_MS = 1000;
+/** A slow answer is read again only after this multiple of its time. */
+const RELOAD_FACTOR = 10;
+
+/** @template T */
+export class Page extends LitElement {
+  static properties = { records: { type: Number }, address: {} };
+
+  /** @type {T | undefined} */
+  data;
+  error = '';
+  /** Counts the reads, so that only the last one is shown. */
+  reads = 0;
+  took = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  timer;
+
+  createRenderRoot() { return this; }
+
+  disconnectedCallback() {
+    super.disconnectedCallback();
+    clearTimeout(this.timer);
+  }
+
+  /** @param {Map<string, unknown>} changed */
+  willUpdate(changed) {
+    if (changed.has('address')) void this.load();
+    else if (changed.has('records')) this.loadSoon();
+  }
+
+  loadSoon() {
+    this.timer ??= setTimeout(() => this.load(), Math.max(RELOAD_MS, RELOAD_FACTOR * this.took));
+  }
+
+  async load() {
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    const [own, began] = [++this.reads, performance.now()];
+    const result = await this.read().then((data) => ({ data, error: '' }), (error) => ({ error: error.message }));
+    if (own !== this.reads) return;
+    Object.assign(this, result, { took: performance.now() - began });
+    this.requestUpdate();
+  }
+
+  /** @returns {Promise<T>} */
+  read() { throw new Error('each page reads its own data'); }
+
+  problem() {
+    return this.error ? html`<p class="bad" role="alert">${this.error}</p>` : '';
+  }
+}

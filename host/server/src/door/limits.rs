@@ -1,0 +1,165 @@
+//! The limits of each client: its rate, its open requests, and the size and form of its bodies.
+//!
+//! Open requests and the memory for bodies are quotas: a client may take more only while it holds no more than is left for others.
+
+use crate::error::RouteError;
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::{Body as _, Incoming};
+use manes_api::{ErrorCode, TokenView};
+use manes_engine::quota::{Quota, QuotaShare};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// Time limit for a body to arrive.
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The memory for the bodies of all tokens, and for those of all strangers.
+const BODIES_BYTES_MAX: [u64; 2] = [512 << 20, 128 << 20];
+/// A body takes memory in steps of this size. The first step is free.
+const STEP_BYTES: usize = 16 << 10;
+/// The queries of one token that read the ledger at the same time. Further ones wait.
+const QUERIES_MAX: usize = 2;
+const DEPTH_MAX: usize = 64;
+/// A parsed value takes many times the size of its text.
+const VALUES_MAX: usize = 100_000;
+
+#[derive(Debug)]
+pub(super) struct Limits {
+    requests: Quota,
+    pub(super) bodies_of_tokens: Quota,
+    pub(super) bodies_of_strangers: Quota,
+    clients: Mutex<HashMap<String, Client>>,
+}
+
+#[derive(Debug)]
+struct Client {
+    /// The time at which the client has its whole rate again.
+    rested: Instant,
+    queries: Arc<Semaphore>,
+}
+
+/// A request of a token that may go on.
+pub(super) struct Admitted {
+    pub(super) open: QuotaShare,
+    pub(super) queries: Arc<Semaphore>,
+}
+
+impl Limits {
+    pub(super) fn new(requests: u64) -> Self {
+        let [bodies_of_tokens, bodies_of_strangers] =
+            BODIES_BYTES_MAX.map(|bytes| Quota::new("bytes of bodies", bytes));
+        Self {
+            requests: Quota::new("open requests", requests),
+            bodies_of_tokens,
+            bodies_of_strangers,
+            clients: Mutex::default(),
+        }
+    }
+
+    /// Counts a request. An error has the time after which the next one can pass.
+    pub(super) fn admit(&self, token: &TokenView) -> Result<Admitted, (RouteError, Duration)> {
+        let TokenView { name, rate, .. } = token;
+        let busy = |message, wait| (RouteError::new(ErrorCode::Busy, message), wait);
+        let now = Instant::now();
+        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let client = clients.entry(name.clone()).or_insert_with(|| Client {
+            rested: now,
+            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+        });
+        let rested = client.rested.max(now) + MINUTE / (*rate).max(1);
+        if rested > now + MINUTE {
+            return Err(busy(
+                format!("token/{name} may send {rate} requests per minute"),
+                rested - (now + MINUTE),
+            ));
+        }
+        client.rested = rested;
+        let open = self.requests.take(name, 1).map_err(|_| {
+            busy(format!("token/{name} has too many open requests; `manes up --connections` raises the limit"), Duration::ZERO)
+        })?;
+        Ok(Admitted {
+            open,
+            queries: client.queries.clone(),
+        })
+    }
+}
+
+/// Reads a body of at most `most` bytes. `holder` has its memory until the shares are dropped.
+pub(super) async fn read_body(
+    body: &mut Incoming,
+    most: usize,
+    memory: &Quota,
+    holder: &str,
+) -> Result<(Bytes, Vec<QuotaShare>), RouteError> {
+    let too_large = || {
+        RouteError::new(
+            ErrorCode::TooLarge,
+            format!("the request is larger than {most} bytes"),
+        )
+    };
+    if body.size_hint().lower() > most as u64 {
+        return Err(too_large());
+    }
+    let read = async {
+        let (mut bytes, mut shares) = (Vec::new(), Vec::new());
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|error| {
+                RouteError::new(ErrorCode::Malformed, format!("malformed request: {error}"))
+            })?;
+            bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
+            if bytes.len() > most {
+                return Err(too_large());
+            }
+            while shares.len() < bytes.len() / STEP_BYTES {
+                let busy = |_| {
+                    RouteError::new(
+                        ErrorCode::Busy,
+                        "this client has too many large requests open",
+                    )
+                };
+                shares.push(memory.take(holder, STEP_BYTES as u64).map_err(busy)?);
+            }
+        }
+        Ok((bytes.into(), shares))
+    };
+    let too_slow = |_| {
+        RouteError::new(
+            ErrorCode::TooSlow,
+            format!("the body did not arrive within {BODY_TIMEOUT:?}"),
+        )
+    };
+    timeout(BODY_TIMEOUT, read).await.map_err(too_slow)?
+}
+
+/// Checks the nesting and the number of the values in a JSON text, before a parser builds them. Other faults are left to the parser.
+///
+/// # Errors
+/// The limit that the text exceeds.
+pub fn check_shape(json: &[u8]) -> Result<(), String> {
+    let (mut depth, mut values, mut is_text) = (0_usize, 0, false);
+    let mut bytes = json.iter();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' if is_text => drop(bytes.next()),
+            b'"' => is_text = !is_text,
+            _ if is_text => {}
+            b'[' | b'{' => (depth, values) = (depth + 1, values + 1),
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            b',' => values += 1,
+            _ => {}
+        }
+        if depth > DEPTH_MAX {
+            return Err(format!(
+                "the JSON is nested more than {DEPTH_MAX} levels deep"
+            ));
+        }
+        if values > VALUES_MAX {
+            return Err(format!("the JSON has more than {VALUES_MAX} values"));
+        }
+    }
+    Ok(())
+}

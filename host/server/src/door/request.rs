@@ -1,0 +1,240 @@
+//! One request at the front door. Its token is checked before its body is read, and its answer ends with the token.
+
+use super::limits::{Admitted, Limits, check_shape, read_body};
+use super::places::Place;
+use crate::connection::{REQUEST_BYTES_MAX, call, failed};
+use crate::dashboard::{self, SignIn};
+use crate::error::RouteError;
+use crate::principal::Principal;
+use crate::runs::openai;
+use crate::{openapi, webhooks};
+use axum::Router;
+use axum::body::Body;
+use axum::response::{IntoResponse as _, Response};
+use futures_util::StreamExt as _;
+use http::header::{self, HeaderMap, HeaderValue};
+use http::request::Parts;
+use http::{Method, Request, StatusCode};
+use http_body_util::BodyExt as _;
+use hyper::body::{Body as _, Incoming};
+use manes_api::ErrorCode;
+use manes_engine::limits::EVENT_BYTES_MAX;
+use manes_engine::time::rfc3339;
+use manes_runtime::host::{Host, Token};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+/// The time for which the work of a request goes on after its client has left. Only waiting takes longer.
+const GRACE: Duration = Duration::from_secs(5);
+/// The time for which the rest of a refused body is discarded, so that its client gets to read the refusal.
+const DISCARDING: Duration = Duration::from_secs(2);
+
+/// What all requests share.
+pub(super) struct Entrance {
+    pub(super) host: Arc<Host>,
+    pub(super) api: Router,
+    pub(super) limits: Limits,
+}
+
+impl Entrance {
+    /// The work begins at once, because hyper drops the result when the client disconnects, also before its first poll.
+    pub(super) fn answer(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        place: Arc<Place>,
+        peer: IpAddr,
+    ) -> impl Future<Output = Response> + use<> {
+        let has_left = CancellationToken::new();
+        let waits = has_left.clone().drop_guard();
+        let work = tokio::spawn(async move {
+            tokio::select! {
+                response = self.respond(request, place, peer) => response,
+                () = async { has_left.cancelled().await; sleep(GRACE).await } => Response::default(),
+            }
+        });
+        async move {
+            let _waits = waits;
+            work.await.unwrap_or_else(|panic| failed(&panic))
+        }
+    }
+
+    async fn respond(
+        &self,
+        request: Request<Incoming>,
+        place: Arc<Place>,
+        peer: IpAddr,
+    ) -> Response {
+        let (head, mut body) = request.into_parts();
+        let path = head.uri.path();
+        if !path.starts_with("/v1/") {
+            return dashboard::page(path, SignIn::Token);
+        }
+        if head.method == Method::OPTIONS {
+            return preflight(&head.headers);
+        }
+        let is_openai = path == openai::COMPLETIONS || path == openai::MODELS;
+        let has_sent_body = !head.headers.contains_key(header::EXPECT);
+        let answered = match path == openapi::PATH || path.starts_with(webhooks::PATH) {
+            true => self.of_stranger(head, &mut body, peer).await,
+            false => self.of_token(head, &mut body, place).await,
+        };
+        if has_sent_body && !body.is_end_stream() {
+            tokio::spawn(timeout(DISCARDING, async move {
+                while let Some(Ok(_)) = body.frame().await {}
+            }));
+        }
+        let response = answered.unwrap_or_else(RouteError::into_response);
+        with_headers(if is_openai {
+            openai::with_error_body(response)
+        } else {
+            response
+        })
+    }
+
+    async fn of_stranger(
+        &self,
+        mut head: Parts,
+        body: &mut Incoming,
+        peer: IpAddr,
+    ) -> Result<Response, RouteError> {
+        let (body, _memory) = read_body(
+            body,
+            EVENT_BYTES_MAX,
+            &self.limits.bodies_of_strangers,
+            &peer.to_string(),
+        )
+        .await?;
+        head.extensions.insert(Principal::stranger());
+        Ok(call(&self.api, Request::from_parts(head, body)).await)
+    }
+
+    async fn of_token(
+        &self,
+        mut head: Parts,
+        body: &mut Incoming,
+        place: Arc<Place>,
+    ) -> Result<Response, RouteError> {
+        let token = self.token(&head.headers).await?;
+        let Admitted { open, queries } = match self.limits.admit(&token.view) {
+            Ok(admitted) => admitted,
+            Err((error, wait)) => {
+                return Ok(([(header::RETRY_AFTER, wait.as_secs() + 1)], error).into_response());
+            }
+        };
+        let place = place.keep();
+        head.extensions.insert(Principal::of_token(token.clone()));
+        let answer = async {
+            let (body, memory) = read_body(
+                body,
+                REQUEST_BYTES_MAX,
+                &self.limits.bodies_of_tokens,
+                &token.view.name,
+            )
+            .await?;
+            check_shape(&body).map_err(|why| RouteError::new(ErrorCode::TooLarge, why))?;
+            let _turn = match head.method {
+                Method::GET | Method::HEAD => queries.acquire().await.ok(),
+                _ => None,
+            };
+            Ok::<_, RouteError>((
+                call(&self.api, Request::from_parts(head, body)).await,
+                memory,
+            ))
+        };
+        let mut ended = Box::pin(ended(token.clone(), self.host.now_ns()));
+        let (response, memory) = tokio::select! {
+            answer = answer => answer?,
+            () = &mut ended => return Err(unauthenticated("the token was revoked or has expired")),
+        };
+        let (mut head, body) = response.into_parts();
+        if let Some(bytes) = body
+            .size_hint()
+            .exact()
+            .filter(|_| head.status != StatusCode::NO_CONTENT)
+        {
+            head.headers
+                .entry(header::CONTENT_LENGTH)
+                .or_insert(bytes.into());
+        }
+        let held = (open, place, memory);
+        let parts = body.into_data_stream().take_until(ended).inspect(move |_| {
+            let _until_the_last_part = &held;
+        });
+        Ok(Response::from_parts(head, Body::from_stream(parts)))
+    }
+
+    async fn token(&self, headers: &HeaderMap) -> Result<Arc<Token>, RouteError> {
+        let value = headers
+            .get(header::AUTHORIZATION)
+            .and_then(|value| value.to_str().ok()?.split_once(' '));
+        let Some((_, secret)) = value.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
+        else {
+            return Err(unauthenticated(
+                "send the header `Authorization: Bearer TOKEN`; `manes token create` prints a token",
+            ));
+        };
+        let token = self
+            .host
+            .token(secret.trim())
+            .await?
+            .ok_or_else(|| unauthenticated("the token is unknown, or was revoked"))?;
+        match token.view.expires_ns {
+            end if end <= self.host.now_ns() => Err(unauthenticated(format!(
+                "the token has expired at {}",
+                rfc3339(end)
+            ))),
+            _ => Ok(token),
+        }
+    }
+}
+
+fn unauthenticated(message: impl Into<String>) -> RouteError {
+    RouteError::new(ErrorCode::Unauthenticated, message)
+}
+
+/// Resolves when the token is revoked or expires.
+async fn ended(token: Arc<Token>, now_ns: u64) {
+    let left = Duration::from_nanos(token.view.expires_ns.saturating_sub(now_ns));
+    let _expired = timeout(left, token.revoked()).await;
+}
+
+/// Pages on any origin may use the API. That gives them nothing without a token, because there are no cookies.
+fn preflight(request: &HeaderMap) -> Response {
+    let allowed = [
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+        (
+            header::ACCESS_CONTROL_ALLOW_METHODS,
+            "GET, POST, PUT, DELETE",
+        ),
+        (header::ACCESS_CONTROL_MAX_AGE, "7200"),
+    ];
+    let wanted = request.get(header::ACCESS_CONTROL_REQUEST_HEADERS);
+    let wanted = wanted.map(|names| [(header::ACCESS_CONTROL_ALLOW_HEADERS, names.clone())]);
+    (StatusCode::NO_CONTENT, allowed, wanted, ()).into_response()
+}
+
+fn with_headers(mut response: Response) -> Response {
+    let of_status = match response.status() {
+        StatusCode::UNAUTHORIZED => Some((header::WWW_AUTHENTICATE, "Bearer")),
+        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
+            Some((header::RETRY_AFTER, "1"))
+        }
+        _ => None,
+    };
+    let always = [
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+        (header::ACCESS_CONTROL_EXPOSE_HEADERS, "*"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    for (name, value) in always.into_iter().chain(of_status) {
+        response
+            .headers_mut()
+            .entry(name)
+            .or_insert(HeaderValue::from_static(value));
+    }
+    response
+}

@@ -1,0 +1,288 @@
+//! `[notify.GROUP]`: tells a group about its questions, at least once and in order.
+//!
+//! An entry of the memory has the position of the last delivered question. So the next host, also on another machine, delivers
+//! the rest, and repeats one at most.
+
+use crate::error::text;
+use crate::signature;
+use crate::watches::{Subject, Watches};
+use manes_api::{DeadLetter, QuestionView};
+use manes_format::record::RecordKind;
+use manes_ledger::{Ledger, LedgerError, RecordQuery};
+use manes_memory::NOTIFIED;
+use manes_runtime::host::{Host, HostError};
+use manes_runtime::manifest::{Manifest, SignatureScheme};
+use manes_runtime::query;
+use reqwest::Url;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::sleep;
+
+/// Longest time until a new manifest is noticed.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// The pause after the first failure. Each further pause is twice as long.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+/// Slack refuses a block with more than 3,000 characters.
+const BLOCK_CHARS_MAX: usize = 1400;
+/// The size up to which a notification has the arguments, so that no receiver refuses it for ever.
+const ARGUMENTS_BYTES_MAX: usize = 8 << 10;
+
+/// Where a group is notified.
+#[derive(Clone)]
+struct Receiver {
+    group: String,
+    url: Url,
+    key: Option<Vec<u8>>,
+}
+
+/// Reads the addresses and keys of a manifest. This can run programs.
+fn receivers(manifest: &Manifest) -> impl Iterator<Item = Result<Receiver, String>> {
+    manifest.notify.iter().map(|(group, section)| {
+        let read = || {
+            let url = Url::parse(manifest.variable(&section.url, &mut Vec::new())?.reveal()).ok();
+            let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
+            let secret = section
+                .key
+                .as_ref()
+                .map(|key| manifest.secret(key))
+                .transpose()?;
+            Ok(Receiver {
+                group: group.clone(),
+                url: url.ok_or("`url` is not an address such as https://example.com/hook")?,
+                key: secret
+                    .map(|secret| signature::key(SignatureScheme::Standard, secret.reveal()))
+                    .transpose()?,
+            })
+        };
+        read().map_err(|why: String| format!("[notify.{group}]: {why}"))
+    })
+}
+
+/// Checks that the notifications of a manifest can be sent.
+///
+/// # Errors
+/// An address or a key cannot be read.
+pub fn check(manifest: &Manifest) -> Result<(), String> {
+    receivers(manifest).try_for_each(|receiver| receiver.map(drop))
+}
+
+/// Notifies the groups of the active manifest, for as long as this future runs. `address` is where people reach the host.
+pub async fn run(host: Arc<Host>, address: Option<String>) {
+    let watches = Watches::new(host.ledger().clone());
+    loop {
+        let manifest = host.manifest();
+        let read = manifest.clone();
+        let mut tasks = JoinSet::new();
+        for receiver in spawn_blocking(move || receivers(&read).collect::<Vec<_>>())
+            .await
+            .unwrap_or_default()
+        {
+            match receiver {
+                Ok(receiver) => drop(
+                    tasks.spawn(
+                        Notifier {
+                            host: host.clone(),
+                            address: address.clone(),
+                            receiver,
+                        }
+                        .run(watches.clone()),
+                    ),
+                ),
+                Err(why) => tracing::error!("{why}; correct it, and run `manes apply`"),
+            }
+        }
+        while Arc::ptr_eq(&manifest, &host.manifest()) {
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+struct Notifier {
+    host: Arc<Host>,
+    address: Option<String>,
+    receiver: Receiver,
+}
+
+impl Notifier {
+    async fn run(self, watches: Watches) {
+        let watch = watches.watch(Subject::Questions);
+        let (mut done, mut pause) = (0, FIRST_PAUSE);
+        loop {
+            match self.deliver_next(&mut done).await {
+                Ok(true) => pause = FIRST_PAUSE,
+                Ok(false) => watch.woken().await,
+                Err((why, wait)) => {
+                    let wait = wait.unwrap_or(pause).clamp(FIRST_PAUSE, PAUSE_MAX);
+                    tracing::warn!(
+                        "cannot notify {}: {why}; the host tries again in {wait:.0?}",
+                        self.receiver.group
+                    );
+                    sleep(wait).await;
+                    pause = (pause * 2).min(PAUSE_MAX);
+                }
+            }
+        }
+    }
+
+    /// Delivers the first open question after the record `done`. Returns false if there is none. An error has the pause that the
+    /// receiver has asked for.
+    async fn deliver_next(&self, done: &mut u64) -> Result<bool, (String, Option<Duration>)> {
+        let failed = |error: HostError| (text(&error), None);
+        let key = format!("{NOTIFIED}{}", self.receiver.group);
+        let Some(letter) = self.next(&key, done).await.map_err(failed)? else {
+            return Ok(false);
+        };
+        self.send(&letter).await?;
+        *done = letter.record;
+        self.host
+            .write_memory(key, Some(done.to_string()), None, "host")
+            .await
+            .map_err(failed)?;
+        Ok(true)
+    }
+
+    async fn next(&self, key: &str, done: &mut u64) -> Result<Option<DeadLetter>, HostError> {
+        let stored = self.host.memory().entries().await?.get(key)?;
+        let after = stored
+            .and_then(|entry| entry.value.parse().ok())
+            .unwrap_or(0)
+            .max(*done);
+        let (ledger, group) = (self.host.ledger().clone(), self.receiver.group.clone());
+        let found = spawn_blocking(move || first_open(&ledger, &group, after)).await;
+        let letter;
+        (*done, letter) = found.map_err(|_| HostError::Stopped)??;
+        Ok(letter)
+    }
+
+    async fn send(&self, letter: &DeadLetter) -> Result<(), (String, Option<Duration>)> {
+        // The address can be a credential.
+        let failed = |error: reqwest::Error| (text(&error.without_url()), None);
+        let client = manes_tls::http_client()
+            .no_proxy()
+            .redirect(reqwest::redirect::Policy::none())
+            .timeout(REQUEST_TIMEOUT);
+        let body = letter
+            .question
+            .as_ref()
+            .map(|question| self.body(letter, question))
+            .unwrap_or_default()
+            .to_string();
+        let (id, timestamp) = (
+            format!("{}-{}", self.receiver.group, letter.id),
+            (self.host.now_ns() / 1_000_000_000).to_string(),
+        );
+        let mut request = client
+            .build()
+            .map_err(failed)?
+            .post(self.receiver.url.clone());
+        if let Some(key) = &self.receiver.key {
+            request = request.header(
+                "webhook-signature",
+                signature::sign(key, &id, &timestamp, body.as_bytes()),
+            );
+        }
+        let request = request
+            .header("webhook-id", id)
+            .header("webhook-timestamp", timestamp);
+        let response = request
+            .header("content-type", "application/json")
+            .body(body)
+            .send()
+            .await
+            .map_err(failed)?;
+        match response.status() {
+            status if status.is_success() => Ok(()),
+            status => Err((
+                format!("status {status}"),
+                manes_tls::retry_after(response.headers()),
+            )),
+        }
+    }
+
+    /// `type`, `timestamp` and `data` are those of Standard Webhooks, and `text` and `blocks` those of Slack. Text of users and
+    /// agents stands only where Slack finds neither links nor mentions.
+    fn body(&self, letter: &DeadLetter, question: &QuestionView) -> Value {
+        let (agent, group) = (&letter.agent, &self.receiver.group);
+        let link = self
+            .address
+            .as_ref()
+            .map(|address| format!("{address}/approvals/{}", letter.id));
+        let how = link.as_ref().map_or_else(
+            || format!("`manes answer {}`", letter.id.short()),
+            |link| format!("<{link}>"),
+        );
+        let title = format!("{agent} needs an approval of {group}: {how}");
+        let arguments = question.arguments.to_string();
+        let user = letter
+            .user
+            .as_ref()
+            .map(|user| format!("For {user}: "))
+            .unwrap_or_default();
+        let call: String = format!("{user}{} {arguments}", question.about)
+            .chars()
+            .take(BLOCK_CHARS_MAX)
+            .collect();
+        json!({
+            "type": "approval.requested",
+            "timestamp": letter.time,
+            "data": {
+                "question": letter.id, "activation": letter.activation, "flow": letter.flow, "group": group, "agent": agent,
+                "user": letter.user, "about": question.about.chars().take(BLOCK_CHARS_MAX).collect::<String>(),
+                "arguments": (arguments.len() <= ARGUMENTS_BYTES_MAX).then_some(&question.arguments),
+                "until": question.until, "link": link,
+            },
+            "text": title,
+            "blocks": [
+                { "type": "section", "text": { "type": "mrkdwn", "text": title } },
+                { "type": "section", "text": { "type": "plain_text", "text": slack_text(&call), "emoji": false } },
+            ],
+        })
+    }
+}
+
+/// Escapes the three characters that Slack reads as markup, within the size of a block.
+fn slack_text(text: &str) -> String {
+    let escaped = text
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;");
+    escaped.chars().take(2 * BLOCK_CHARS_MAX).collect()
+}
+
+/// The first open question of a group after the record `after`, and the position up to which there is none.
+fn first_open(
+    ledger: &Arc<dyn Ledger>,
+    group: &str,
+    mut after: u64,
+) -> Result<(u64, Option<DeadLetter>), LedgerError> {
+    let mut positions = ledger.positions(&RecordQuery::DeadLetters)?;
+    positions.retain(|position| *position > after);
+    for position in positions {
+        let record = ledger
+            .read_durable(position, 1)?
+            .pop()
+            .filter(|entry| entry.envelope.kind() == RecordKind::Question);
+        if let Some(flow) = record.and_then(|question| question.envelope.flow) {
+            let is_wanted = |letter: &DeadLetter| {
+                letter.record == position
+                    && letter
+                        .question
+                        .as_ref()
+                        .is_some_and(|question| question.people.get(group).is_some())
+            };
+            if let Some(letter) = query::dead_letters_of(ledger, flow)?
+                .1
+                .into_iter()
+                .find(is_wanted)
+            {
+                return Ok((after, Some(letter)));
+            }
+        }
+        after = position;
+    }
+    Ok((after, None))
+}

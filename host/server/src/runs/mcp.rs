@@ -1,0 +1,125 @@
+//! MCP over Streamable HTTP. A call of a tool is a run.
+
+use super::chat::malformed;
+use super::follow::Run;
+use super::{event, topics};
+use crate::error::RouteError;
+use crate::events;
+use crate::principal::Principal;
+use crate::state::HostState;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse as _, Response};
+use http::HeaderMap;
+use http::header::CONTENT_TYPE;
+use http_body_util::BodyExt as _;
+use manes_api::{RunEnd, RunRequest, SubmitRequest};
+use manes_engine::provider::BoxFuture;
+use manes_mcp::{ServedTool, ToolServer};
+use manes_runtime::manifest::ExposeSection;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::timeout;
+
+pub(crate) async fn serve(
+    State(state): State<HostState>,
+    client: Principal,
+    request: Request,
+) -> Result<Response, RouteError> {
+    let mut sections = state.host.manifest().expose.clone();
+    if sections.is_empty() {
+        let topics = topics(&state.host, &client).await?.into_iter();
+        sections.extend(topics.map(|topic| (topic.to_string(), ExposeSection::of_topic(topic))));
+    }
+    sections.retain(|_, section| client.may(|scopes| scopes.has_topic(&section.topic)));
+    let tools = RunTools {
+        state,
+        client,
+        headers: request.headers().clone(),
+        sections,
+    };
+    let response = manes_mcp::serve_http(tools, request).await;
+    let status = response.status();
+    if status.is_success() || response.headers().contains_key(CONTENT_TYPE) {
+        return Ok(response.map(Body::new));
+    }
+    // The library refuses wrong headers with a bare text.
+    let Ok(why) = response.into_body().collect().await;
+    let why = malformed(&String::from_utf8_lossy(&why.to_bytes()));
+    Ok((status, why).into_response())
+}
+
+/// The tools of one client.
+#[derive(Clone)]
+struct RunTools {
+    state: HostState,
+    client: Principal,
+    headers: HeaderMap,
+    sections: BTreeMap<String, ExposeSection>,
+}
+
+impl RunTools {
+    async fn run(
+        &self,
+        section: &ExposeSection,
+        data: String,
+        cancelled: BoxFuture<'_, ()>,
+    ) -> Result<Result<String, String>, RouteError> {
+        let request = RunRequest {
+            topic: section.topic.to_string(),
+            data: Value::Null,
+            user: None,
+            thread: None,
+            to: None,
+        };
+        let event = SubmitRequest {
+            data,
+            ..event(request, &self.headers)?
+        };
+        let submitted = events::record(&self.state.host, &self.client, event, None).await?;
+        let run = Run::new(self.state.clone(), submitted, None);
+        let flow = run.flow();
+        let ended = tokio::select! {
+            ended = timeout(Duration::from_secs(section.timeout_s), run.finish()) => ended,
+            // The connection has ended, which need not be the wish of the client. So the flow goes on.
+            () = cancelled => return Ok(Err(String::new())),
+        };
+        Ok(match ended.ok().transpose()? {
+            Some(Some(RunEnd {
+                error: Some(why), ..
+            })) => Err(why),
+            Some(Some(end)) => Ok(end.text),
+            Some(None) => Err(format!(
+                "the flow {flow} waits for a person, and continues after the answer; do not repeat this call"
+            )),
+            None => Err(format!(
+                "the flow {flow} is not finished yet, and goes on; do not repeat this call"
+            )),
+        })
+    }
+}
+
+impl ToolServer for RunTools {
+    fn tools(&self) -> Vec<ServedTool> {
+        self.sections
+            .iter()
+            .map(|(name, section)| ServedTool::of(name, section))
+            .collect()
+    }
+
+    fn call<'a>(
+        &'a self,
+        tool: &'a str,
+        arguments: Value,
+        cancelled: BoxFuture<'a, ()>,
+    ) -> BoxFuture<'a, Result<String, String>> {
+        Box::pin(async move {
+            let section = self.sections.get(tool).ok_or("the tool does not exist")?;
+            let result = self
+                .run(section, section.data(&arguments)?, cancelled)
+                .await;
+            result.unwrap_or_else(|RouteError(error)| Err(error.message))
+        })
+    }
+}

@@ -1,0 +1,300 @@
+//! OpenAI's chat completions and list of models. A model is a topic.
+
+use super::chat::{Chat, Replies, malformed};
+use super::follow::{Part, Run};
+use super::{Protocol, event, stream, topics};
+use crate::error::RouteError;
+use crate::events;
+use crate::json::Json;
+use crate::principal::Principal;
+use crate::state::HostState;
+use axum::extract::State;
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderMap, HeaderValue, StatusCode};
+use manes_api::{ApiError, ErrorCode, ModelList, ModelView, RunEnd, RunEvent, RunRequest};
+use manes_format::ids::FlowId;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+use std::time::Duration;
+use tokio::time::timeout;
+
+pub(crate) const COMPLETIONS: &str = "/v1/chat/completions";
+pub(crate) const MODELS: &str = "/v1/models";
+/// OpenAI's clients give up after ten minutes, and send their request again. That would start a second flow.
+const WAIT_MAX: Duration = Duration::from_secs(9 * 60);
+/// This protocol cannot take text back.
+const WITHDRAWN: &str = "[The text above is withdrawn.]";
+const WAITING: &str = "[This request waits for a person.]";
+const UNFINISHED: &str = "[This request is not finished yet.]";
+
+/// A request of OpenAI's chat completions. Other keys, such as `temperature`, are ignored, because the manifest sets them.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct ChatRequest {
+    /// The topic.
+    model: String,
+    /// The conversation. Its last message is a text of the user, and becomes the data of the event.
+    messages: Vec<Value>,
+    /// The user for whom the flow runs.
+    user: Option<String>,
+    /// Newer clients name the user with this key.
+    safety_identifier: Option<String>,
+    /// Its key `thread` names the thread.
+    metadata: Option<Map<String, Value>>,
+    /// True for server-sent events.
+    stream: Option<bool>,
+    /// With `include_usage`, the last chunk has the tokens of all models in the flow.
+    stream_options: Option<Map<String, Value>>,
+    /// Only 1 is possible.
+    n: Option<u64>,
+    /// Only an empty list is possible, because an agent has the tools of its manifest.
+    tools: Option<Vec<Value>>,
+    /// Only the type `text` is possible.
+    response_format: Option<Map<String, Value>>,
+}
+
+impl ChatRequest {
+    /// Refuses what would change the form of the answer.
+    fn check(&self) -> Result<(), &'static str> {
+        if self.n.is_some_and(|n| n != 1) {
+            Err("a flow has one answer, so `n` must be 1")
+        } else if self.tools.as_ref().is_some_and(|tools| !tools.is_empty()) {
+            Err(
+                "an agent has the tools of its manifest, and cannot call those of a client; remove `tools`",
+            )
+        } else if self
+            .response_format
+            .as_ref()
+            .is_some_and(|format| format.get("type") != Some(&json!("text")))
+        {
+            Err("the agent decides about the form of its answer; remove `response_format`")
+        } else {
+            Ok(())
+        }
+    }
+
+    fn thread(&self) -> Result<Option<String>, &'static str> {
+        let thread = self
+            .metadata
+            .as_ref()
+            .and_then(|metadata| metadata.get("thread"));
+        thread
+            .map(|name| {
+                name.as_str()
+                    .map(str::to_owned)
+                    .ok_or("`metadata.thread` needs a text")
+            })
+            .transpose()
+    }
+}
+
+pub(crate) async fn models(
+    State(state): State<HostState>,
+    client: Principal,
+) -> Result<Json<ModelList>, RouteError> {
+    let model = |id: String| ModelView {
+        id,
+        object: "model".to_owned(),
+        created: 0,
+        owned_by: "manes".to_owned(),
+    };
+    let data = topics(&state.host, &client)
+        .await?
+        .iter()
+        .map(|topic| model(topic.to_string()))
+        .collect();
+    Ok(Json(ModelList {
+        object: "list".to_owned(),
+        data,
+    }))
+}
+
+pub(crate) async fn complete(
+    State(state): State<HostState>,
+    client: Principal,
+    headers: HeaderMap,
+    Json(request): Json<ChatRequest>,
+) -> Result<Response, RouteError> {
+    request.check().map_err(malformed)?;
+    let thread = request.thread().map_err(malformed)?;
+    let Chat { text, history } = Chat::read(&request.messages).map_err(malformed)?;
+    drop(request.messages);
+    let user = request.user.or(request.safety_identifier);
+    let event = event(
+        RunRequest {
+            topic: request.model.clone(),
+            data: text.into(),
+            user,
+            thread,
+            to: None,
+        },
+        &headers,
+    )?;
+    // The host has the earlier turns of a thread itself.
+    let history = history.filter(|_| event.thread.is_none());
+    let submitted = events::record(&state.host, &client, event, history).await?;
+    let completion = Completion {
+        flow: submitted.receipt.flow,
+        model: request.model,
+        created: state.host.now_ns() / 1_000_000_000,
+        has_usage: request
+            .stream_options
+            .is_some_and(|options| options.get("include_usage") == Some(&json!(true))),
+        replies: Replies::default(),
+        last: None,
+    };
+    let run = Run::new(state, submitted, None);
+    if request.stream == Some(true) {
+        return Ok(stream::<Value>(run.stop_for_people(), completion).into_response());
+    }
+    let answer = match timeout(WAIT_MAX, run.finish()).await {
+        Ok(Ok(Some(RunEnd {
+            error: Some(why), ..
+        }))) => return Err(RouteError(completion.failure(&why))),
+        Ok(Ok(Some(end))) => completion.whole(&end.text, "done", Some(&end)),
+        Ok(Ok(None)) => completion.whole(WAITING, "waiting", None),
+        Err(_) => completion.whole(UNFINISHED, "open", None),
+        Ok(Err(error)) => {
+            // The flow goes on, so the same request without a key would start it twice.
+            let may_retry = headers.contains_key("idempotency-key").to_string();
+            return Ok(([("x-should-retry", may_retry)], error).into_response());
+        }
+    };
+    Ok(Json(answer).into_response())
+}
+
+/// An error with the keys that OpenAI's clients read, beside those of this API.
+fn error_body(error: &ApiError) -> Value {
+    let ApiError { code, message } = error;
+    json!({ "code": code, "message": message, "error": { "message": message, "type": code, "code": code, "param": null } })
+}
+
+/// Gives the error in a response the form of OpenAI.
+pub(crate) fn with_error_body(response: Response) -> Response {
+    let Some(error) = response.extensions().get().map(error_body) else {
+        return response;
+    };
+    let (mut head, _) = response.into_parts();
+    head.headers.remove(http::header::CONTENT_LENGTH);
+    if head.status == StatusCode::CONFLICT {
+        head.headers
+            .insert("x-should-retry", HeaderValue::from_static("false"));
+    }
+    Response::from_parts(head, error.to_string().into())
+}
+
+/// The answer to one request.
+struct Completion {
+    flow: FlowId,
+    model: String,
+    created: u64,
+    has_usage: bool,
+    replies: Replies,
+    /// The message of the last text. `Some(None)` stands for a text of the host.
+    last: Option<Option<u64>>,
+}
+
+fn usage(end: &RunEnd) -> Value {
+    let total = end.input_tokens + end.output_tokens;
+    json!({ "prompt_tokens": end.input_tokens, "completion_tokens": end.output_tokens, "total_tokens": total })
+}
+
+impl Completion {
+    fn object(&self, kind: &str, choices: &[Value], status: &str, end: Option<&RunEnd>) -> Value {
+        json!({
+            "id": format!("chatcmpl-{}", self.flow), "object": kind, "created": self.created, "model": self.model,
+            "choices": choices, "usage": end.map(usage), "manes": { "flow": self.flow, "status": status },
+        })
+    }
+
+    fn whole(&self, text: &str, status: &str, end: Option<&RunEnd>) -> Value {
+        let message = json!({ "role": "assistant", "content": text, "refusal": null });
+        let choice =
+            json!({ "index": 0, "message": message, "logprobs": null, "finish_reason": "stop" });
+        self.object("chat.completion", &[choice], status, end)
+    }
+
+    fn failure(&self, why: &str) -> ApiError {
+        ApiError::new(
+            ErrorCode::Refused,
+            format!("the flow {} has failed: {why}", self.flow),
+        )
+    }
+
+    fn chunk(&self, delta: &Value, status: &str) -> Value {
+        let reason = matches!(status, "done" | "waiting").then_some("stop");
+        self.object(
+            "chat.completion.chunk",
+            &[json!({ "index": 0, "delta": delta, "finish_reason": reason })],
+            status,
+            None,
+        )
+    }
+
+    /// A chunk with text. Each message begins a paragraph.
+    fn text(&mut self, message: Option<u64>, text: &str, status: &str) -> Value {
+        let is_new = self
+            .last
+            .replace(message)
+            .is_some_and(|last| last != message || message.is_none());
+        self.chunk(
+            &json!({ "content": format!("{}{text}", if is_new { "\n\n" } else { "" }) }),
+            status,
+        )
+    }
+
+    fn chunks(&mut self, event: RunEvent) -> Vec<Value> {
+        match event {
+            RunEvent::Start { .. } => {
+                vec![self.chunk(&json!({ "role": "assistant", "content": "" }), "open")]
+            }
+            RunEvent::Text { message, text, .. } => vec![self.text(Some(message), &text, "open")],
+            RunEvent::Withdraw { .. } => vec![self.text(None, WITHDRAWN, "withdrawn")],
+            RunEvent::End(RunEnd {
+                error: Some(why), ..
+            }) => vec![error_body(&self.failure(&why))],
+            RunEvent::End(end) => {
+                let usage = self
+                    .has_usage
+                    .then(|| self.object("chat.completion.chunk", &[], "done", Some(&end)));
+                [self.chunk(&json!({}), "done")]
+                    .into_iter()
+                    .chain(usage)
+                    .collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Protocol for Completion {
+    fn write(&mut self, run: &Run, part: Result<Part, RouteError>) -> String {
+        let (chunks, is_last) = match part {
+            Ok(Part::Events(events)) => {
+                let events = self.replies.of(run, events);
+                let is_last = matches!(events.last(), Some(RunEvent::End(_)));
+                (
+                    events
+                        .into_iter()
+                        .flat_map(|event| self.chunks(event))
+                        .collect(),
+                    is_last,
+                )
+            }
+            Ok(Part::WaitsForPeople) => (
+                vec![
+                    self.text(None, WAITING, "open"),
+                    self.chunk(&json!({}), "waiting"),
+                ],
+                true,
+            ),
+            Err(RouteError(error)) => (vec![error_body(&error)], true),
+        };
+        let data = chunks
+            .iter()
+            .map(Value::to_string)
+            .chain(is_last.then(|| "[DONE]".to_owned()));
+        data.map(|data| ["data: ", &data, "\n\n"].concat())
+            .collect()
+    }
+}

@@ -1,0 +1,282 @@
+use super::{LISTEN, Refunds, client, decide, run, start, texts, types, until_type};
+use crate::models::mock::{Mock, Reply, clerk};
+use crate::users::manes;
+use crate::waiting::Counter;
+use manes_tests::door::{DoorClient, DoorReply};
+use serde_json::{Value, json};
+
+#[test]
+fn a_late_or_interrupted_client_gets_each_word_once() {
+    let go = Counter::default();
+    let held = go.clone();
+    let model = Mock::new(move |_| Reply::say_slowly(["one ü ", "two"], &held, 1));
+    let desk = clerk(&[&model.section("")]);
+    let (_up, app) = start(&desk);
+    let send = |id: &str| {
+        app.send(
+            "POST /v1/runs",
+            &[("idempotency-key", "k"), ("last-event-id", id)],
+            &run("hi").to_string(),
+        )
+    };
+    let mut first = send("");
+    let begun = until_type(&mut first, "text");
+    let path = format!("GET /v1/runs/{}", begun[0]["flow"].as_str().unwrap());
+    let mut late = app.send(&path, &[], "");
+    assert_eq!(
+        texts(&until_type(&mut late, "text")),
+        ["one ü "],
+        "the text comes while the model writes"
+    );
+    let resumed = [
+        send(&first.last_id),
+        app.send(&path, &[("last-event-id", &first.last_id)], ""),
+    ];
+    go.add();
+    for rest in resumed.map(Vec::from_iter) {
+        assert_eq!(
+            (types(&rest).as_str(), texts(&rest)),
+            ("text message end", vec!["two".to_owned()])
+        );
+        let end = rest.last().unwrap();
+        assert_eq!(
+            (&end["text"], &end["error"], &end["input_tokens"]),
+            (&json!("one ü two"), &Value::Null, &json!(10))
+        );
+    }
+    assert_eq!(texts(&send("").collect::<Vec<_>>()), ["one ü two"]);
+    assert_eq!(model.requests().len(), 1);
+    app.send(
+        "POST /v1/runs",
+        &[("idempotency-key", "k")],
+        &run("other").to_string(),
+    )
+    .json(409);
+    app.send(
+        "POST /v1/runs",
+        &[("last-event-id", "7")],
+        &run("hi").to_string(),
+    )
+    .json(400);
+    app.send(&path, &[("last-event-id", "7.x")], "").json(400);
+}
+
+#[test]
+fn the_text_of_a_broken_answer_is_withdrawn() {
+    let go = Counter::default();
+    let held = go.clone();
+    let model = Mock::new(move |request| match request.number {
+        0 => Reply {
+            pause: Some((Reply::break_off("Yes, ").body.len(), held.clone(), 1)),
+            ..Reply::break_off("Yes, ")
+        },
+        _ => Reply::say("No."),
+    });
+    let desk = clerk(&[&model.section("")]);
+    let (_up, app) = start(&desk);
+    let mut stream = app.post("/v1/runs", &run("hi"));
+    let mut events = until_type(&mut stream, "text");
+    go.add();
+    events.extend(stream);
+    assert_eq!(
+        (types(&events).as_str(), texts(&events)),
+        (
+            "start text withdraw text message end",
+            vec!["No.".to_owned()]
+        )
+    );
+}
+
+#[test]
+fn a_stream_continues_after_each_of_its_events_also_through_a_failed_attempt() {
+    // The first attempt writes a text, calls a tool, and then finds the model unavailable.
+    let model = Mock::new(|request| match (request.results().len(), request.number) {
+        (0, number) => Reply::chat(
+            &[
+                json!({ "content": format!("Look {number}.") }),
+                crate::models::mock::call(0, "shop__look", "{}"),
+            ],
+            "tool_calls",
+        ),
+        (_, 1 | 2) => Reply::break_off("Found"),
+        _ => Reply::say("Found it."),
+    });
+    let shop = Mock::obliging(&["look"]);
+    let desk = clerk(&[
+        "tools = [\"shop/look\"]",
+        &model.section(""),
+        &shop.server("shop"),
+    ]);
+    let (_up, app) = start(&desk);
+    let live: Vec<Value> = app.post("/v1/runs", &run("hi")).collect();
+    assert_eq!(texts(&live), ["Look 0.", "Found it."], "{live:#?}");
+    let path = format!("GET /v1/runs/{}", live[0]["flow"].as_str().unwrap());
+    let (mut stream, mut all) = (app.send(&path, &[], ""), Vec::new());
+    while let Some(event) = stream.next() {
+        all.push(event);
+        let rest = app.send(&path, &[("last-event-id", &stream.last_id)], "");
+        let joined: Vec<Value> = all.iter().cloned().chain(rest).collect();
+        assert_eq!(
+            (texts(&joined), joined.last()),
+            (texts(&live), live.last()),
+            "after {}",
+            stream.last_id
+        );
+    }
+    assert_eq!(
+        types(&all),
+        "start text message tool withdraw retry text message tool text message end"
+    );
+    assert_eq!(shop.calls().len(), 1);
+}
+
+#[test]
+fn a_stream_waits_for_an_approval_and_shows_the_call() {
+    let Refunds {
+        desk,
+        _model,
+        shop: _shop,
+    } = Refunds::new("");
+    let (up, app) = start(&desk);
+    let mut stream = app.post("/v1/runs", &run("refund A7"));
+    let asked = until_type(&mut stream, "approval").pop().unwrap();
+    assert_eq!(
+        (&asked["about"], &asked["arguments"]["amount"]),
+        (&json!("shop/refund"), &json!(49))
+    );
+    let lena = client(&desk, &up, "lena --approve leads");
+    decide(
+        &lena,
+        &lena.get("/v1/decisions").json(200)[0],
+        json!({ "decision": "approve" }),
+    )
+    .json(200);
+    let rest: Vec<Value> = stream.collect();
+    assert_eq!(types(&rest), "answer tool text message end");
+    assert_eq!(
+        (&rest[0]["by"], &rest[1]["status"], &rest[2]["status"]),
+        (&json!("token/lena"), &json!("running"), &json!("done"))
+    );
+    assert_eq!(
+        (&rest[1]["call"], &rest.last().unwrap()["cost"]),
+        (&rest[2]["call"], &json!(30_000))
+    );
+}
+
+#[test]
+fn a_failed_flow_says_why_and_an_unstreamed_agent_shows_only_its_result() {
+    let model = Mock::new(|request| {
+        if request.text.contains("bad") {
+            Reply::error(400, "too long")
+        } else {
+            Reply::say("\"fine\"")
+        }
+    });
+    let desk = clerk(&[&model.section("")]);
+    desk.write_manifest(&format!(
+        "unstreamed = [\"clerk\"]\n{}",
+        std::fs::read_to_string(desk.manifest()).unwrap()
+    ));
+    let (_up, app) = start(&desk);
+    let events: Vec<Value> = app.post("/v1/runs", &run("good")).collect();
+    assert_eq!(
+        (types(&events).as_str(), &events[1]["text"]),
+        ("start end", &json!("\"fine\""))
+    );
+    let end = app.post("/v1/runs", &run("bad")).last().unwrap();
+    assert!(end["error"].as_str().unwrap().contains("too long"), "{end}");
+}
+
+#[test]
+fn a_host_that_stops_finishes_the_answers_that_it_has_begun() {
+    let go = Counter::default();
+    let held = go.clone();
+    let model = Mock::new(move |_| Reply::say_slowly(["a", "b"], &held, 1));
+    let desk = clerk(&[&model.section("")]);
+    let (up, app) = start(&desk);
+    let mut running = app.post("/v1/runs", &run("hi"));
+    until_type(&mut running, "text");
+    manes(&desk, "pause clerk").ok();
+    let queued = app.post("/v1/runs", &run("later"));
+    let control = up.control.clone();
+    let stopping = std::thread::spawn(|| up.terminate());
+    crate::cli::cmd::until("the host stops", || (!control.exists()).then_some(()));
+    go.add();
+    assert_eq!(running.last().unwrap()["text"], "ab");
+    assert_eq!(queued.last().unwrap()["code"], "stopping");
+    assert_eq!(stopping.join().unwrap().code, Some(0));
+}
+
+#[test]
+fn two_thousand_clients_get_their_answers_through_a_killed_host() {
+    const CLIENTS: usize = 2000;
+    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum;
+    if limit.is_some_and(|limit| limit < 16_384) {
+        return manes_tests::skip("raise the hard limit of open files to 16384");
+    }
+    rustix::process::setrlimit(
+        rustix::process::Resource::Nofile,
+        rustix::process::Rlimit {
+            current: limit,
+            maximum: limit,
+        },
+    )
+    .unwrap();
+    let killed = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
+    let is_killed = killed.clone();
+    // No answer equals an earlier one. Before the kill, none of them ends.
+    let model = Mock::new(move |request| {
+        let text = format!(
+            "{} for {}",
+            request.number,
+            request.body["messages"][1]["content"].as_str().unwrap()
+        );
+        match is_killed.load(std::sync::atomic::Ordering::SeqCst) {
+            false => Reply {
+                hangs: true,
+                ..Reply::break_off(&text)
+            },
+            true if request.number % 50 == 0 => Reply::error(429, "slow down"),
+            true => Reply::say(&text),
+        }
+    });
+    let desk = clerk(&[&model.section("stall_s = 600")]);
+    let (up, app) = start(&desk);
+    let begin = |app: &DoorClient, number: usize, id: &str| {
+        let request = json!({ "topic": "clerk", "data": format!("client {number}"), "user": number.to_string() });
+        app.begin(
+            "POST /v1/runs",
+            &[("idempotency-key", "k"), ("last-event-id", id)],
+            &request.to_string(),
+        )
+    };
+    let open: Vec<_> = (0..CLIENTS).map(|number| begin(&app, number, "")).collect();
+    let mut open: Vec<DoorReply> = open.into_iter().map(DoorReply::read).collect();
+    let begun: Vec<Vec<Value>> = open
+        .iter_mut()
+        .map(|stream| until_type(stream, "text"))
+        .collect();
+    up.kill();
+    killed.store(true, std::sync::atomic::Ordering::SeqCst);
+    let ids: Vec<String> = open.into_iter().map(|stream| stream.last_id).collect();
+    let up = desk.up_with(&LISTEN);
+    let app = DoorClient::new(&up.ready, &app.token);
+    let open: Vec<_> = ids
+        .iter()
+        .enumerate()
+        .map(|(number, id)| begin(&app, number, id))
+        .collect();
+    for (number, (mut events, stream)) in begun.into_iter().zip(open).enumerate() {
+        events.extend(DoorReply::read(stream));
+        let answer = events.last().unwrap()["text"].as_str().unwrap();
+        assert!(
+            answer.ends_with(&format!(" for client {number}")),
+            "{events:?}"
+        );
+        assert_eq!(texts(&events), [answer]);
+    }
+    assert_eq!(
+        manes(&desk, "flows").json().as_array().unwrap().len(),
+        CLIENTS
+    );
+}
