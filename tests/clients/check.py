@@ -14,7 +14,8 @@ client = openai.OpenAI(base_url=BASE, api_key=TOKEN)
 
 
 def ask(text, client=client, **more):
-    return client.chat.completions.create(model="clerk", user="ada", messages=[{"role": "user", "content": text}], **more)
+    messages = [{"role": "user", "content": text}]
+    return client.chat.completions.create(model="clerk", user="ada", messages=messages, **more)
 
 
 def refusal(kind, work):

@@ -13,7 +13,8 @@ agent = Agent("support", "Answers the customers of a shop", publishes=["support.
 def answer(question: str, event: Event) -> Draft:
     if event.user is None:
         raise Reject("name the customer, as in `--user ada`")
-    instructions = f"You help the customer {json.dumps(event.user)} of a shop. Look up an order before you speak about it."
+    customer = json.dumps(event.user)
+    instructions = f"You help the customer {customer} of a shop. Look up an order before you speak about it."
     conversation = models.Conversation(instructions, tools=tools.available())
     known = memory.get("thread/turns") if event.thread else None
     turns: list[list[str]] = known.value if known else []

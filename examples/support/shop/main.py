@@ -15,7 +15,11 @@ toolbox = Toolbox()
 @toolbox.read
 def orders(customer: str) -> str:
     """Lists the orders of a customer."""
-    own = [f"{name}: {item} for ${price}, {state}" for name, (owner, item, price, state) in ORDERS.items() if owner == customer]
+    own = [
+        f"{name}: {item} for ${price}, {state}"
+        for name, (owner, item, price, state) in ORDERS.items()
+        if owner == customer
+    ]
     return "\n".join(own) or "no orders"
 
 

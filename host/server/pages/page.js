@@ -5,8 +5,14 @@ const RELOAD_MS = 1000;
 /** A slow answer is read again only after this multiple of its time. */
 const RELOAD_FACTOR = 10;
 
+/**
+ * The minified library has no types, and those that a checker infers from it are too narrow.
+ * @type {new () => HTMLElement & { requestUpdate(): void, updateComplete: Promise<boolean>, connectedCallback(): void, disconnectedCallback(): void }}
+ */
+const Base = /** @type {never} */ (LitElement);
+
 /** @template T */
-export class Page extends LitElement {
+export class Page extends Base {
   static properties = { records: { type: Number }, address: {} };
 
   /** @type {T | undefined} */

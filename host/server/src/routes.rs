@@ -235,9 +235,12 @@ fn router<S: Clone + Send + Sync + 'static>(
 
 /// Adds the answers for unknown requests.
 fn finished(router: Router) -> Router {
-    let unknown = || async { RouteError::new(ErrorCode::NotFound, "this route does not exist") };
-    let wrong_method =
-        || async { RouteError::new(ErrorCode::WrongMethod, "this route has other methods") };
+    let unknown = |_: principal::Principal| async {
+        RouteError::new(ErrorCode::NotFound, "this route does not exist")
+    };
+    let wrong_method = |_: principal::Principal| async {
+        RouteError::new(ErrorCode::WrongMethod, "this route has other methods")
+    };
     router
         .fallback(unknown)
         .method_not_allowed_fallback(wrong_method)

@@ -3,7 +3,8 @@
 use super::cmd::Cmd;
 use super::desk::Desk;
 
-const COMMANDS: [&str; 42] = [
+const COMMANDS: [&str; 43] = [
+    "token",
     "new",
     "setup",
     "build",

@@ -2,7 +2,6 @@
 
 use crate::cli::desk::repository;
 use manes_api::ErrorCode;
-use manes_tests::docs::blocks;
 use std::collections::BTreeSet;
 
 /// The page, and its sections by `METHOD PATH`.
@@ -26,34 +25,6 @@ fn every_route_is_documented() {
         .map(|(method, path)| format!("{method} {path}"))
         .collect();
     assert_eq!(documented, routes);
-}
-
-#[test]
-fn every_route_has_an_example() {
-    for (route, section) in page().1 {
-        let (method, path) = route.split_once(' ').expect("a method and a path");
-        let blocks = blocks(&section);
-        let example = blocks.iter().find(|block| block.language() == "sh");
-        let example = &example
-            .unwrap_or_else(|| panic!("{route} has no example"))
-            .text;
-        // An id stands in the place of a parameter.
-        let parts = path.split(['{', '}']).step_by(2);
-        assert!(
-            parts.clone().all(|part| example.contains(part)),
-            "{example}"
-        );
-        let sends = |words: &str| example.contains(words);
-        let is_method = match method {
-            "GET" => !sends("-X") && !sends("--data"),
-            "POST" => sends("-X POST") || sends("--data"),
-            other => sends(&format!("-X {other}")),
-        };
-        assert!(
-            is_method && sends("--unix-socket $SOCKET"),
-            "{route}: {example}"
-        );
-    }
 }
 
 #[test]

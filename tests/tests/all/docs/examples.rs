@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 64] = [
+const EXAMPLES: [(&str, Needs, i32); 65] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -84,6 +84,7 @@ const EXAMPLES: [(&str, Needs, i32); 64] = [
     ("manes swap", Needs::Host, 0),
     ("manes tail", Needs::Stop, 0),
     ("manes test", Needs::Nothing, 0),
+    ("manes token", Needs::Host, 0),
     ("manes tools --accept", Needs::Nothing, 2), // the manifest has no such server
     ("manes tools", Needs::Nothing, 0),
     ("manes unload", Needs::Host, 2), // other agents need it

@@ -385,3 +385,18 @@ fn a_postcard_travels_through_all_languages() {
     );
     run_page_with_languages("examples/polyglot/README.md", &desk);
 }
+
+#[test]
+fn the_support_assistant_passes_its_case_and_replays() {
+    let desk = Desk::new("");
+    if !tools::install(&desk) {
+        return;
+    }
+    copy(&repository().join("examples/support"), desk.folder());
+    Cmd::manes(&desk).arg("test").ok();
+    let question = ["run", "support", "\"Where is my order?\"", "--user", "ada"];
+    let ran = Cmd::manes(&desk).args(question).arg("--json").ok().json();
+    let flow = ran["flow"].as_str().expect("a flow");
+    let replayed = Cmd::reading(&desk).args(["replay", flow]).ok().stdout;
+    assert!(replayed.contains("identical"), "{replayed}");
+}

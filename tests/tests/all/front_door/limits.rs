@@ -77,7 +77,7 @@ fn neither_strangers_nor_a_greedy_token_keep_another_client_out() {
     };
     let _strangers: Vec<TcpStream> = (0..100).map(connect).collect();
     let mut own = other.post("/v1/runs", &run("hi"));
-    streams.pop();
+    streams.truncate(6);
     until("a closed stream frees its place", || {
         (greedy.get("/v1/host").status == 200).then_some(())
     });

@@ -43,9 +43,12 @@ fn with_own_components(manifest: &str, folder: &Path) -> String {
 fn every_example_replays_without_its_models_tools_and_files() {
     let folders = fs::read_dir(repository().join("examples")).expect("the examples");
     let folders = folders.map(|entry| entry.expect("a folder"));
-    // The other folders have no agents. The test of the page replays `polyglot`, which needs other compilers.
+    // The other folders have no agents. `polyglot` and `support` need other compilers, so their own tests replay them.
     let projects = folders.filter(|folder| {
-        folder.path().join("manes.toml").exists() && folder.file_name() != "polyglot"
+        folder.path().join("manes.toml").exists()
+            && !["polyglot", "support"]
+                .map(Into::into)
+                .contains(&folder.file_name())
     });
     let names: BTreeSet<String> = projects
         .map(|folder| folder.file_name().display().to_string())
