@@ -17,9 +17,9 @@ struct Message {
 /// The newest turns that came with the event, as many as the manifest allows. Instructions of the client are left out, because
 /// the prompt of a role stands in the manifest.
 pub(crate) fn sent_along(event: &Event) -> Option<Vec<Episode>> {
+    let mut messages: Vec<Message> = serde_json::from_str(event.extension("maneshistory")?).ok()?;
     let mut room: usize = context::config("history")?.parse().ok()?;
     let text_bytes_max = room / 4;
-    let mut messages: Vec<Message> = serde_json::from_str(event.extension("maneshistory")?).ok()?;
     messages.retain(|message| !message.content.trim().is_empty());
     let turns = messages.windows(2).rev().filter_map(|pair| match pair {
         [question, answer] if question.role == "user" && answer.role == "assistant" => Some(
