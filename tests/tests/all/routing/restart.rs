@@ -201,30 +201,40 @@ async fn an_attempt_that_was_cut_off_is_closed_as_interrupted_and_its_flow_ends(
             &json!([["now"], ["http", "GET", server.url("/hang")]]),
         )
         .await?;
-    let intent = |entry: &Entry| entry.envelope.kind() == RecordKind::Intent;
-    host.wait_for_entry("intent", intent).await?;
+    // The outcome of the request is the last record before the agent waits. A cut before it has another result, because an
+    // attempt without progress counts for `attempts`.
+    let is_sent = |Entry { envelope, .. }: &Entry| {
+        let function = envelope.function.as_deref().unwrap_or_default();
+        envelope.kind() == RecordKind::Outcome && function.ends_with("#handle")
+    };
+    host.wait_for_entry("outcome of the request", is_sent)
+        .await?;
     // The files that a power cut would leave: everything that is durable at this moment, without an
     // end.
     copy(folder.path(), elsewhere.path())?;
 
     let restarted = build().start_embedded(elsewhere.path()).await?;
+    server.wait_for_requests(2).await?;
+    server.stop().await;
     let flow = restarted.wait_for_end(&cut).await?;
-    let activation = view::ended_activation(&flow, "interrupted", "no longer exists")?;
+    let [first, second] = flow.activations.as_slice() else {
+        anyhow::bail!("{}", view::describe(&flow));
+    };
     ensure!(
-        activation.attempt == 1 && activation.emitted.is_empty(),
-        "{activation:?}"
+        first.message.contains("no longer exists") && first.emitted.is_empty(),
+        "{first:?}"
     );
+    ensure!(second.attempt == 2 && second.status == "done", "{second:?}");
     let record = restarted.record(flow.flow)?;
     ensure!(record.attempts[0].status() == Some(EndStatus::Interrupted));
     let verdicts = restarted.replay_all(flow.flow).await?;
     ensure!(
-        verdicts.len() == 1 && verdicts[0].identical,
+        verdicts.len() == 2 && verdicts.iter().all(|verdict| verdict.identical),
         "the part before the cut does not replay: {verdicts:?}"
     );
     view::done_activation(&restarted.run(&json!([["now"]])).await?)?;
     restarted.stop().await?;
-    // The first host continues undisturbed. Its attempt ends when the server stops.
-    server.stop().await;
+    // The first host continues undisturbed.
     view::done_activation(&host.wait_for_end(&cut).await?)?;
     Ok(())
 }
