@@ -6,6 +6,7 @@ use crate::cli::cmd::{Cmd, Running, until};
 use crate::cli::desk::{Desk, Up};
 use manes_format::ids::{PublicKey, unhex};
 use manes_runtime::proof::SignedProof;
+use manes_tests::door::DoorClient;
 use manes_tests::{TestServer, components};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -368,4 +369,47 @@ fn another_host_proves_the_work_of_an_agent() {
     assert!(!proof.is_signed_by(&[PublicKey([7; 32])], &id, &tasks));
     let enrolled = manes(&first, &ledger).arg("key").json().to_string();
     assert!(enrolled.contains(by["key"].as_str().expect("a key")));
+}
+
+#[test]
+fn tokens_and_users_are_the_same_on_the_next_leader() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, "");
+    let [kept, revoked] = ["kept", "revoked"].map(|name| {
+        manes(&first, &ledger)
+            .args(["token", "create", name, "--topics", "a.do"])
+            .ok()
+            .stdout
+    });
+    manes(&first, &ledger)
+        .args(["token", "revoke", "revoked"])
+        .ok();
+    let steps = json!([["emit", "a.out", "hello"]]);
+    let headers = [
+        ("ce-specversion", "1.0"),
+        ("ce-id", "1"),
+        ("ce-source", "/shop"),
+        ("ce-type", "order"),
+        ("ce-manesuser", "ada"),
+        ("ce-partitionkey", "t"),
+    ];
+    let mut writer = server.client();
+    writer.publish_with(&headers, "manes.orders.in.a.do", &steps.to_string());
+    let turns = |desk| {
+        let flows = manes(desk, &ledger).args([
+            "flows", "--user", "ada", "--thread", "t", "--status", "done",
+        ]);
+        flows.json().as_array().expect("a list").len()
+    };
+    until("the flow of the message", || {
+        (turns(&first) == 1).then_some(())
+    });
+    leader.kill();
+    let next = Up::ready(manes(&second, &ledger).args(["up", "--listen", "127.0.0.1:0"]));
+    let turn = json!({ "topic": "a.do", "data": steps, "user": "ada", "thread": "t" });
+    let post = |token: &str| DoorClient::new(&next.ready, token.trim()).post("/v1/runs", &turn);
+    post(&revoked).json(401);
+    assert_eq!(post(&kept).last().expect("an end")["text"], "hello");
+    assert_eq!(turns(&second), 2);
 }

@@ -250,7 +250,15 @@ impl NatsClient {
 
     /// Publishes a message with an id.
     pub(crate) fn publish_as(&mut self, id: &str, subject: &str, payload: &str) {
-        let headers = format!("NATS/1.0\r\nNats-Msg-Id: {id}\r\n\r\n");
+        self.publish_with(&[("Nats-Msg-Id", id)], subject, payload);
+    }
+
+    pub(crate) fn publish_with(&mut self, headers: &[(&str, &str)], subject: &str, payload: &str) {
+        let lines: Vec<String> = headers
+            .iter()
+            .map(|(name, value)| format!("{name}: {value}\r\n"))
+            .collect();
+        let headers = format!("NATS/1.0\r\n{}\r\n", lines.concat());
         let length = headers.len() + payload.len();
         let message = format!(
             "HPUB {subject} {} {length}\r\n{headers}{payload}",

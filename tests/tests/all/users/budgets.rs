@@ -1,8 +1,9 @@
 use super::{desk, listed, manes, results, run};
 
-use crate::models::mock::{Mock, Reply, clerk};
+use crate::models::mock::{Mock, Reply, Request, clerk};
 use crate::waiting::{Counter, dead_letters, submit};
 use serde_json::json;
+use std::time::Duration;
 
 #[test]
 fn two_hundred_users_chat_at_once_within_their_own_memories_and_budgets() {
@@ -60,6 +61,45 @@ fn money_counts_for_each_user_across_hosts() {
             .refuses(3, &["per user per month", "$0.75 used"]);
     }
     manes(&desk, "run clerk hi --user bob").ok();
+}
+
+#[test]
+fn money_is_exact_while_the_threads_of_users_compete_behind_a_rate_limit() {
+    let is_limited = |request: &Request| request.number % 3 == 1;
+    let model = Mock::new(move |request| {
+        std::thread::sleep(Duration::from_millis(request.number as u64 * 37 % 150));
+        match is_limited(request) {
+            true => Reply::error(429, "Rate limit reached"),
+            false => Reply::say(&format!("answer {}", request.number)),
+        }
+    });
+    // A call reserves $0.50, and costs $0.25. So the seventh call is the last one that fits.
+    let desk = clerk(&[
+        "budget = [\"$2 per user per month\"]",
+        &model.section("max_tokens = 10\nprice = { input = 0, output = 50000 }"),
+    ]);
+    let users = ["ada", "bob", "cyd"];
+    for (threads, refused) in [(0..5, 0), (5..12, 5)] {
+        let up = desk.up();
+        for (thread, user) in threads.flat_map(|thread| users.map(|user| (thread, user))) {
+            submit(
+                &up.control,
+                &json!({ "topic": "clerk", "data": format!("I am {user}"), "user": user, "thread": thread.to_string() }),
+            );
+        }
+        assert_eq!(dead_letters(&desk), refused * users.len());
+        up.kill();
+    }
+    for user in users {
+        let is_paid = |request: &Request| {
+            !is_limited(request) && request.text.contains(&format!("I am {user}"))
+        };
+        assert_eq!(
+            model.requests().into_iter().filter(is_paid).count(),
+            7,
+            "{user}"
+        );
+    }
 }
 
 #[test]

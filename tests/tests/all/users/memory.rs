@@ -1,6 +1,6 @@
 use super::{desk, listed, manes, results, run};
 use crate::cli::cmd::until;
-
+use crate::cli::desk::component;
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::waiting::replays;
 use serde_json::{Value, json};
@@ -114,6 +114,31 @@ fn schedules_and_forks_keep_their_user() {
 }
 
 #[test]
+fn a_task_has_the_user_and_the_thread_of_its_flow() {
+    let asker = format!(
+        "[agent.ask]\ncomponent = {:?}\nsubscribe = [\"memory.ask\"]\npublish = [\"do\", \"memory.ask.done\"]",
+        component("ask")
+    );
+    let desk = desk(&[&asker]);
+    desk.write_manifest(&std::fs::read_to_string(desk.manifest()).unwrap().replacen(
+        "memory.*",
+        "memory.used\", \"memory.ask.done",
+        1,
+    ));
+    let steps = json!([["put", "user/x", 1], ["put", "thread/x", 2]]);
+    manes(&desk, "run memory.ask --user ada --thread t")
+        .arg(json!({ "ask": [["do", steps]] }).to_string())
+        .ok();
+    let read = json!([["get", "user/x"], ["get", "thread/x"]]);
+    let own = results(run(&desk, "--user ada --thread t", &read));
+    assert_eq!([&own[0][1], &own[1][1]], ["1", "2"]);
+    assert_eq!(
+        results(run(&desk, "--user bob --thread t", &read)),
+        json!([null, null])
+    );
+}
+
+#[test]
 fn counters_and_sets_have_the_same_result_in_any_order() {
     for order in [[0, 1], [1, 0]] {
         let shop = Mock::obliging(&["wait"]);
@@ -192,10 +217,17 @@ fn rules_compare_with_the_name_of_the_user() {
     assert_eq!(shop.calls(), [r#"order {"customer":"ada"}"#]);
     let flow = ran["flow"].as_str().unwrap();
     replays(&desk, flow);
-    manes(&desk, &format!("replay {flow} --policy"))
-        .arg(desk.manifest())
-        .ok();
     let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    // The rule would have denied only the second of these calls, which a wider rule has allowed.
+    for (user, code) in [("ada", 0), ("bob", 3)] {
+        desk.write_manifest(&manifest.replace(" if customer = user", ""));
+        let ran = run(&desk, &format!("--user {user}"), &json!([order("ada")])).json();
+        desk.write_manifest(&manifest);
+        manes(&desk, "replay --policy")
+            .arg(desk.manifest())
+            .arg(ran["flow"].as_str().unwrap())
+            .exits(code);
+    }
     desk.write_manifest(&manifest.replace("[\"*\"]", "[\"shared/* if segment.2 = user\"]"));
     for (call, code) in [
         (r#"--user 7 shop/order {"customer":7}"#, 0),
