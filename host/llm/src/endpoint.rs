@@ -334,11 +334,8 @@ fn add(
     if event.get("error").is_some_and(|error| !error.is_null()) {
         return Err(EndpointError::from_event(&event));
     }
-    let before = answer.text.len();
     read(answer, &event)?;
-    if let Some(text) = answer.text.get(before..).filter(|text| !text.is_empty()) {
-        on_text(text);
-    }
+    on_text(answer.new_text());
     Ok(())
 }
 

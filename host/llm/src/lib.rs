@@ -41,6 +41,7 @@ mod schema;
 mod script;
 mod service;
 mod setup;
+mod thoughts;
 mod types;
 
 pub use setup::ModelFactory;

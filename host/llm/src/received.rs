@@ -3,6 +3,7 @@
 use crate::calls::{CallAssembly, CallPiece};
 use crate::error::EndpointError;
 use crate::prompt::{Entry, Prompt, StatePart, TurnState};
+use crate::thoughts::{ThoughtFilter, without_thoughts};
 use crate::types::{Turn, Usage};
 use manes_engine::json_text::restored;
 use serde_json::Value as Json;
@@ -76,6 +77,7 @@ pub(crate) struct Received {
     pub(crate) is_over: bool,
     /// True if the reason for the end says that the answer has calls.
     announces_calls: bool,
+    shown: ThoughtFilter,
 }
 
 impl Received {
@@ -84,6 +86,11 @@ impl Received {
             calls: CallAssembly::new(prompt.tools.iter().map(|tool| tool.name.clone())),
             ..Self::default()
         }
+    }
+
+    /// The part of the answer's text that has arrived since the last call.
+    pub(crate) fn new_text(&mut self) -> &str {
+        self.shown.next(&self.text)
     }
 
     /// Notes a reason. Some gateways end each stream with "stop", also after another reason.
@@ -186,13 +193,4 @@ pub(crate) fn arguments(given: Option<&Json>) -> String {
         Some(Json::String(text)) => text.clone(),
         Some(object) => restored(&object.to_string()).into_owned(),
     }
-}
-
-/// Some servers leave the reasoning of a model at the beginning of its text.
-fn without_thoughts(text: &str) -> &str {
-    let Some(thoughts) = text.trim_start().strip_prefix("<think>") else {
-        return text;
-    };
-    let after = thoughts.split_once("</think>");
-    after.map_or("", |(_, after)| after.trim_start())
 }

@@ -47,8 +47,8 @@ pub(super) async fn send(
         let mut arguments = 0;
         match event.map_err(failed)? {
             ChatStreamEvent::Chunk(chunk) => {
-                on_text(&chunk.content);
                 answer.text += &chunk.content;
+                on_text(answer.new_text());
             }
             ChatStreamEvent::ReasoningChunk(chunk)
             | ChatStreamEvent::ThoughtSignatureChunk(chunk) => {
