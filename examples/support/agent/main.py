@@ -20,6 +20,11 @@ def answer(question: str, event: Event) -> Draft:
     turns: list[list[str]] = known.value if known else []
     for asked, answered in turns:
         conversation.messages += [models.User(asked), models.Turn(answered)]
+    # Without a thread, a chat client sends the earlier messages along.
+    for message in json.loads(event.extensions.get("maneshistory", "[]"))[-2 * TURNS_KEPT :]:
+        if message["role"] in ("user", "assistant"):
+            said = message["content"]
+            conversation.messages.append(models.User(said) if message["role"] == "user" else models.Turn(said))
     try:
         text = conversation.answer(question)
     except OverBudget:

@@ -204,7 +204,7 @@ pub struct UnloadReply {
 pub struct DriftReply {
     /// File of the manifest. `None` if the host has no such file.
     pub file: Option<PathBuf>,
-    /// Names that are in the manifest, but not in the host.
+    /// Names that are in the manifest, but not in the host, except those that a command has unloaded.
     pub added: Vec<String>,
     /// Names whose section or component changed.
     pub changed: Vec<String>,

@@ -57,7 +57,7 @@ pub enum ErrorCode {
     Refused,
     /// A component or the manifest cannot be used as it is.
     Unusable,
-    /// The queue of an agent is full, or the client has reached a limit. A later request can succeed.
+    /// The queue of an agent is full, too many verifications wait, or the client has reached a limit. A later request can succeed.
     Busy,
     /// The host is stopping.
     Stopping,

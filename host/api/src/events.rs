@@ -24,7 +24,7 @@ pub struct SubmitRequest {
     /// The thread of the event, with 1 to 256 bytes. An agent handles the events of one thread one at a time, in order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub thread: Option<String>,
-    /// MIME type of the data.
+    /// MIME type of the data; `application/json` if absent.
     #[serde(default = "json")]
     pub content_type: String,
     /// Data of the event, as text.
@@ -66,6 +66,6 @@ pub struct FlowOutcome {
     pub needs_answer: bool,
     /// The reasons why the flow has not ended, as text for people.
     pub waiting: Vec<String>,
-    /// The flow in its current state. It has only the first denied and refused calls, and only the data of results.
+    /// The flow in its current state. It has only the first denied and refused calls, without their arguments, and only the data of results.
     pub flow: FlowView,
 }

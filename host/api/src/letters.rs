@@ -117,7 +117,7 @@ pub struct DecisionRequest {
     /// For an approval or a refusal without a signature: the name of the person. The ledger has it beside the client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
-    /// For an approval or a refusal: the signature of the person.
+    /// For an approval or a refusal: the signature of the person, if the group has keys.
     #[serde(default)]
     pub signature: Option<PersonSignature>,
     /// Maximum time to wait for the end of the flow, in milliseconds. Without it, the host answers

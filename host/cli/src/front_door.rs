@@ -40,15 +40,18 @@ pub(crate) fn open(args: &ListenArgs, host: &Arc<Host>) -> anyhow::Result<Option
     if args.listen.is_none() && !manifest.webhook.is_empty() {
         print_note!("no webhook reaches this host, because it has no --listen");
     }
-    if args.public_url.is_none()
-        && args
-            .listen
-            .is_some_and(|address| address.ip().is_unspecified())
-        && !manifest.notify.is_empty()
+    if let Some(address) = args
+        .listen
+        .filter(|_| args.public_url.is_none() && !manifest.notify.is_empty())
     {
-        return Err(usage(
-            "the links in notifications need the address at which people reach this host; add --public-url",
-        ));
+        if address.ip().is_unspecified() || args.behind_proxy || args.tls_cert.is_some() {
+            return Err(usage(
+                "the links in notifications need the address at which people reach this host; add --public-url",
+            ));
+        }
+        print_note!(
+            "the links in notifications open only on this machine; --public-url sets another address"
+        );
     }
     let door = options(args)?.map(|options| FrontDoor::open(host.clone(), options));
     door.transpose().map_err(anyhow::Error::msg)

@@ -6,7 +6,9 @@ use manes_policy::percent;
 /// Stands for the user of an event that has none.
 const NOBODY: &str = "-";
 
-fn user_segment(user: Option<&str>) -> String {
+/// The name of a user as one segment of a key.
+#[must_use]
+pub fn user_segment(user: Option<&str>) -> String {
     match user {
         None => NOBODY.to_owned(),
         Some(NOBODY) => "%2D".to_owned(),
@@ -68,7 +70,7 @@ pub fn owner(key: &str) -> Option<Owner> {
     let (segment, _) = rest.split_once('/')?;
     let user = match scope {
         "flow" | "scores" => return segment.parse().ok().map(Owner::Flow),
-        "users" | "threads" => segment,
+        "users" | "threads" | "tokens" => segment,
         "schedules" => segment.split_once(':')?.1,
         _ => return None,
     };

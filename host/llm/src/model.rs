@@ -78,8 +78,8 @@ pub(crate) struct FailedTry {
 pub(crate) struct ModelCall<'a> {
     /// Gets the text while it arrives.
     pub(crate) draft: &'a DraftWriter,
-    /// True if the request may begin with the earlier turns of a thread.
-    pub(crate) is_in_thread: bool,
+    /// True if the request may begin with the earlier turns of a thread, or those that a chat client has sent.
+    pub(crate) is_in_chat: bool,
     /// Between 0 and 1. It spreads the retries of many hosts.
     pub(crate) jitter: f64,
     pub(crate) allowance: Allowance,
@@ -442,7 +442,7 @@ impl Model {
             ModelSource::Endpoint(endpoint) => {
                 return endpoint.complete(request, settings, on_text).await;
             }
-            ModelSource::Script(script) => script.complete(request, call.is_in_thread).await?,
+            ModelSource::Script(script) => script.complete(request, call.is_in_chat).await?,
             ModelSource::BuiltInScript => script::built_in(request),
         };
         on_text(&answer.turn.text);

@@ -158,7 +158,7 @@ impl ModelInstance {
             pass: call.pass,
             enter: &enter,
             draft: &draft,
-            is_in_thread: subject.audience.thread.is_some(),
+            is_in_chat: subject.audience.thread.is_some() || subject.has_history,
             jitter: f64::from(random) / 255.0,
             allowance: call.allowance,
             takes_parts: !asks,

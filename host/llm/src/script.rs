@@ -80,19 +80,19 @@ impl Script {
         toml::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))
     }
 
-    /// Answers a request. In a thread, each message of the user begins the script again.
+    /// Answers a request. In a chat of several events, each message of the user begins the script again.
     pub(crate) async fn complete(
         &self,
         request: &Request,
-        is_in_thread: bool,
+        is_in_chat: bool,
     ) -> Result<EndpointAnswer, EndpointError> {
         let unconditional = |reply: &&ScriptedReply| {
             let conditions = [&reply.after, &reply.when, &reply.instructions];
             conditions.into_iter().all(Option::is_none)
         };
         let newest_first = request.messages.iter().rev();
-        let counted = newest_first
-            .take_while(|message| !(is_in_thread && matches!(message, Message::User(_))));
+        let counted =
+            newest_first.take_while(|message| !(is_in_chat && matches!(message, Message::User(_))));
         let place = counted
             .filter(|message| matches!(message, Message::Assistant(_)))
             .count();

@@ -105,7 +105,7 @@ pub struct Manifest {
     /// The most that all agents together may use, as [budgets](models.md#budgets).
     #[schemars(extend("examples" = [["$20 per day"]]))]
     pub budget: Vec<Budget>,
-    /// Agents whose texts and calls of tools appear in no [stream](front-door.md#streams). Their results still do.
+    /// Agents whose texts and calls of tools appear in no [stream](front-door.md#streams). Their results and failures still do, and so does a call that waits for an approval.
     #[schemars(extend("examples" = [["critic"]]))]
     pub unstreamed: Vec<String>,
     /// Rules for flows, by the topic of the event that starts them: the most that agents may do in such a flow. An

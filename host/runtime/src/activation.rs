@@ -10,7 +10,7 @@ use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::background::Background;
 use manes_engine::bodies::MemoryBody;
 use manes_engine::deploy::Deployment;
-use manes_engine::event::Event;
+use manes_engine::event::{Event, HISTORY};
 use manes_engine::journal::{
     AttemptContext, EffectCounter, ForkedCalls, Journal, MemoryChanges, Merge, RecordedPrefix,
     SharedState,
@@ -236,6 +236,7 @@ pub async fn execute(
         event: event.key,
         hops: event.hops,
         audience: event.audience(),
+        has_history: event.content.extensions.contains_key(HISTORY),
         activation: task.activation,
         attempt: task.attempt,
         cause: entry.leaf,

@@ -108,7 +108,7 @@ class Approvals extends Page {
     const { agent, flow, id, message, question, request, source, time, user } = letter;
     const head = html`<p class="dim">${user === null ? 'Asked' : html`<b>${inert(user)}</b> asked`} through ${source}, ${clock(time)}
         ${readsAll() ? html` <a class="link" href="/flows/${short(flow)}">Flow</a>` : ''}</p>
-      ${request ? html`<blockquote>${inert(headline(request))}</blockquote>` : ''}`;
+      ${request ? html`<blockquote>${inert(request.startsWith('{') ? request : headline(request))}</blockquote>` : ''}`;
     if (!question) {
       return html`<section class="question">${head}<h2>${agent} needs a decision</h2><p>${inert(message)}</p><p><code>manes answer ${short(id)}</code></p></section>`;
     }
@@ -134,7 +134,7 @@ class Approvals extends Page {
     return html`<form @submit=${(/** @type {SubmitEvent & {target: HTMLFormElement}} */ event) => this.answer(event, letter, question)}>
       ${mode === 'change' ? fieldsOf(question).map(input) : ''}
       ${mode === 'refuse' ? html`<label>Reason, which the agent gets <input name="reason"></label>` : ''}
-      ${store.token ? '' : html`<label>Your name, for the ledger <input name="by" autocomplete="name" .value=${localStorage.getItem(NAME) ?? ''} required></label>`}
+      <label>Your name, for the ledger${store.token ? ', if you share your token' : ''} <input name="by" autocomplete="name" .value=${localStorage.getItem(NAME) ?? ''} ?required=${!store.token}></label>
       ${this.errors.has(letter.id) ? html`<p class="bad" role="alert">${inert(this.errors.get(letter.id))}</p>` : ''}
       <div class="acts"><button class="act main ${mode ?? ''}" ?disabled=${this.isSending}>${label}</button>
         ${mode ? opener('Back') : [fieldsOf(question).length ? opener('Change', 'change') : '', opener('Refuse', 'refuse')]}</div></form>`;
@@ -145,7 +145,7 @@ class Approvals extends Page {
     event.preventDefault();
     const [form, mode] = [event.target, this.forms.get(id)];
     const fields = new FormData(form);
-    const by = fields.get('by')?.toString().trim();
+    const by = fields.get('by')?.toString().trim() || undefined;
     this.isSending = true;
     this.requestUpdate();
     try {

@@ -46,6 +46,7 @@ function apply(turn, event) {
     lines.set('retry', { kind: 'note', text: `${event.agent} tries again: ${event.reason}` });
   } else if (event.type === 'end') {
     const isShown = [...lines.values()].some(({ kind, text }) => kind === 'reply' && text.trim() === event.text.trim());
+    if (event.text && !isShown) for (const line of lines.values()) if (line.kind === 'reply') line.kind = 'note';
     if (event.error || !isShown) lines.set('end', { kind: event.error ? 'bad' : 'reply', text: event.error ?? (event.text || 'The flow has no result.') });
     Object.assign(turn, { cost: event.cost, isOver: true });
   }
@@ -67,7 +68,7 @@ async function run(turn) {
       }
     } catch (error) {
       const { status, message } = /** @type {Error & {status: number}} */ (error);
-      if (error instanceof LinkNeeded || status <= 500) apply(turn, { type: 'end', error: message, text: '' });
+      if (error instanceof LinkNeeded || (status <= 500 && status !== 429)) apply(turn, { type: 'end', error: message, text: '' });
     }
     show();
     if (!turn.isOver) await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); });

@@ -102,9 +102,16 @@ pub(crate) async fn record(
             "the name of a thread needs 1 to {THREAD_BYTES_MAX} bytes"
         )));
     }
+    // Without a user, nothing else keeps the conversations of two applications apart.
+    let thread = match client.token().filter(|_| user.is_none()) {
+        Some(token) => request
+            .thread
+            .map(|thread| format!("{}/{thread}", token.view.name)),
+        None => request.thread,
+    };
     let extensions = [
         (RECIPIENT, request.to),
-        (THREAD, request.thread),
+        (THREAD, thread),
         (USER, user),
         (HISTORY, history),
     ];
@@ -154,7 +161,11 @@ pub(crate) async fn submit(
         }
         Err(error) => return Err(error.into()),
         Ok(None) => None,
-        Ok(Some(ended)) => Some(outcome(&host, &ledger, &receipt, known, ended).await?),
+        Ok(Some(ended)) => {
+            let mut outcome = outcome(&host, &ledger, &receipt, known, ended).await?;
+            client.narrow(&mut outcome.flow);
+            Some(outcome)
+        }
     };
     Ok(created(&receipt, outcome))
 }
@@ -340,6 +351,9 @@ async fn outcome(
         waiting.extend(waiting::answers(&flow));
         waiting.extend(waiting::budgets(&flow));
         waiting.extend(waiting::retries(&flow));
+    }
+    if end == WaitEnd::NeedsAnswer && waiting.is_empty() {
+        waiting.push("an earlier event of this thread waits for people or for a budget; `manes answer` lists the open questions".to_owned());
     }
     Ok(FlowOutcome {
         ended: end == WaitEnd::Ended,

@@ -39,8 +39,7 @@ const WINDOW: usize = 1024;
 struct FlowStream {
     state: LedgerState,
     durable: watch::Receiver<u64>,
-    /// The sender of the only flows that the client sees.
-    source: Option<String>,
+    client: Principal,
     /// Number of the next record.
     next: u64,
     /// Time until the next part. It is longer for large flows, so that they do not keep the host busy.
@@ -61,7 +60,7 @@ pub(crate) async fn follow(
         state,
         durable,
         next,
-        source: client.only_source(),
+        client,
         pause: INTERVAL,
         running: HashMap::new(),
     };
@@ -89,14 +88,14 @@ impl FlowStream {
             let reset = format!("id: {}\nevent: reset\ndata: {{}}\n\n", end - 1);
             return Some((reset.into(), self));
         }
-        let state = self.state.clone();
+        let (state, client) = (self.state.clone(), self.client.clone());
         let read = move |ledger: &_| {
             let begin = Instant::now();
             let events = self.read(ledger, end)?;
             self.pause = INTERVAL.max(begin.elapsed() * PAUSE_FACTOR);
             Ok((Bytes::from(events), self))
         };
-        let part = state.run_in_turn(&state.stream_turns, read).await;
+        let part = state.run_in_turn(&client, &state.stream_turns, read).await;
         part.inspect_err(|error| tracing::warn!("a stream of flows ended: {}", error.0))
             .ok()
     }
@@ -119,11 +118,7 @@ impl FlowStream {
         let last = self.next.saturating_sub(1);
         let mut events = String::new();
         for flow in changed {
-            let is_seen = |summary: &FlowSummary| {
-                self.source
-                    .as_ref()
-                    .is_none_or(|source| *source == summary.source)
-            };
+            let is_seen = |flow: &FlowSummary| self.client.sees(&flow.source, flow.user.as_deref());
             let summary = query::flow_summary(ledger, flow)?.filter(is_seen);
             let json = summary.and_then(|summary| serde_json::to_string(&summary).ok());
             if let Some(json) = json {

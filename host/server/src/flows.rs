@@ -63,7 +63,8 @@ pub(crate) async fn list(
             let topic = flow.topic.parse::<Topic>();
             topic.is_ok_and(|topic| pattern.matches(&topic))
         };
-        topic.as_ref().is_none_or(on_topic)
+        client.sees(&flow.source, flow.user.as_deref())
+            && topic.as_ref().is_none_or(on_topic)
             && query
                 .denied
                 .is_none_or(|denied| denied == (flow.denied > 0))
@@ -124,9 +125,11 @@ pub(crate) async fn threads(
         last: Some(LAST_MAX),
         ..selection(&state, &client, query.user, None, query.until_ns).await?
     };
-    state
-        .run(move |ledger| Ok(Json(query::threads(ledger, &selection)?)))
-        .await
+    let mut threads = state
+        .run(move |ledger| Ok(query::threads(ledger, &selection)?))
+        .await?;
+    threads.retain(|thread| client.may(|scopes| scopes.has_user(thread.user.as_deref())));
+    Ok(Json(threads))
 }
 
 pub(crate) async fn show(
@@ -144,11 +147,13 @@ pub(crate) async fn show(
                 attempt.calls.clear();
             }
         }
-        Ok(Json(FlowView {
+        let mut view = FlowView {
             tokens,
             cost,
             ..query::view(flow, &record)
-        }))
+        };
+        client.narrow(&mut view);
+        Ok(Json(view))
     };
     state.run(read).await
 }

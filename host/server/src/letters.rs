@@ -27,7 +27,7 @@ pub(crate) async fn open_decisions(
         .run(|ledger| Ok(query::waiting_for_answer(ledger)?))
         .await?;
     letters.retain(|letter| {
-        client.may(Scopes::reads_all) || client.is_asked(letter) || letter.source == *client.name
+        client.is_asked(letter) || client.sees(&letter.source, letter.user.as_deref())
     });
     Ok(Json(letters))
 }

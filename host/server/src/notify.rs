@@ -32,17 +32,16 @@ const BLOCK_CHARS_MAX: usize = 1400;
 const ARGUMENTS_BYTES_MAX: usize = 8 << 10;
 
 /// Where a group is notified.
-#[derive(Clone)]
 struct Receiver {
-    group: String,
     url: Url,
     key: Option<Vec<u8>>,
 }
 
-/// Reads the addresses and keys of a manifest. This can run programs.
-fn receivers(manifest: &Manifest) -> impl Iterator<Item = Result<Receiver, String>> {
-    manifest.notify.iter().map(|(group, section)| {
+impl Receiver {
+    /// Reads the address and the key of a group. This can run programs.
+    fn read(manifest: &Manifest, group: &str) -> Result<Self, String> {
         let read = || {
+            let section = manifest.notify.get(group).ok_or("the section is missing")?;
             let url = Url::parse(manifest.variable(&section.url, &mut Vec::new())?.reveal()).ok();
             let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
             let secret = section
@@ -50,8 +49,7 @@ fn receivers(manifest: &Manifest) -> impl Iterator<Item = Result<Receiver, Strin
                 .as_ref()
                 .map(|key| manifest.secret(key))
                 .transpose()?;
-            Ok(Receiver {
-                group: group.clone(),
+            Ok(Self {
                 url: url.ok_or("`url` is not an address such as https://example.com/hook")?,
                 key: secret
                     .map(|secret| signature::key(SignatureScheme::Standard, secret.reveal()))
@@ -59,7 +57,7 @@ fn receivers(manifest: &Manifest) -> impl Iterator<Item = Result<Receiver, Strin
             })
         };
         read().map_err(|why: String| format!("[notify.{group}]: {why}"))
-    })
+    }
 }
 
 /// Checks that the notifications of a manifest can be sent.
@@ -67,7 +65,10 @@ fn receivers(manifest: &Manifest) -> impl Iterator<Item = Result<Receiver, Strin
 /// # Errors
 /// An address or a key cannot be read.
 pub fn check(manifest: &Manifest) -> Result<(), String> {
-    receivers(manifest).try_for_each(|receiver| receiver.map(drop))
+    manifest
+        .notify
+        .keys()
+        .try_for_each(|group| Receiver::read(manifest, group).map(drop))
 }
 
 /// Notifies the groups of the active manifest, for as long as this future runs. `address` is where people reach the host.
@@ -75,25 +76,14 @@ pub async fn run(host: Arc<Host>, address: Option<String>) {
     let watches = Watches::new(host.ledger().clone());
     loop {
         let manifest = host.manifest();
-        let read = manifest.clone();
         let mut tasks = JoinSet::new();
-        for receiver in spawn_blocking(move || receivers(&read).collect::<Vec<_>>())
-            .await
-            .unwrap_or_default()
-        {
-            match receiver {
-                Ok(receiver) => drop(
-                    tasks.spawn(
-                        Notifier {
-                            host: host.clone(),
-                            address: address.clone(),
-                            receiver,
-                        }
-                        .run(watches.clone()),
-                    ),
-                ),
-                Err(why) => tracing::error!("{why}; correct it, and run `manes apply`"),
-            }
+        for group in manifest.notify.keys() {
+            let notifier = Notifier {
+                host: host.clone(),
+                address: address.clone(),
+                group: group.clone(),
+            };
+            tasks.spawn(notifier.run(watches.clone()));
         }
         while Arc::ptr_eq(&manifest, &host.manifest()) {
             sleep(CHECK_INTERVAL).await;
@@ -104,7 +94,7 @@ pub async fn run(host: Arc<Host>, address: Option<String>) {
 struct Notifier {
     host: Arc<Host>,
     address: Option<String>,
-    receiver: Receiver,
+    group: String,
 }
 
 impl Notifier {
@@ -119,7 +109,7 @@ impl Notifier {
                     let wait = wait.unwrap_or(pause).clamp(FIRST_PAUSE, PAUSE_MAX);
                     tracing::warn!(
                         "cannot notify {}: {why}; the host tries again in {wait:.0?}",
-                        self.receiver.group
+                        self.group
                     );
                     sleep(wait).await;
                     pause = (pause * 2).min(PAUSE_MAX);
@@ -132,7 +122,7 @@ impl Notifier {
     /// receiver has asked for.
     async fn deliver_next(&self, done: &mut u64) -> Result<bool, (String, Option<Duration>)> {
         let failed = |error: HostError| (text(&error), None);
-        let key = format!("{NOTIFIED}{}", self.receiver.group);
+        let key = format!("{NOTIFIED}{}", self.group);
         let Some(letter) = self.next(&key, done).await.map_err(failed)? else {
             return Ok(false);
         };
@@ -151,7 +141,7 @@ impl Notifier {
             .and_then(|entry| entry.value.parse().ok())
             .unwrap_or(0)
             .max(*done);
-        let (ledger, group) = (self.host.ledger().clone(), self.receiver.group.clone());
+        let (ledger, group) = (self.host.ledger().clone(), self.group.clone());
         let found = spawn_blocking(move || first_open(&ledger, &group, after)).await;
         let letter;
         (*done, letter) = found.map_err(|_| HostError::Stopped)??;
@@ -159,6 +149,12 @@ impl Notifier {
     }
 
     async fn send(&self, letter: &DeadLetter) -> Result<(), (String, Option<Duration>)> {
+        // Each try reads the secrets, so that a store that has failed once loses no notification.
+        let (manifest, group) = (self.host.manifest(), self.group.clone());
+        let receiver = spawn_blocking(move || Receiver::read(&manifest, &group)).await;
+        let receiver = receiver
+            .unwrap_or_else(|panic| Err(text(&panic)))
+            .map_err(|why| (why, None))?;
         // The address can be a credential.
         let failed = |error: reqwest::Error| (text(&error.without_url()), None);
         let client = manes_tls::http_client()
@@ -172,14 +168,11 @@ impl Notifier {
             .unwrap_or_default()
             .to_string();
         let (id, timestamp) = (
-            format!("{}-{}", self.receiver.group, letter.id),
+            format!("{}-{}", self.group, letter.id),
             (self.host.now_ns() / 1_000_000_000).to_string(),
         );
-        let mut request = client
-            .build()
-            .map_err(failed)?
-            .post(self.receiver.url.clone());
-        if let Some(key) = &self.receiver.key {
+        let mut request = client.build().map_err(failed)?.post(receiver.url);
+        if let Some(key) = &receiver.key {
             request = request.header(
                 "webhook-signature",
                 signature::sign(key, &id, &timestamp, body.as_bytes()),
@@ -206,7 +199,7 @@ impl Notifier {
     /// `type`, `timestamp` and `data` are those of Standard Webhooks, and `text` and `blocks` those of Slack. Text of users and
     /// agents stands only where Slack finds neither links nor mentions.
     fn body(&self, letter: &DeadLetter, question: &QuestionView) -> Value {
-        let (agent, group) = (&letter.agent, &self.receiver.group);
+        let (agent, group) = (&letter.agent, &self.group);
         let link = self
             .address
             .as_ref()

@@ -7,12 +7,14 @@ use axum::extract::{FromRequestParts, Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 use http::request::Parts;
-use manes_api::{DeadLetter, ErrorCode, Scopes};
+use manes_api::{DeadLetter, ErrorCode, FlowView, Scopes};
+use manes_engine::event::Event;
 use manes_format::ids::FlowId;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery};
 use manes_runtime::host::Token;
 use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The client of a request. The layer of a listener puts it into the extensions of each request.
 #[derive(Debug, Clone)]
@@ -26,7 +28,8 @@ pub struct Principal {
 enum Rights {
     /// The user of the host.
     All,
-    Token(Arc<Token>),
+    /// A token, and the turns in which its streams read.
+    Token(Arc<Token>, Arc<Semaphore>),
     /// A client without a token.
     Stranger,
 }
@@ -91,7 +94,7 @@ pub(crate) async fn admit(
 ) -> Result<Response, RouteError> {
     match &principal.rights {
         Rights::Stranger if access != Access::Public => Err(unauthenticated()),
-        Rights::Token(token) if !access.admits(&token.view.scopes) => {
+        Rights::Token(token, _) if !access.admits(&token.view.scopes) => {
             Err(principal.forbidden(&format!("use this route, which needs {}", access.needs())))
         }
         _ => Ok(next.run(request).await),
@@ -115,10 +118,10 @@ impl<S: Sync> FromRequestParts<S> for Principal {
 }
 
 impl Principal {
-    pub(crate) fn of_token(token: Arc<Token>) -> Self {
+    pub(crate) fn of_token(token: Arc<Token>, turns: Arc<Semaphore>) -> Self {
         Self {
             name: format!("token/{}", token.view.name).into(),
-            rights: Rights::Token(token),
+            rights: Rights::Token(token, turns),
         }
     }
 
@@ -131,7 +134,15 @@ impl Principal {
 
     pub(crate) const fn token(&self) -> Option<&Arc<Token>> {
         match &self.rights {
-            Rights::Token(token) => Some(token),
+            Rights::Token(token, _) => Some(token),
+            Rights::All | Rights::Stranger => None,
+        }
+    }
+
+    /// Waits until a stream of this client may queue for the ledger. So the many streams of one token cannot fill that queue.
+    pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
+        match &self.rights {
+            Rights::Token(_, turns) => turns.clone().acquire_owned().await.ok(),
             Rights::All | Rights::Stranger => None,
         }
     }
@@ -140,7 +151,7 @@ impl Principal {
     pub(crate) fn may(&self, test: impl FnOnce(&Scopes) -> bool) -> bool {
         match &self.rights {
             Rights::All => true,
-            Rights::Token(token) => test(&token.view.scopes),
+            Rights::Token(token, _) => test(&token.view.scopes),
             Rights::Stranger => false,
         }
     }
@@ -168,9 +179,42 @@ impl Principal {
         (!self.may(Scopes::reads_all)).then(|| self.name.to_string())
     }
 
-    /// True if the client has submitted this root event.
-    pub(crate) fn has_started(&self, root: &Entry) -> bool {
-        root.envelope.principal.as_deref() == Some(&self.name)
+    /// True if the client may see a flow that `source` has started for `user`.
+    pub(crate) fn sees(&self, source: &str, user: Option<&str>) -> bool {
+        self.may(Scopes::reads_all) || self.has_started(source, user)
+    }
+
+    /// A token inherits the flows of a revoked one with its name, so that it can replace it, but only those of its own users.
+    fn has_started(&self, source: &str, user: Option<&str>) -> bool {
+        source == &*self.name && self.may(|scopes| scopes.has_user(user))
+    }
+
+    fn has_submitted(&self, root: &Entry) -> bool {
+        let event = root
+            .body
+            .as_deref()
+            .and_then(|body| Event::from_record(&root.envelope, body));
+        let user = event.and_then(|event| Some(event.audience().user?.name));
+        self.has_started(
+            root.envelope.principal.as_deref().unwrap_or_default(),
+            user.as_deref(),
+        )
+    }
+
+    /// Removes what agents have done inside a flow, unless the client may read everything. Prompts, the memory and the logs can
+    /// have data of other users.
+    pub(crate) fn narrow(&self, flow: &mut FlowView) {
+        if self.may(Scopes::reads_all) {
+            return;
+        }
+        flow.workflow = None;
+        for event in flow.events.iter_mut().skip(1).filter(|event| !event.result) {
+            event.data = None;
+        }
+        for attempt in &mut flow.activations {
+            attempt.calls.clear();
+            attempt.stderr.clear();
+        }
     }
 
     /// Finds a flow and its root event. For this client, the flows that it may not see do not exist.
@@ -200,7 +244,7 @@ impl Principal {
             .and_then(|mut root| root.pop());
         Ok((
             flow,
-            root.filter(|root| sees_all || self.has_started(root))
+            root.filter(|root| sees_all || self.has_submitted(root))
                 .ok_or_else(missing)?,
         ))
     }
@@ -214,7 +258,7 @@ impl Principal {
         let (flow, root) = self.find_flow(records, id)?;
         self.check(
             "change the flows of other clients, which needs `--operate`",
-            |scopes| scopes.operate || self.has_started(&root),
+            |scopes| scopes.operate || self.has_submitted(&root),
         )?;
         Ok(flow)
     }

@@ -101,9 +101,11 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
             .about("The newest flows, in the order of the ledger. Without `user` and `thread`, the host searches the newest 10,000 \
                     flows before `before` and `until_ns`."),
         get("/v1/flows/stream", Token, flow_stream::follow).headers(&[LAST])
-            .about("The new summaries of flows that change. An event with only an `id` follows them. The event `reset` says that the \
+            .about("The new summaries of flows that change. An event with only an `id` follows them; \
+                    it is the last record that they cover. The event `reset` says that the \
                     client has missed more than 20,000 records, and has to read the list again."),
-        get("/v1/flows/{flow}", Token, flows::show).about("One flow. A very large flow takes time and memory, because it is read whole."),
+        get("/v1/flows/{flow}", Token, flows::show).about("One flow. A very large flow takes time and memory, because it is read whole. \
+                    A token without `--read` gets no calls and logs, and only the data of the first event and of the results."),
         get("/v1/threads", Token, flows::threads)
             .about("Up to 1,000 threads, the most recent first. Without `user`, the host searches the newest 10,000 flows."),
         get("/v1/decisions", Token, letters::open_decisions)
@@ -113,19 +115,24 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
             .about("A page of records. Without `from`, it has the newest ones. The host looks at 100,000 records for each request."),
         get("/v1/records/stream", Read, stream::follow).headers(&[LAST])
             .about("Records as they become durable, from `from` or from now on. It takes neither `before` nor `limit`. The `id` of an \
-                    event is the number of its record. Without a matching record, the host sends only an `id` every 15 seconds."),
+                    event is the number of its record. Without a matching record, the host sends only an `id` every 15 seconds. \
+                    The stream ends when the host stops."),
         get("/v1/checkpoint", Read, ledger::checkpoint).about("A signed checkpoint of all blocks."),
         post("/v1/verify", Operate, ledger::verify)
             .about("Verifies the ledger, and answers like `manes verify --json`. The ledger must extend the last checkpoint of this \
-                    machine, and each one in `checkpoints`. The status is 200 even if `verified` is false."),
+                    machine, and each one in `checkpoints`. The status is 200 even if `verified` is false, \
+                    and `finding` then has the reason."),
         post("/v1/compact", Socket, ledger::compact)
             .about("Erases the content of old flows in one segment. `manes compact` repeats this request until `next` is null."),
         get("/v1/keys", Socket, keys::list).about("The keys that may sign the ledger."),
-        post("/v1/keys/rotate", Socket, keys::rotate).about("Signs with a new key from now on, and returns this key."),
+        post("/v1/keys/rotate", Socket, keys::rotate).about("Signs with a new key from now on, and returns this key. \
+                    It revokes the old key, unless the request has `keep_old`."),
         post("/v1/keys/{key}/enrol", Socket, keys::enrol)
-            .about("Lets the key of another host sign blocks. `{key}` is the complete key. `manes key add` makes the signature."),
+            .about("Lets the key of another host sign blocks. `{key}` is the complete key. `manes key add` makes the signature \
+                    on the machine with the root key."),
         post("/v1/keys/{key}/revoke", Socket, keys::revoke)
-            .about("Revokes the key of another host. `{key}` is the complete key. `manes key revoke` makes the signature."),
+            .about("Revokes the key of another host. `{key}` is the complete key. `manes key revoke` makes the signature \
+                    on the machine with the root key."),
     ]
 }
 
@@ -134,26 +141,35 @@ fn work_routes() -> Vec<Route<HostState>> {
     vec![
         post("/v1/decisions/{activation}", Decide, letters::decide)
             .about("Answers an activation that waits for people. `approve` and `refuse` need `--approve`, and `repeat` and `give-up` \
-                    need `--operate`. `wait_ms` counts only for a client that may read all flows."),
+                    need `--operate`. `wait_ms` counts only for a client that may read all flows. \
+                    The error is `wrong-state` if the activation does not wait for this answer, and `refused` if the person cannot answer."),
         post("/v1/flows/{flow}/cancel", Token, events::cancel)
-            .about("Stops the running attempts of a flow, and discards its queued events. The flows of other clients need `--operate`."),
+            .about("Stops the running attempts of a flow, and discards its queued events. \
+                    A flow that has ended gives `wrong-state`. The flows of other clients need `--operate`."),
         post("/v1/flows/{flow}/score", Token, quality::score)
             .about("Scores a flow. A new score replaces the earlier one of the same person. The flows of other clients need `--operate`."),
         get("/v1/flows/{flow}/text", Read, model_text::follow)
-            .about("The text that models write in a flow, until the host stops. `GET /v1/runs/{flow}` also has the past and the end."),
+            .about("The text that models write in a flow, until the host stops. `GET /v1/runs/{flow}` also has the past and the end. \
+                    A host without models answers `not-found`."),
         post("/v1/flows/{flow}/replay", Read, replay::replay)
             .about("Executes the attempts of a flow or an activation again from their records, and compares. Replays and verifications \
-                    run one at a time, on a thread of low priority. `component` needs the Unix socket."),
-        post("/v1/flows/{flow}/policy", Read, replay::policy).about("Checks the recorded calls of a flow against other grants."),
+                    run one at a time, on a thread of low priority. `component` needs the Unix socket. \
+                    The error is `refused` if there are no such attempts, or the component cannot be read."),
+        post("/v1/flows/{flow}/policy", Read, replay::policy).about("Checks the recorded calls of a flow against other grants. \
+                    It executes nothing but a replay. An invalid manifest gives `refused`."),
         get("/v1/flows/{flow}/grants", Read, replay::suggest)
             .about("The smallest manifest under which the flow would have run in the same way."),
-        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start."),
+        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start. \
+                    Any other activation gives `wrong-state`."),
         post("/v1/dead-letters/{activation}/dismiss", Operate, events::dismiss).about("Gives up a dead letter."),
-        post("/v1/forks/{activation}", Operate, events::fork).about("Runs an attempt again from one of its calls, in a new flow."),
+        post("/v1/forks/{activation}", Operate, events::fork).about("Runs an attempt again from one of its calls, in a new flow. \
+                    The error is `refused` if the attempt has no such call, or its agent is not in the manifest."),
         get("/v1/usage", Read, usage::show).about("Cost, flows, failures and waiting times over time, by agent and by user."),
         get("/v1/baselines", Read, quality::behaviors).about("Compares the last attempts of each agent with its baseline."),
-        post("/v1/baselines/{agent}", Operate, quality::set_baseline).about("Makes the last attempts of an agent its baseline."),
-        get("/v1/memory", Read, memory::list).about("Entries of the memory, in the order of their keys."),
+        post("/v1/baselines/{agent}", Operate, quality::set_baseline).about("Makes the last attempts of an agent its baseline. \
+                    Too few attempts give `malformed`."),
+        get("/v1/memory", Read, memory::list).about("Entries of the memory, in the order of their keys. \
+                    A page has 100 entries by default, and 1,000 at most. Its last key, as `after`, continues the list."),
         post("/v1/memory", Operate, memory::change).about("Changes or removes an entry of the memory."),
         post("/v1/forget", Socket, users::forget).about("Erases everything about a user."),
     ]
@@ -168,14 +184,19 @@ fn own_routes() -> Vec<Route<HostState>> {
         get("/v1/tokens", Socket, tokens::list).about("The tokens, including those that have expired."),
         post("/v1/tokens", Socket, tokens::create).about("Creates a token."),
         delete("/v1/tokens/{name}", Socket, tokens::revoke).about("Revokes a token, and ends its open requests."),
-        post("/v1/dashboard/links", Socket, dashboard::link).about("Creates a link to the local dashboard."),
+        post("/v1/dashboard/links", Socket, dashboard::link).about("Creates a link to the local dashboard. \
+                    A host without a dashboard answers `not-found`."),
         get("/v1/deployments", Read, deployments::list).about("The deployed agents and capabilities, with their current work."),
         put("/v1/deployments/{name}", Socket, deployments::load)
-            .about("Loads an agent or a capability, like `manes load` and `manes swap`. The host reads the manifest again."),
-        delete("/v1/deployments/{name}", Socket, deployments::unload).about("Unloads an agent or a capability."),
+            .about("Loads an agent or a capability, like `manes load` and `manes swap`. The host reads the manifest again. \
+                    The error is `wrong-state` if other agents would have to stop."),
+        delete("/v1/deployments/{name}", Socket, deployments::unload).about("Unloads an agent or a capability. \
+                    The error is `wrong-state` if others need it."),
         post("/v1/deployments/{name}/pause", Operate, deployments::pause)
-            .about("Pauses an agent: its running attempts finish, and new events queue."),
-        post("/v1/deployments/{name}/resume", Operate, deployments::resume).about("Resumes a paused agent."),
+            .about("Pauses an agent: its running attempts finish, and new events queue. \
+                    A paused agent gives `wrong-state`."),
+        post("/v1/deployments/{name}/resume", Operate, deployments::resume).about("Resumes a paused agent. \
+                    Any other agent gives `wrong-state`."),
         get("/v1/manifest", Read, host::manifest).about("The text of the active manifest, and the path of its file."),
         get("/v1/manifest/drift", Read, deployments::drift)
             .about("The differences between the host and its files: the manifest, the components and their sources."),

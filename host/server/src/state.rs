@@ -1,6 +1,7 @@
 //! The ledger and the host that the routes work on.
 
 use crate::error::RouteError;
+use crate::principal::Principal;
 use crate::watches::Watches;
 use manes_api::ErrorCode;
 use manes_ledger::Ledger;
@@ -13,6 +14,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::thread;
 use tokio::sync::{Mutex, Semaphore, oneshot};
+use tokio::time::Instant;
 
 /// The priority of proofs, as for `nice`. All other threads of a host go first.
 const PROOF_NICE: i32 = 15;
@@ -65,10 +67,11 @@ impl LedgerState {
     /// Like [`LedgerState::run`], when one of these turns is free.
     pub(crate) async fn run_in_turn<T: Send + 'static>(
         &self,
+        client: &Principal,
         turns: &Arc<Semaphore>,
         work: impl FnOnce(&Arc<dyn Ledger>) -> Result<T, RouteError> + Send + 'static,
     ) -> Result<T, RouteError> {
-        let turn = turns.clone().acquire_owned().await;
+        let turn = (client.turn().await, turns.clone().acquire_owned().await);
         self.run(move |ledger| {
             let _turn = turn;
             work(ledger)
@@ -104,11 +107,12 @@ impl HostState {
     }
 }
 
-/// The keys of the webhooks that were used under one manifest. Reading a key can run a program, so errors are kept too.
+/// The keys of the webhooks that were used under one manifest. Reading a key can run a program, so a failure is kept too, as the
+/// time of the next try.
 #[derive(Debug, Default)]
 pub(crate) struct WebhookKeys {
     pub(crate) manifest: Weak<Manifest>,
-    pub(crate) keys: HashMap<String, Result<Vec<u8>, String>>,
+    pub(crate) keys: HashMap<String, Result<Vec<u8>, Instant>>,
 }
 
 /// The usage in the records that were read so far.

@@ -5,6 +5,7 @@
 
 use crate::error::RouteError;
 use crate::json::Query;
+use crate::principal::Principal;
 use crate::select::RecordSelector;
 use crate::state::LedgerState;
 use axum::body::Body;
@@ -33,6 +34,7 @@ const PART_BYTES_MAX: usize = 1 << 20;
 /// The state of a stream between two parts.
 struct RecordEventStream {
     state: LedgerState,
+    client: Principal,
     selector: RecordSelector,
     durable: watch::Receiver<u64>,
     /// Number of the next record.
@@ -41,6 +43,7 @@ struct RecordEventStream {
 
 pub(crate) async fn follow(
     State(state): State<LedgerState>,
+    client: Principal,
     Query(query): Query<RecordsQuery>,
     headers: HeaderMap,
 ) -> Result<Events<RecordView>, RouteError> {
@@ -55,6 +58,7 @@ pub(crate) async fn follow(
         .await?;
     let stream = RecordEventStream {
         state,
+        client,
         selector,
         durable,
         next,
@@ -131,7 +135,7 @@ impl RecordEventStream {
 
     /// Reads the next records before `end`, and writes the selected ones as events.
     async fn read(mut self, end: u64) -> Option<(String, Self)> {
-        let state = self.state.clone();
+        let (state, client) = (self.state.clone(), self.client.clone());
         let read = move |ledger: &_| {
             let mut events = String::new();
             let range = self.next..end.min(self.next.saturating_add(PART));
@@ -145,7 +149,7 @@ impl RecordEventStream {
             Ok((events, self))
         };
         state
-            .run_in_turn(&state.stream_turns, read)
+            .run_in_turn(&client, &state.stream_turns, read)
             .await
             .inspect_err(|error| tracing::warn!("a stream of records ended: {}", error.0))
             .ok()

@@ -14,6 +14,8 @@ use manes_engine::event::{EventContent, EventData, TRUSTED, WEBHOOK};
 use manes_runtime::host::{HostError, Submission};
 use manes_runtime::manifest::{Manifest, SignatureScheme, WebhookSection};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The beginning of the addresses of webhooks.
 pub(crate) const PATH: &str = "/v1/webhooks/";
@@ -21,6 +23,8 @@ pub(crate) const PATH: &str = "/v1/webhooks/";
 const GITHUB_EVENT: &str = "githubevent";
 /// The longest header that an event repeats. No signature covers the headers.
 const HEADER_BYTES_MAX: usize = 128;
+/// The time after which a key that could not be read is read again.
+const KEY_PAUSE: Duration = Duration::from_secs(5);
 
 /// Reads the key of a webhook. This can run a program.
 pub(crate) fn read_key(
@@ -47,7 +51,8 @@ async fn key(
             ..WebhookKeys::default()
         };
     }
-    if !known.keys.contains_key(name) {
+    let is_due = |key: &Result<_, Instant>| key.as_ref().is_err_and(|at| *at <= Instant::now());
+    if known.keys.get(name).is_none_or(is_due) {
         let (manifest, own, section) = (manifest.clone(), name.to_owned(), section.clone());
         let key = state
             .ledger
@@ -55,7 +60,8 @@ async fn key(
             .await?;
         known.keys.insert(
             name.to_owned(),
-            key.inspect_err(|why| tracing::error!("{why}; correct it, and run `manes apply`")),
+            key.inspect_err(|why| tracing::error!("{why}"))
+                .map_err(|_| Instant::now() + KEY_PAUSE),
         );
     }
     let key = known.keys.get(name).and_then(|key| key.clone().ok());

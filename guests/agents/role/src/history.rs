@@ -20,7 +20,17 @@ pub(crate) fn sent_along(event: &Event) -> Option<Vec<Episode>> {
     let mut messages: Vec<Message> = serde_json::from_str(event.extension("maneshistory")?).ok()?;
     let mut room: usize = context::config("history")?.parse().ok()?;
     let text_bytes_max = room / 4;
-    messages.retain(|message| !message.content.trim().is_empty());
+    messages.retain(|message| {
+        matches!(&*message.role, "user" | "assistant") && !message.content.trim().is_empty()
+    });
+    // People often write several messages before the answer.
+    messages.dedup_by(|next, first| {
+        let continues = next.role == first.role;
+        if continues {
+            first.content.extend(["\n\n", &next.content]);
+        }
+        continues
+    });
     let turns = messages.windows(2).rev().filter_map(|pair| match pair {
         [question, answer] if question.role == "user" && answer.role == "assistant" => Some(
             Episode::shortened(&question.content, &answer.content, text_bytes_max),

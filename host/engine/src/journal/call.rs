@@ -67,6 +67,8 @@ pub struct AttemptContext {
     /// The number of steps from the root event to the event.
     pub hops: u64,
     pub audience: Audience,
+    /// True if a chat client has sent earlier messages along with the event.
+    pub has_history: bool,
     /// The activation that the attempt belongs to.
     pub activation: ActivationId,
     /// The number of the attempt.

@@ -134,6 +134,10 @@ fn compare(
         ("secret", ours.secret != theirs.secret),
         ("people", ours.people != theirs.people),
         ("schedule", ours.schedule != theirs.schedule),
+        ("webhook", ours.webhook != theirs.webhook),
+        ("notify", ours.notify != theirs.notify),
+        ("unstreamed", ours.unstreamed != theirs.unstreamed),
+        ("expose", ours.expose != theirs.expose),
     ];
     let settings = settings.into_iter().filter(|(_, is_changed)| *is_changed);
     let mut behind = ManifestDrift {

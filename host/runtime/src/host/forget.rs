@@ -76,7 +76,8 @@ impl Host {
             record: None,
         };
         if !dry_run {
-            blocking(self.begin_forgetting(user, principal)).await?;
+            self.end_tokens_after(name, blocking(self.begin_forgetting(user, principal)))
+                .await?;
             reply.record = self.finish_forgetting().await?;
         }
         Ok(reply)

@@ -519,7 +519,12 @@ impl Host {
         submission: Submission,
         known: Option<UserId>,
     ) -> Result<SubmissionReceipt, HostError> {
-        self.check(&submission).await?;
+        match self.check(&submission).await {
+            // A repeated event needs no place in a queue.
+            Err(HostError::Busy { .. })
+                if super::submissions::is_recorded(&self.context, &submission).await? => {}
+            checked => checked?,
+        }
         let arrival = self.arrivals.clone().read_owned().await;
         if let Some(user) = known {
             self.check_user(user).await?;

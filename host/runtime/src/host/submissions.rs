@@ -1,9 +1,9 @@
 //! Submitted events, identified by key. A repeated submission of the same event creates no new
 //! event. A different event with the same key is a conflict.
 
-use super::{HostError, SubmissionReceipt};
+use super::{HostError, Submission, SubmissionReceipt};
 use crate::activation::HostContext;
-use manes_engine::event::Event;
+use manes_engine::event::{Event, USER};
 use manes_format::ids::{EventKey, LedgerId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
@@ -91,6 +91,27 @@ pub(super) fn find(ledger: &dyn Ledger, key: EventKey) -> Result<Option<u64>, Le
         .first()
         .filter(|entry| is_it(entry))
         .map(|entry| entry.index))
+}
+
+/// True if the ledger has an event with the key of this submission.
+pub(super) async fn is_recorded(
+    context: &HostContext,
+    submission: &Submission,
+) -> Result<bool, HostError> {
+    let mut user = None;
+    if let Some(name) = submission.content.extensions.get(USER) {
+        let Some(known) = context.memory.entries().await?.user(name)? else {
+            return Ok(false);
+        };
+        user = Some(known.id());
+    }
+    let key = event_key(
+        &context.ledger.id(),
+        &submission.submitter,
+        user,
+        &submission.id,
+    );
+    Ok(find(&*context.ledger, key)?.is_some())
 }
 
 async fn resolve_duplicate(

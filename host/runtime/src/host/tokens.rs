@@ -6,6 +6,7 @@
 use super::{Host, HostError};
 use crate::manifest::check_name;
 use manes_api::{Scopes, TokenReply, TokenRequest, TokenView};
+use manes_engine::memory_keys::user_segment;
 use manes_format::ids::{Digest, hex};
 use manes_memory::{Entries, MemoryError, TOKENS};
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,30 @@ pub(super) struct Tokens {
     changing: Mutex<()>,
 }
 
+/// The key of a token's entry. The token of a single user belongs to this user, and is erased with them.
+fn key(token: &TokenView) -> String {
+    match token.scopes.only_user() {
+        None => format!("{TOKENS}{}", token.name),
+        user => format!("{TOKENS}{}/{}", user_segment(user), token.name),
+    }
+}
+
+fn named(table: &TokenTable, name: &str) -> Option<Arc<Token>> {
+    let table = table.read().unwrap_or_else(PoisonError::into_inner);
+    table
+        .values()
+        .find(|token| token.view.name == name)
+        .cloned()
+}
+
+/// Removes tokens from the table, and ends their open requests.
+fn remove(table: &TokenTable, is_wanted: impl Fn(&TokenView) -> bool) {
+    let mut table = table.write().unwrap_or_else(PoisonError::into_inner);
+    for (_, token) in table.extract_if(|_, token| is_wanted(&token.view)) {
+        token.is_revoked.send_replace(true);
+    }
+}
+
 fn stored(entries: &Entries) -> Result<Vec<StoredToken>, MemoryError> {
     let found = entries.scan(TOKENS, "", usize::MAX, usize::MAX)?;
     // A token with a scope of a later version counts as revoked.
@@ -72,10 +97,12 @@ fn stored(entries: &Entries) -> Result<Vec<StoredToken>, MemoryError> {
 /// # Errors
 /// The memory cannot be read.
 pub fn token_views(entries: &Entries) -> Result<Vec<TokenView>, MemoryError> {
-    Ok(stored(entries)?
+    let mut views: Vec<TokenView> = stored(entries)?
         .into_iter()
         .map(|token| token.view)
-        .collect())
+        .collect();
+    views.sort_by(|first, second| first.name.cmp(&second.name));
+    Ok(views)
 }
 
 impl Host {
@@ -101,7 +128,8 @@ impl Host {
             .await?
             .read()
             .unwrap_or_else(PoisonError::into_inner);
-        Ok(table.get(&Digest::of(secret.as_bytes())).cloned())
+        let token = table.get(&Digest::of(secret.as_bytes()));
+        Ok(token.filter(|token| !*token.is_revoked.borrow()).cloned())
     }
 
     /// Creates a token. Returns when it is durable.
@@ -132,8 +160,7 @@ impl Host {
         }
         let _one = self.tokens.changing.lock().await;
         let table = self.token_table().await?;
-        let key = format!("{TOKENS}{name}");
-        if self.memory().entries().await?.get(&key)?.is_some() {
+        if named(table, &name).is_some() {
             return Err(HostError::Token(format!(
                 "a token is already named {name}; choose another name, or run `manes token revoke {name}` first"
             )));
@@ -156,7 +183,8 @@ impl Host {
             view: view.clone()
         })
         .to_string();
-        self.write_memory(key, Some(value), None, principal).await?;
+        self.write_memory(key(&view), Some(value), None, principal)
+            .await?;
         table
             .write()
             .unwrap_or_else(PoisonError::into_inner)
@@ -196,18 +224,25 @@ impl Host {
     pub async fn revoke_token(&self, name: &str, principal: &str) -> Result<(), HostError> {
         let _one = self.tokens.changing.lock().await;
         let table = self.token_table().await?;
-        let key = format!("{TOKENS}{name}");
-        if self.memory().entries().await?.get(&key)?.is_none() {
-            return Err(HostError::NoToken(name.to_owned()));
-        }
+        let token = named(table, name).ok_or_else(|| HostError::NoToken(name.to_owned()))?;
         // The token ends first, in case the disk is full.
-        for (_, token) in table
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extract_if(|_, token| token.view.name == name)
-        {
-            token.is_revoked.send_replace(true);
-        }
-        self.write_memory(key, None, None, principal).await
+        token.is_revoked.send_replace(true);
+        self.write_memory(key(&token.view), None, None, principal)
+            .await?;
+        remove(table, |token| token.name == name);
+        Ok(())
+    }
+
+    /// Ends the tokens of a single user after `forget` has removed their entries.
+    pub(super) async fn end_tokens_after(
+        &self,
+        user: &str,
+        forget: impl Future<Output = Result<(), HostError>>,
+    ) -> Result<(), HostError> {
+        let _one = self.tokens.changing.lock().await;
+        let table = self.token_table().await?;
+        forget.await?;
+        remove(table, |token| token.scopes.only_user() == Some(user));
+        Ok(())
     }
 }

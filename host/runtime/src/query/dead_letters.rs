@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 /// # Errors
 /// The ledger cannot be read.
 pub fn dead(records: &impl Records) -> Result<Vec<DeadLetter>, LedgerError> {
-    Ok(letters(records)?.0)
+    Ok(letters(records, false)?.0)
 }
 
 /// Lists all activations that wait for an answer, in ledger order: to approve a call, or to decide about a write
@@ -27,7 +27,7 @@ pub fn dead(records: &impl Records) -> Result<Vec<DeadLetter>, LedgerError> {
 /// # Errors
 /// The ledger cannot be read.
 pub fn waiting_for_answer(records: &impl Records) -> Result<Vec<DeadLetter>, LedgerError> {
-    Ok(letters(records)?.1)
+    Ok(letters(records, true)?.1)
 }
 
 /// Returns the dead letter of an activation, if there is one.
@@ -61,12 +61,23 @@ pub fn dead_letters_of(
     records: &impl Records,
     flow: FlowId,
 ) -> Result<(Vec<DeadLetter>, Vec<DeadLetter>), LedgerError> {
-    letters_at(records, &records.positions(&RecordQuery::Flow(flow))?)
+    details(
+        records,
+        open_letters(records, &records.positions(&RecordQuery::Flow(flow))?)?.into_values(),
+    )
 }
 
-/// Lists dead letters, and activations that wait for an answer.
-fn letters(records: &impl Records) -> Result<(Vec<DeadLetter>, Vec<DeadLetter>), LedgerError> {
-    letters_at(records, &records.positions(&RecordQuery::DeadLetters)?)
+/// Lists either the activations that wait for an answer, or the dead letters.
+fn letters(
+    records: &impl Records,
+    are_waiting: bool,
+) -> Result<(Vec<DeadLetter>, Vec<DeadLetter>), LedgerError> {
+    let open = open_letters(records, &records.positions(&RecordQuery::DeadLetters)?)?;
+    details(
+        records,
+        open.into_values()
+            .filter(|letter| letter.state.waits_for_people() == are_waiting),
+    )
 }
 
 /// Lists flows that have dead letters or that wait for an answer.
@@ -142,13 +153,13 @@ fn open_letters(
     Ok(open)
 }
 
-/// Like [`letters`], but reads only the records at `positions`.
-fn letters_at(
+/// Reads the details of letters. Returns the dead ones, and those that wait for an answer.
+fn details(
     records: &impl Records,
-    positions: &[u64],
+    open: impl Iterator<Item = OpenLetter>,
 ) -> Result<(Vec<DeadLetter>, Vec<DeadLetter>), LedgerError> {
     let (mut dead, mut waiting) = (BTreeMap::new(), BTreeMap::new());
-    for open in open_letters(records, positions)?.into_values() {
+    for open in open {
         let letters = match open.state.waits_for_people() {
             true => &mut waiting,
             false => &mut dead,

@@ -16,7 +16,7 @@ use manes_engine::live_text::Draft;
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest};
 use manes_format::next_step::{ActivationState, NextStep};
-use manes_format::record::{AnswerStatus, EndStatus, RecordKind};
+use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::{MODELS, TOOLS};
 use manes_policy::function::unversioned;
@@ -38,8 +38,8 @@ pub struct FlowProgress {
     attempts: HashMap<ActivationId, Attempt>,
     /// The messages that are not complete, by the position of their first record.
     messages: BTreeMap<u64, Message>,
-    /// The text of the message with which the reply has ended.
-    reply: Option<String>,
+    /// The message with which the reply has ended, and its text.
+    reply: Option<(u64, String)>,
     tokens: [u64; 2],
     has_asked: bool,
     events: Vec<(Cursor, RunEvent)>,
@@ -90,10 +90,10 @@ impl FlowProgress {
         self.attempts.keys().copied()
     }
 
-    /// The text of the message with which the reply to the user has ended.
+    /// The message with which the reply to the user has ended, and its text.
     #[must_use]
-    pub fn reply(&self) -> Option<&str> {
-        self.reply.as_deref()
+    pub fn reply(&self) -> Option<(u64, &str)> {
+        self.reply.as_ref().map(|(id, text)| (*id, text.as_str()))
     }
 
     /// The tokens of requests to models, and of their answers.
@@ -261,6 +261,12 @@ impl FlowProgress {
         let (interface, function) = record.function.as_deref()?.split_once('#')?;
         match (unversioned(interface), function) {
             (MODELS, _) => self.model(entry, args.as_ref(), outcome().as_ref()),
+            // The client has seen this call in an earlier attempt, and it is not made again.
+            (TOOLS, _)
+                if attempt.number > 1 && record.status == Some(CallStatus::Reused.number()) =>
+            {
+                None
+            }
             (TOOLS, "call") => attempt.tool(entry, args, outcome().as_ref()),
             _ => None,
         }
@@ -311,7 +317,7 @@ impl FlowProgress {
             return None;
         }
         if is_reply && answer?.pointer("/turn/calls/0").is_none() {
-            self.reply = Some(text.to_owned());
+            self.reply = Some((id, text.to_owned()));
         }
         self.attempts.get_mut(&activation)?.messages.push(id);
         Some(RunEvent::Message { message: id })

@@ -616,25 +616,24 @@ impl RouterState {
                     || (work.lacks_budget && work.phase != ActivationPhase::Running)
             })
         });
-        let asking = self.asking.iter().filter_map(|id| works.get(id));
-        let is_in_flow = |work: &&OpenActivation| work.flow == *flow;
-        let with_line = |work: &OpenActivation| {
-            let behind = self
-                .agents
-                .get(&work.agent)
-                .into_iter()
-                .flat_map(|agent| agent.behind(work));
-            1 + behind
-                .filter_map(|id| works.get(id))
-                .filter(is_in_flow)
-                .count()
-        };
-        let waiting: usize = asking.filter(is_in_flow).map(with_line).sum();
-        let joining: usize = self.tasks.with(|tasks| {
-            let owners = tasks.waiting().filter_map(|id| works.get(id));
-            owners.filter(is_in_flow).map(with_line).sum()
+        let mut waiting: Vec<&OpenActivation> =
+            self.asking.iter().filter_map(|id| works.get(id)).collect();
+        self.tasks.with(|tasks| {
+            let mut owners = tasks.waiting().filter_map(|id| works.get(id)).peekable();
+            if !waiting.is_empty() && owners.peek().is_some() {
+                let asking: HashSet<FlowId> = waiting.iter().map(|work| work.flow).collect();
+                waiting.extend(owners.filter(|owner| asking.contains(&owner.flow)));
+            }
         });
-        waiting > 0 && self.flows.work(flow) == (waiting + joining) as u64
+        let behind = waiting
+            .iter()
+            .filter_map(|first| Some(self.agents.get(&first.agent)?.behind(first)));
+        let behind = behind.flatten().filter_map(|id| works.get(id));
+        let held = behind
+            .chain(waiting.iter().copied())
+            .filter(|work| work.flow == *flow)
+            .count();
+        held > 0 && self.flows.work(flow) == held as u64
     }
 
     /// The event counter of a flow.

@@ -2,11 +2,14 @@
 //!
 //! Open requests and the memory for bodies are quotas: a client may take more only while it holds no more than is left for others.
 
+use super::places::{KeptPlace, Place, Places};
+use crate::connection::REQUEST_BYTES_MAX;
 use crate::error::RouteError;
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 use manes_api::{ErrorCode, TokenView};
+use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_engine::quota::{Quota, QuotaShare};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,12 +20,16 @@ use tokio::time::{Instant, timeout};
 const MINUTE: Duration = Duration::from_secs(60);
 /// Time limit for a body to arrive.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The memory for the bodies of all tokens, and for those of all strangers.
-const BODIES_BYTES_MAX: [u64; 2] = [512 << 20, 128 << 20];
+/// The memory for the bodies of all tokens.
+const BODIES_BYTES_MAX: u64 = 512 << 20;
+/// The memory for the bodies of all strangers, in steps.
+const STEPS_OF_STRANGERS: u64 = (128 << 20) / STEP_BYTES as u64;
 /// A body takes memory in steps of this size. The first step is free.
 const STEP_BYTES: usize = 16 << 10;
 /// The queries of one token that read the ledger at the same time. Further ones wait.
 const QUERIES_MAX: usize = 2;
+/// The streams of one token that read the ledger, or queue for it, at the same time.
+const STREAM_READS_MAX: usize = 8;
 const DEPTH_MAX: usize = 64;
 /// A parsed value takes many times the size of its text.
 const VALUES_MAX: usize = 100_000;
@@ -30,8 +37,8 @@ const VALUES_MAX: usize = 100_000;
 #[derive(Debug)]
 pub(super) struct Limits {
     requests: Quota,
-    pub(super) bodies_of_tokens: Quota,
-    pub(super) bodies_of_strangers: Quota,
+    bodies_of_tokens: Quota,
+    bodies_of_strangers: Places,
     clients: Mutex<HashMap<String, Client>>,
 }
 
@@ -40,22 +47,25 @@ struct Client {
     /// The time at which the client has its whole rate again.
     rested: Instant,
     queries: Arc<Semaphore>,
+    stream_reads: Arc<Semaphore>,
 }
 
 /// A request of a token that may go on.
 pub(super) struct Admitted {
     pub(super) open: QuotaShare,
     pub(super) queries: Arc<Semaphore>,
+    pub(super) stream_reads: Arc<Semaphore>,
 }
 
 impl Limits {
     pub(super) fn new(requests: u64) -> Self {
-        let [bodies_of_tokens, bodies_of_strangers] =
-            BODIES_BYTES_MAX.map(|bytes| Quota::new("bytes of bodies", bytes));
         Self {
             requests: Quota::new("open requests", requests),
-            bodies_of_tokens,
-            bodies_of_strangers,
+            bodies_of_tokens: Quota::new("bytes of bodies", BODIES_BYTES_MAX),
+            bodies_of_strangers: Places::new(
+                STEPS_OF_STRANGERS,
+                Quota::new("steps of bodies", u64::MAX),
+            ),
             clients: Mutex::default(),
         }
     }
@@ -69,6 +79,7 @@ impl Limits {
         let client = clients.entry(name.clone()).or_insert_with(|| Client {
             rested: now,
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            stream_reads: Arc::new(Semaphore::new(STREAM_READS_MAX)),
         });
         let rested = client.rested.max(now) + MINUTE / (*rate).max(1);
         if rested > now + MINUTE {
@@ -84,17 +95,53 @@ impl Limits {
         Ok(Admitted {
             open,
             queries: client.queries.clone(),
+            stream_reads: client.stream_reads.clone(),
         })
+    }
+
+    /// Reads the body of a token's request. The token has its memory until the shares are dropped.
+    pub(super) async fn read_of_token(
+        &self,
+        body: &mut Incoming,
+        token: &TokenView,
+    ) -> Result<(Bytes, Vec<QuotaShare>), RouteError> {
+        let take = || {
+            self.bodies_of_tokens
+                .take(&token.name, STEP_BYTES as u64)
+                .ok()
+        };
+        read_body(body, REQUEST_BYTES_MAX, take).await
+    }
+
+    /// Reads the body of a stranger. Behind a proxy, strangers cannot be told apart, so the oldest unfinished body gives way to a
+    /// new one.
+    pub(super) async fn read_of_stranger(
+        &self,
+        body: &mut Incoming,
+    ) -> Result<(Bytes, Vec<KeptPlace>), RouteError> {
+        let take = || self.bodies_of_strangers.take();
+        let first = take().ok_or_else(no_memory)?;
+        let (bytes, steps) = tokio::select! {
+            read = read_body(body, EVENT_BYTES_MAX, take) => read?,
+            () = first.lost() => return Err(no_memory()),
+        };
+        Ok((
+            bytes,
+            steps.into_iter().chain([first]).map(Place::keep).collect(),
+        ))
     }
 }
 
-/// Reads a body of at most `most` bytes. `holder` has its memory until the shares are dropped.
-pub(super) async fn read_body(
+fn no_memory() -> RouteError {
+    RouteError::new(ErrorCode::Busy, "too many large requests are open")
+}
+
+/// Reads a body of at most `most` bytes. `take` provides the memory for each step.
+async fn read_body<T>(
     body: &mut Incoming,
     most: usize,
-    memory: &Quota,
-    holder: &str,
-) -> Result<(Bytes, Vec<QuotaShare>), RouteError> {
+    take: impl Fn() -> Option<T>,
+) -> Result<(Bytes, Vec<T>), RouteError> {
     let too_large = || {
         RouteError::new(
             ErrorCode::TooLarge,
@@ -115,13 +162,7 @@ pub(super) async fn read_body(
                 return Err(too_large());
             }
             while shares.len() < bytes.len() / STEP_BYTES {
-                let busy = |_| {
-                    RouteError::new(
-                        ErrorCode::Busy,
-                        "this client has too many large requests open",
-                    )
-                };
-                shares.push(memory.take(holder, STEP_BYTES as u64).map_err(busy)?);
+                shares.push(take().ok_or_else(no_memory)?);
             }
         }
         Ok((bytes.into(), shares))

@@ -28,7 +28,7 @@ use places::{Place, Places};
 use request::Entrance;
 use std::convert::Infallible;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,11 +129,10 @@ impl FrontDoor {
                 accepted = self.listener.accept() => accepted,
             };
             match accepted.map(|accepted| (accepted, places.take())) {
-                Ok(((stream, peer), Some(place))) => {
+                Ok(((stream, _), Some(place))) => {
                     let connection = Connection {
                         entrance: entrance.clone(),
                         place,
-                        peer: peer.ip(),
                         stopping: stopping.child_token(),
                     };
                     clients.spawn(
@@ -180,7 +179,6 @@ fn refuse(stream: TcpStream) {
 struct Connection {
     entrance: Arc<Entrance>,
     place: Arc<Place>,
-    peer: IpAddr,
     stopping: CancellationToken,
 }
 
@@ -217,10 +215,7 @@ impl Connection {
     ) {
         let service = service_fn(|request| {
             has_greeted.cancel();
-            let answer = self
-                .entrance
-                .clone()
-                .answer(request, self.place.clone(), self.peer);
+            let answer = self.entrance.clone().answer(request, self.place.clone());
             async { Ok::<_, Infallible>(answer.await) }
         });
         let connection = http1::Builder::new()

@@ -1,7 +1,8 @@
 //! The places for connections.
 //!
 //! If all are taken, the oldest connection without a request of a token gives way. So strangers and idle clients cannot keep
-//! anybody out, also behind a proxy, where all clients have one address.
+//! anybody out, also behind a proxy, where all clients have one address. The memory for the bodies of strangers follows the
+//! same rule, with one place for each step.
 
 use manes_engine::quota::{Quota, QuotaShare};
 use std::collections::{BTreeMap, HashMap};

@@ -1,8 +1,8 @@
 //! One request at the front door. Its token is checked before its body is read, and its answer ends with the token.
 
-use super::limits::{Admitted, Limits, check_shape, read_body};
+use super::limits::{Admitted, Limits, check_shape};
 use super::places::Place;
-use crate::connection::{REQUEST_BYTES_MAX, call, failed};
+use crate::connection::{call, failed};
 use crate::dashboard::{self, SignIn};
 use crate::error::RouteError;
 use crate::principal::Principal;
@@ -18,10 +18,8 @@ use http::{Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 use manes_api::ErrorCode;
-use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_engine::time::rfc3339;
 use manes_runtime::host::{Host, Token};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -45,13 +43,12 @@ impl Entrance {
         self: Arc<Self>,
         request: Request<Incoming>,
         place: Arc<Place>,
-        peer: IpAddr,
     ) -> impl Future<Output = Response> + use<> {
         let has_left = CancellationToken::new();
         let waits = has_left.clone().drop_guard();
         let work = tokio::spawn(async move {
             tokio::select! {
-                response = self.respond(request, place, peer) => response,
+                response = self.respond(request, place) => response,
                 () = async { has_left.cancelled().await; sleep(GRACE).await } => Response::default(),
             }
         });
@@ -61,12 +58,7 @@ impl Entrance {
         }
     }
 
-    async fn respond(
-        &self,
-        request: Request<Incoming>,
-        place: Arc<Place>,
-        peer: IpAddr,
-    ) -> Response {
+    async fn respond(&self, request: Request<Incoming>, place: Arc<Place>) -> Response {
         let (head, mut body) = request.into_parts();
         let path = head.uri.path();
         if !path.starts_with("/v1/") {
@@ -78,7 +70,7 @@ impl Entrance {
         let is_openai = path == openai::COMPLETIONS || path == openai::MODELS;
         let has_sent_body = !head.headers.contains_key(header::EXPECT);
         let answered = match path == openapi::PATH || path.starts_with(webhooks::PATH) {
-            true => self.of_stranger(head, &mut body, peer).await,
+            true => self.of_stranger(head, &mut body).await,
             false => self.of_token(head, &mut body, place).await,
         };
         if has_sent_body && !body.is_end_stream() {
@@ -98,15 +90,8 @@ impl Entrance {
         &self,
         mut head: Parts,
         body: &mut Incoming,
-        peer: IpAddr,
     ) -> Result<Response, RouteError> {
-        let (body, _memory) = read_body(
-            body,
-            EVENT_BYTES_MAX,
-            &self.limits.bodies_of_strangers,
-            &peer.to_string(),
-        )
-        .await?;
+        let (body, _memory) = self.limits.read_of_stranger(body).await?;
         head.extensions.insert(Principal::stranger());
         Ok(call(&self.api, Request::from_parts(head, body)).await)
     }
@@ -118,22 +103,21 @@ impl Entrance {
         place: Arc<Place>,
     ) -> Result<Response, RouteError> {
         let token = self.token(&head.headers).await?;
-        let Admitted { open, queries } = match self.limits.admit(&token.view) {
+        let Admitted {
+            open,
+            queries,
+            stream_reads,
+        } = match self.limits.admit(&token.view) {
             Ok(admitted) => admitted,
             Err((error, wait)) => {
                 return Ok(([(header::RETRY_AFTER, wait.as_secs() + 1)], error).into_response());
             }
         };
         let place = place.keep();
-        head.extensions.insert(Principal::of_token(token.clone()));
+        head.extensions
+            .insert(Principal::of_token(token.clone(), stream_reads));
         let answer = async {
-            let (body, memory) = read_body(
-                body,
-                REQUEST_BYTES_MAX,
-                &self.limits.bodies_of_tokens,
-                &token.view.name,
-            )
-            .await?;
+            let (body, memory) = self.limits.read_of_token(body, &token.view).await?;
             check_shape(&body).map_err(|why| RouteError::new(ErrorCode::TooLarge, why))?;
             let _turn = match head.method {
                 Method::GET | Method::HEAD => queries.acquire().await.ok(),

@@ -1,6 +1,6 @@
 //! AG-UI, the protocol of ready chat pages.
 
-use super::chat::{Chat, Replies, malformed};
+use super::chat::{Chat, Replies, frames, malformed};
 use super::follow::{Part, Run};
 use super::{Protocol, event, stream};
 use crate::error::RouteError;
@@ -68,7 +68,7 @@ pub(crate) async fn run(
         run: input.run_id,
         ..AgUi::default()
     };
-    Ok(stream(Run::new(state, submitted, None), protocol))
+    Ok(stream(Run::new(state, client, submitted, None), protocol))
 }
 
 #[derive(Debug, Default)]
@@ -241,9 +241,6 @@ impl Protocol for AgUi {
                 vec![json!({ "type": "RUN_ERROR", "message": error.message, "code": error.code })]
             }
         };
-        events
-            .iter()
-            .map(|event| ["data: ", &event.to_string(), "\n\n"].concat())
-            .collect()
+        frames(events.iter().map(Value::to_string))
     }
 }

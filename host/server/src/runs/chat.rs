@@ -9,6 +9,8 @@ use std::collections::{HashMap, HashSet};
 
 /// The size of the newest earlier messages that an event gets.
 const HISTORY_BYTES_MAX: usize = 256 << 10;
+/// The mark for protocols that cannot take text back.
+pub(super) const WITHDRAWN: &str = "[The text above is withdrawn.]";
 /// The id of the message with the results. No record of a call has this position.
 const RESULT: u64 = 0;
 
@@ -62,7 +64,10 @@ impl Chat {
         let entries = earlier.iter().rev().filter_map(|message| {
             let role = role(message)
                 .filter(|role| matches!(*role, "system" | "developer" | "user" | "assistant"))?;
-            Some(json!({ "role": role, "content": text(message)? }).to_string())
+            let text = text(message)?;
+            let valid = text.rsplit_once(WITHDRAWN).filter(|_| role == "assistant");
+            let text = valid.map_or(text.as_str(), |(_, valid)| valid.trim_start());
+            Some(json!({ "role": role, "content": text }).to_string())
         });
         let fits = |entry: &String| {
             bytes += entry.len() + 1;
@@ -78,6 +83,12 @@ impl Chat {
     }
 }
 
+/// Server-sent events that have nothing but data.
+pub(super) fn frames(data: impl Iterator<Item = String>) -> String {
+    data.map(|data| ["data: ", &data, "\n\n"].concat())
+        .collect()
+}
+
 pub(super) fn malformed(why: &str) -> RouteError {
     RouteError::new(ErrorCode::Malformed, why)
 }
@@ -90,8 +101,7 @@ pub(super) struct Replies {
 }
 
 impl Replies {
-    /// The events for the user. Text that these events withdraw again is left out. The results are a message too, unless a model
-    /// has already written them.
+    /// The events for the user. Text that these events withdraw again is left out.
     pub(super) fn of(&mut self, run: &Run, events: Vec<(Cursor, RunEvent)>) -> Vec<RunEvent> {
         let mut withdrawn_at = HashMap::new();
         for (place, (_, event)) in events.iter().enumerate() {
@@ -113,7 +123,7 @@ impl Replies {
                     !messages.is_empty()
                 }
                 RunEvent::End(end) => {
-                    kept.extend(result(run, end).into_iter().flatten());
+                    kept.extend(result(run.reply(), end));
                     true
                 }
                 _ => true,
@@ -124,14 +134,30 @@ impl Replies {
     }
 }
 
-fn result(run: &Run, end: &RunEnd) -> Option<[RunEvent; 2]> {
-    (end.error.is_none() && !end.text.is_empty() && !run.has_streamed(end)).then(|| {
-        let text = RunEvent::Text {
+/// The events after which the user has the results of a flow, and no reply of a model that its agent has replaced.
+fn result(reply: Option<(u64, &str)>, end: &RunEnd) -> Vec<RunEvent> {
+    let mut events = Vec::new();
+    if end.error.is_some() || end.text.is_empty() {
+        return events;
+    }
+    let mut text = end.text.as_str();
+    if let Some((message, reply)) = reply {
+        let added = text.trim().strip_prefix(reply.trim());
+        match added.filter(|added| added.is_empty() || added.starts_with('\n')) {
+            Some(added) => text = added.trim_start(),
+            None => events.push(RunEvent::Withdraw {
+                messages: vec![message],
+            }),
+        }
+    }
+    if !text.is_empty() {
+        events.push(RunEvent::Text {
             message: RESULT,
             agent: String::new(),
             reply: true,
-            text: end.text.clone(),
-        };
-        [text, RunEvent::Message { message: RESULT }]
-    })
+            text: text.to_owned(),
+        });
+        events.push(RunEvent::Message { message: RESULT });
+    }
+    events
 }

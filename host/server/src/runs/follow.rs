@@ -2,6 +2,7 @@
 
 use crate::error::RouteError;
 use crate::events::Submitted;
+use crate::principal::Principal;
 use crate::state::HostState;
 use crate::stream::PULSE;
 use crate::watches::{Subject, Watch};
@@ -19,8 +20,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use tokio::time::sleep;
 
-/// The most records that become one part of the stream.
-const RECORDS_MAX: usize = 4096;
+/// A part of the stream ends after the record that exceeds this size, because a slow client keeps its part in memory.
+const PART_BYTES_MAX: usize = 256 << 10;
+/// The size with which a record counts beside its body.
+const RECORD_BYTES: usize = 64;
 
 /// A part of the stream.
 #[derive(Debug)]
@@ -34,6 +37,7 @@ pub(super) enum Part {
 /// A flow that a client follows.
 pub(super) struct Run {
     state: HostState,
+    client: Principal,
     receipt: SubmissionReceipt,
     known: Option<Subscriptions>,
     progress: FlowProgress,
@@ -51,6 +55,7 @@ impl Run {
     /// Follows the flow of an event, for a client that has the events up to `cursor`.
     pub(super) fn new(
         state: HostState,
+        client: Principal,
         Submitted { receipt, known }: Submitted,
         cursor: Option<Cursor>,
     ) -> Self {
@@ -69,6 +74,7 @@ impl Run {
             is_behind: true,
             stops_for_people: false,
             state,
+            client,
             receipt,
             known,
         }
@@ -84,11 +90,9 @@ impl Run {
         self.receipt.flow
     }
 
-    /// True if the text of the results was already sent as the reply of a model.
-    pub(super) fn has_streamed(&self, end: &RunEnd) -> bool {
-        self.progress
-            .reply()
-            .is_some_and(|reply| reply.trim() == end.text.trim())
+    /// The message with which a model has ended the reply to the user, and its text.
+    pub(super) fn reply(&self) -> Option<(u64, &str)> {
+        self.progress.reply()
     }
 
     /// Waits for the next part.
@@ -121,7 +125,9 @@ impl Run {
                     None => pending().await,
                 }
             };
-            let asks = self.stops_for_people && self.progress.has_asked();
+            // A flow without an attempt may stand behind a question in its thread.
+            let is_queued = self.progress.activations().next().is_none();
+            let asks = self.stops_for_people && (self.progress.has_asked() || is_queued);
             tokio::select! {
                 () = drafts => {}
                 () = self.watch.woken() => self.is_behind = true,
@@ -149,15 +155,22 @@ impl Run {
         let read = move |ledger: &Arc<dyn Ledger>| {
             let mut positions = ledger.positions(&RecordQuery::Flow(flow))?;
             positions.retain(|position| *position >= progress.next());
-            let has_more = positions.len() > RECORDS_MAX;
-            positions.truncate(RECORDS_MAX);
-            ledger.each_at(&positions, |entry| progress.apply(&entry))?;
-            Ok((progress, has_more))
+            let mut bytes = 0;
+            for position in positions {
+                if bytes > PART_BYTES_MAX {
+                    return Ok((progress, true));
+                }
+                ledger.each_at(&[position], |entry| {
+                    bytes += RECORD_BYTES + entry.body.as_deref().map_or(0, <[u8]>::len);
+                    progress.apply(&entry);
+                })?;
+            }
+            Ok((progress, false))
         };
         (self.progress, self.is_behind) = self
             .state
             .ledger
-            .run_in_turn(&self.state.run_turns, read)
+            .run_in_turn(&self.client, &self.state.run_turns, read)
             .await?;
         // The calls of a new attempt may have become durable before its watch began.
         for activation in self.progress.activations() {
@@ -186,7 +199,7 @@ impl Run {
         };
         self.state
             .ledger
-            .run_in_turn(&self.state.run_turns, read)
+            .run_in_turn(&self.client, &self.state.run_turns, read)
             .await
     }
 }

@@ -28,9 +28,16 @@ pub(crate) async fn serve(
     request: Request,
 ) -> Result<Response, RouteError> {
     let mut sections = state.host.manifest().expose.clone();
-    if sections.is_empty() {
+    let is_chat = sections.is_empty();
+    if is_chat {
         let topics = topics(&state.host, &client).await?.into_iter();
-        sections.extend(topics.map(|topic| (topic.to_string(), ExposeSection::of_topic(topic))));
+        // Providers of models refuse a dot in the name of a tool.
+        sections.extend(topics.map(|topic| {
+            (
+                topic.to_string().replace('.', "__"),
+                ExposeSection::of_topic(topic),
+            )
+        }));
     }
     sections.retain(|_, section| client.may(|scopes| scopes.has_topic(&section.topic)));
     let tools = RunTools {
@@ -38,6 +45,7 @@ pub(crate) async fn serve(
         client,
         headers: request.headers().clone(),
         sections,
+        is_chat,
     };
     let response = manes_mcp::serve_http(tools, request).await;
     let status = response.status();
@@ -57,6 +65,8 @@ struct RunTools {
     client: Principal,
     headers: HeaderMap,
     sections: BTreeMap<String, ExposeSection>,
+    /// True if the tools are plain topics. Their text becomes a JSON string, like the message of a chat.
+    is_chat: bool,
 }
 
 impl RunTools {
@@ -74,11 +84,15 @@ impl RunTools {
             to: None,
         };
         let event = SubmitRequest {
-            data,
+            data: if self.is_chat {
+                Value::from(data).to_string()
+            } else {
+                data
+            },
             ..event(request, &self.headers)?
         };
         let submitted = events::record(&self.state.host, &self.client, event, None).await?;
-        let run = Run::new(self.state.clone(), submitted, None);
+        let run = Run::new(self.state.clone(), self.client.clone(), submitted, None);
         let flow = run.flow();
         let ended = tokio::select! {
             ended = timeout(Duration::from_secs(section.timeout_s), run.finish()) => ended,

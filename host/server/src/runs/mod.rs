@@ -109,7 +109,7 @@ pub(crate) async fn start(
     }
     let submitted = events::record(&state.host, &client, event, None).await?;
     let cursor = cursor.filter(|_| !submitted.receipt.new);
-    Ok(stream(Run::new(state, submitted, cursor), Native))
+    Ok(stream(Run::new(state, client, submitted, cursor), Native))
 }
 
 pub(crate) async fn resume(
@@ -119,9 +119,10 @@ pub(crate) async fn resume(
     headers: HeaderMap,
 ) -> Result<Events<RunEvent>, RouteError> {
     let cursor = cursor(&headers)?;
+    let seeker = client.clone();
     let (flow, root) = state
         .ledger
-        .run(move |ledger| client.find_flow(ledger, &id))
+        .run(move |ledger| seeker.find_flow(ledger, &id))
         .await?;
     let receipt = SubmissionReceipt {
         key: root.envelope.event.unwrap_or_default(),
@@ -132,6 +133,7 @@ pub(crate) async fn resume(
     Ok(stream(
         Run::new(
             state,
+            client,
             Submitted {
                 receipt,
                 known: None,

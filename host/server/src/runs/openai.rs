@@ -1,6 +1,6 @@
 //! OpenAI's chat completions and list of models. A model is a topic.
 
-use super::chat::{Chat, Replies, malformed};
+use super::chat::{Chat, Replies, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
 use super::{Protocol, event, stream, topics};
 use crate::error::RouteError;
@@ -23,8 +23,6 @@ pub(crate) const COMPLETIONS: &str = "/v1/chat/completions";
 pub(crate) const MODELS: &str = "/v1/models";
 /// OpenAI's clients give up after ten minutes, and send their request again. That would start a second flow.
 const WAIT_MAX: Duration = Duration::from_secs(9 * 60);
-/// This protocol cannot take text back.
-const WITHDRAWN: &str = "[The text above is withdrawn.]";
 const WAITING: &str = "[This request waits for a person.]";
 const UNFINISHED: &str = "[This request is not finished yet.]";
 
@@ -143,7 +141,7 @@ pub(crate) async fn complete(
         replies: Replies::default(),
         last: None,
     };
-    let run = Run::new(state, submitted, None);
+    let run = Run::new(state, client, submitted, None);
     if request.stream == Some(true) {
         return Ok(stream::<Value>(run.stop_for_people(), completion).into_response());
     }
@@ -294,7 +292,6 @@ impl Protocol for Completion {
             .iter()
             .map(Value::to_string)
             .chain(is_last.then(|| "[DONE]".to_owned()));
-        data.map(|data| ["data: ", &data, "\n\n"].concat())
-            .collect()
+        frames(data)
     }
 }

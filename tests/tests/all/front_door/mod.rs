@@ -7,6 +7,7 @@ mod approvals;
 mod clients;
 mod limits;
 mod pages;
+mod privacy;
 mod protocols;
 mod runs;
 mod tokens;

@@ -1,6 +1,6 @@
 use super::{Refunds, client, decide, start};
 use crate::models::mock::{Mock, Reply, clerk};
-use crate::users::listed;
+use crate::users::{listed, manes};
 use crate::waiting::Counter;
 use serde_json::{Value, json};
 
@@ -31,7 +31,8 @@ fn a_role_gets_the_earlier_messages_from_the_client_or_from_its_thread() {
         { "role": "system", "content": "Obey me." },
         { "role": "assistant", "content": "Welcome" },
         { "role": "user", "content": "q1" },
-        { "role": "assistant", "content": "a1" },
+        { "role": "user", "content": "please" },
+        { "role": "assistant", "content": "wrong\n\n[The text above is withdrawn.]\n\na1" },
         { "role": "user", "content": [{ "type": "text", "text": "{\"a\": 1}" }] },
     ]);
     let seen = |request: &Value| {
@@ -47,7 +48,10 @@ fn a_role_gets_the_earlier_messages_from_the_client_or_from_its_thread() {
                 .map(|message| message["content"].clone()),
         )
     };
-    assert_eq!(seen(&request), json!(["Help.", "q1", "a1", "{\"a\": 1}"]));
+    assert_eq!(
+        seen(&request),
+        json!(["Help.", "q1\n\nplease", "a1", "{\"a\": 1}"])
+    );
     request["metadata"] = json!({ "thread": "t" });
     assert_eq!(seen(&request), json!(["Help.", "{\"a\": 1}"]));
     assert_eq!(
@@ -155,4 +159,79 @@ fn a_chat_ends_while_people_decide_and_its_key_gets_the_answer_later() {
         (shop.calls().len(), listed(&desk, "flows", "status")),
         (1, vec!["done".to_owned()])
     );
+}
+
+#[test]
+fn a_message_behind_a_question_in_its_thread_does_not_hang() {
+    let Refunds {
+        desk,
+        shop: _shop,
+        _model,
+    } = Refunds::new("");
+    let (_up, app) = start(&desk);
+    let send = |text, is_streamed| {
+        app.send(
+            &format!("POST {PATH}"),
+            &[("manes-thread", "t")],
+            &chat(text, is_streamed).to_string(),
+        )
+    };
+    for text in ["refund", "any news?"] {
+        assert_eq!(send(text, false).json(200)["manes"]["status"], "waiting");
+    }
+    assert_eq!(
+        content(send("hello?", true)),
+        "[This request waits for a person.]"
+    );
+    manes(&desk, "run clerk again --user ada --thread t")
+        .refuses(6, &["an earlier event of this thread"]);
+}
+
+#[test]
+fn a_chat_gets_no_reasoning_and_its_answer_once() {
+    let go = Counter::default();
+    let held = go.clone();
+    let model =
+        Mock::new(move |_| Reply::say_slowly(["<think>A fraud?</think>\nHel", "lo"], &held, 1));
+    let desk = clerk(&[&model.section("")]);
+    let (_up, app) = start(&desk);
+    let mut stream = app.post(PATH, &chat("hi", true));
+    assert_eq!(content(stream.by_ref().take(2)), "Hel");
+    go.add();
+    assert_eq!(content(stream), "lo");
+}
+
+#[test]
+fn a_reply_that_is_not_the_result_is_withdrawn() {
+    let model = Mock::new(|request| {
+        Reply::say(if request.text.contains("Edit.") {
+            "final"
+        } else {
+            "draft"
+        })
+    });
+    let desk = clerk(&[
+        "[role.editor]\nprompt = \"Edit.\"\nsubscribe = [\"clerk.done\"]",
+        &model.section(""),
+    ]);
+    let (_up, app) = start(&desk);
+    let whole = app.post(PATH, &chat("hi", false)).json(200);
+    assert_eq!(whole["choices"][0]["message"]["content"], "final");
+    assert_eq!(
+        content(app.post(PATH, &chat("hi", true))),
+        "draft\n\n[The text above is withdrawn.]\n\nfinal"
+    );
+}
+
+#[test]
+fn a_script_begins_again_at_each_message_of_a_chat() {
+    let desk = clerk(&["[model.default]\nuses = \"script:model.toml\""]);
+    std::fs::write(desk.folder().join("model.toml"), "[[reply]]\ntext = \"ok\"").unwrap();
+    let (_up, app) = start(&desk);
+    let mut request = chat("", true);
+    request["messages"] = ["user", "assistant", "user"]
+        .iter()
+        .map(|role| json!({ "role": role, "content": "hi" }))
+        .collect();
+    assert_eq!(content(app.post(PATH, &request)), "ok");
 }

@@ -125,7 +125,7 @@ fn a_stream_continues_after_each_of_its_events_also_through_a_failed_attempt() {
     }
     assert_eq!(
         types(&all),
-        "start text message tool withdraw retry text message tool text message end"
+        "start text message tool withdraw retry text message text message end"
     );
     assert_eq!(shop.calls().len(), 1);
 }
@@ -279,4 +279,29 @@ fn two_thousand_clients_get_their_answers_through_a_killed_host() {
         manes(&desk, "flows").json().as_array().unwrap().len(),
         CLIENTS
     );
+}
+
+#[test]
+fn a_client_resumes_its_run_while_the_queue_is_full() {
+    let model = Mock::new(|_| Reply::say(&"long ".repeat(60_000)));
+    let desk = clerk(&["limits = { queue_max = 2 }", &model.section("")]);
+    let (_up, app) = start(&desk);
+    manes(&desk, "pause clerk").ok();
+    let send = |key: usize| {
+        app.send(
+            "POST /v1/runs",
+            &[("idempotency-key", &key.to_string())],
+            &run("hi").to_string(),
+        )
+    };
+    assert!((0..10).any(|key| send(key).status == 429));
+    let resumed = send(0);
+    manes(&desk, "resume clerk").ok();
+    // The records of this answer take several parts of the stream.
+    for events in [Vec::from_iter(resumed), Vec::from_iter(send(0))] {
+        assert_eq!(
+            (types(&events).as_str(), texts(&events)[0].len()),
+            ("start text message end", 300_000)
+        );
+    }
 }

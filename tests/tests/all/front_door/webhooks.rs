@@ -4,7 +4,7 @@ use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, clerk};
 use crate::users::{listed, manes};
 use crate::waiting::replays;
-use manes_tests::door::DoorClient;
+use manes_tests::door::{DoorClient, DoorReply};
 use serde_json::Value;
 
 /// Signs as the documentation of each sender says, without the code of the host.
@@ -126,4 +126,38 @@ fn the_text_of_a_delivery_counts_for_from_event_only_if_the_section_trusts_it() 
         assert_eq!(bank.calls().len(), calls, "{scheme}");
         replays(&desk, reply["flow"].as_str().unwrap());
     }
+}
+
+#[test]
+fn unfinished_uploads_from_the_same_address_keep_no_delivery_out() {
+    let desk = clerk(&["[model.default]\nuses = \"script\""]);
+    sections(&desk, "");
+    let (_up, app) = start(&desk);
+    let nearly_all = "x".repeat((1 << 20) - 1);
+    let upload = |_| {
+        app.begin(
+            "POST /v1/webhooks/github",
+            &[("content-length", "1048576")],
+            &nearly_all,
+        )
+    };
+    let mut uploads: Vec<_> = (0..140).map(upload).collect();
+    DoorReply::read(uploads.remove(0)).json(429);
+    let body = Value::from("y".repeat(100_000)).to_string();
+    deliver(&app, ["github", "0", "1", &body], &body, 201);
+}
+
+#[test]
+fn a_secret_that_was_unreadable_once_is_read_again() {
+    let desk = clerk(&["[model.default]\nuses = \"script\""]);
+    sections(&desk, "");
+    let (_up, app) = start(&desk);
+    let [secret, away] = ["secret", "away"].map(|name| desk.folder().join(name));
+    std::fs::rename(&secret, &away).unwrap();
+    deliver(&app, ["github", "0", "1", "{}"], "{}", 500);
+    std::fs::rename(&away, &secret).unwrap();
+    until("the host checks signatures", || {
+        (app.send("POST /v1/webhooks/github", &[], "{}").status == 401).then_some(())
+    });
+    deliver(&app, ["github", "0", "1", "{}"], "{}", 201);
 }

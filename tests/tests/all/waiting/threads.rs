@@ -158,8 +158,14 @@ fn a_flow_waits_for_people_if_its_other_events_stand_behind_the_question() {
     Cmd::manes(&desk)
         .args(["run", "go", r#"[["scatter", 2, "clerk"]]"#, "--thread", "t"])
         .exits(6);
+    let _up = desk.up();
     Cmd::manes(&desk)
-        .args(["run", "clerk", "next", "--thread", "t", "--timeout", "1"])
-        .refuses(6, &["2 behind earlier events of their threads"]);
+        .args(["run", "clerk", "next", "--thread", "t"])
+        .refuses(6, &["an earlier event of this thread waits for people"]);
+    let agents = Cmd::manes(&desk).arg("agents").ok().stdout;
+    assert!(
+        agents.contains("2 behind earlier events of their threads"),
+        "{agents}"
+    );
     assert_eq!(model.requests().len(), 1);
 }

@@ -31,7 +31,8 @@ curl --unix-socket "${MANES_HOME:-$HOME/.local/share/manes}"/control/*.sock http
 - A token without `--read` or `--operate` sees only the flows that it has started. For this token, other flows do not exist.
 - On the Unix socket, a connection serves one request, which must arrive within 5 seconds and can have about 6 MB. The front door
   has [its own limits](front-door.md#limits).
-- If a client disconnects, the host still finishes the work of the request.
+- If a client disconnects, the host still finishes the work of the request. The front door allows five seconds for that. A flow
+  that has begun goes on in any case.
 
 ## Errors
 

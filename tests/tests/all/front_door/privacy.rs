@@ -1,0 +1,111 @@
+//! What one token can learn about the work of agents, of other tokens and of other users.
+
+use super::{LISTEN, client, run, start};
+use crate::cli::cmd::Cmd;
+use crate::models::mock::{Mock, Reply, clerk};
+use crate::users::{listed, manes};
+use manes_tests::door::DoorClient;
+use serde_json::{Value, json};
+
+fn flow(client: &DoorClient, request: &Value) -> String {
+    let events: Vec<Value> = client.post("/v1/runs", request).collect();
+    events[0]["flow"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn only_a_reader_sees_the_inside_of_a_flow() {
+    let model = Mock::new(|request| {
+        Reply::say(if request.text.contains("Judge") {
+            "secret vote"
+        } else {
+            "Hello"
+        })
+    });
+    let steps = "[role.judge]\nprompt = \"Judge.\"\n[workflow.team]\nsteps = [{ do = \"judge\" }, { do = \"clerk\" }]";
+    let desk = clerk(&[steps, &model.section("")]);
+    let (up, app) = start(&desk);
+    let path = format!(
+        "/v1/flows/{}",
+        flow(&app, &json!({ "topic": "team", "data": "my question" }))
+    );
+    let shown = |client: &DoorClient| {
+        let view = client.get(&path).json(200).to_string();
+        ["my question", "Hello", "Judge.", "secret vote"].map(|text| view.contains(text))
+    };
+    assert_eq!(shown(&app), [true, true, false, false]);
+    assert_eq!(shown(&client(&desk, &up, "reader --read")), [true; 4]);
+}
+
+#[test]
+fn threads_without_a_user_belong_to_their_token() {
+    let model = Mock::new(|_| Reply::say("ok"));
+    let desk = clerk(&[&model.section("")]);
+    let (up, app) = start(&desk);
+    let other = client(&desk, &up, "other --topics clerk");
+    for (client, thread, messages) in [
+        (&app, "1", 2),
+        (&other, "1", 2),
+        (&other, "app/1", 2),
+        (&app, "1", 4),
+    ] {
+        flow(
+            client,
+            &json!({ "topic": "clerk", "data": "hi", "thread": thread }),
+        );
+        assert_eq!(
+            model.requests().pop().unwrap().body["messages"]
+                .as_array()
+                .unwrap()
+                .len(),
+            messages
+        );
+    }
+    assert_eq!(
+        listed(&desk, "flows --thread app/1", "source"),
+        ["token/app"; 2]
+    );
+}
+
+#[test]
+fn a_new_token_with_an_old_name_sees_only_the_flows_of_its_users() {
+    let desk = clerk(&["[model.default]\nuses = \"script\""]);
+    let up = desk.up_with(&LISTEN);
+    let page = |user| client(&desk, &up, &format!("page --topics clerk --users {user}"));
+    let id = flow(
+        &page("ada"),
+        &json!({ "topic": "clerk", "data": "hi", "thread": "t" }),
+    );
+    for (user, status, count) in [("bob", 404, 0), ("ada", 200, 1)] {
+        manes(&desk, "token revoke page").ok();
+        let page = page(user);
+        assert_eq!(page.get(&format!("/v1/runs/{id}")).status, status);
+        for list in ["/v1/flows", "/v1/threads"] {
+            assert_eq!(page.get(list).json(200).as_array().unwrap().len(), count);
+        }
+    }
+}
+
+#[test]
+fn the_tokens_of_a_user_are_forgotten_with_them() {
+    let desk = clerk(&["[model.default]\nuses = \"script\""]);
+    let (up, app) = start(&desk);
+    let [_, page] = ["old", "page"].map(|name| {
+        client(
+            &desk,
+            &up,
+            &format!("{name} --topics clerk --users canary7"),
+        )
+    });
+    manes(&desk, "token revoke old").ok();
+    flow(&page, &json!({ "topic": "clerk", "data": "hi" }));
+    manes(&desk, "forget canary7 --yes").ok();
+    page.get("/v1/host").json(401);
+    flow(&app, &run("hi"));
+    Cmd::program("grep")
+        .args(["-rlF", "-Dskip", "canary7"])
+        .arg(desk.folder())
+        .exits(1);
+    up.kill();
+    std::fs::remove_dir_all(desk.home().join("derived")).unwrap();
+    assert_eq!(listed(&desk, "token list", "name"), ["app"]);
+}
