@@ -20,6 +20,8 @@ use tokio::sync::watch;
 const RECENT_BYTES_MAX: usize = 8 << 20;
 /// The number of records after which readers are woken, even if all of them only report the progress of attempts.
 const QUIET_RECORDS_MAX: u64 = 64;
+/// The number of batches that a search looks at one by one.
+const NEWEST_BATCHES: usize = 16;
 
 /// Assigns positions to records, and keeps the latest records in memory.
 #[derive(Debug)]
@@ -209,15 +211,18 @@ impl RecordPositions {
     /// The batch that contains the record at `index`, if it is in memory.
     pub(super) fn find(&self, index: u64) -> Option<Arc<DecodedBlock>> {
         let recent = self.recent.read().unwrap_or_else(PoisonError::into_inner);
-        let place = recent
-            .batches
-            .partition_point(|(batch, _)| batch.end() <= index);
-        recent
-            .batches
-            .get(place)
-            .map(|(batch, _)| batch)
-            .filter(|batch| batch.first <= index)
-            .cloned()
+        // Most readers want one of the newest batches, and a binary search would load many old ones into the cache.
+        let mut newest = recent.batches.iter().rev().take(NEWEST_BATCHES);
+        let (batch, _) = newest.find(|(batch, _)| batch.first <= index).or_else(|| {
+            recent.batches.get(
+                recent
+                    .batches
+                    .partition_point(|(batch, _)| batch.end() <= index),
+            )
+        })?;
+        (batch.first..batch.end())
+            .contains(&index)
+            .then(|| batch.clone())
     }
 }
 

@@ -299,8 +299,13 @@ impl Usage {
 
     /// The place of an entry, or the place where it belongs.
     fn find(&self, agent: &str, target: &str) -> Result<usize, usize> {
-        self.0
-            .binary_search_by(|used| (&*used.agent, &*used.target).cmp(&(agent, target)))
+        // Most targets are empty, and glibc's `memcmp` is slow for the dangling pointer of an empty text.
+        let by_target = |used: &str| used.bytes().cmp(target.bytes());
+        self.0.binary_search_by(|used| {
+            (*used.agent)
+                .cmp(agent)
+                .then_with(|| by_target(&used.target))
+        })
     }
 
     /// The used amount for a budget of one agent, or of all agents.

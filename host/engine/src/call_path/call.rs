@@ -2,6 +2,7 @@
 
 use super::HandleTable;
 use super::approval::named;
+use super::boxed::boxed;
 use super::open::OpenCalls;
 use super::refuse::{EqualCalls, call_digest};
 use super::started::id_in;
@@ -218,7 +219,7 @@ impl CallPath {
             _ => self.check_survived(&args).map(|()| true)?,
         };
         if is_live && !self.open.is_idle() && !self.journal.is_replaying() {
-            Box::pin(self.catch_up()).await?;
+            boxed(|| self.catch_up()).await?;
         }
         let incoming = IncomingCall {
             call,
@@ -230,9 +231,9 @@ impl CallPath {
         };
         let outcome = match form {
             CallForm::Blocking => self.block(function, incoming).await?,
-            CallForm::Start(function) => Box::pin(self.start(function, incoming)).await?,
-            CallForm::Finish(_) => Box::pin(self.finish(incoming)).await?,
-            CallForm::Next => Box::pin(self.next(incoming)).await?,
+            CallForm::Start(function) => boxed(|| self.start(function, incoming)).await?,
+            CallForm::Finish(_) => boxed(|| self.finish(incoming)).await?,
+            CallForm::Next => boxed(|| self.next(incoming)).await?,
             CallForm::Cancel => self.cancel(&incoming)?,
         };
         self.journal.keep_pace().await?;

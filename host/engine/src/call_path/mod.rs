@@ -7,6 +7,7 @@
 
 mod admit;
 mod approval;
+mod boxed;
 mod call;
 mod follow;
 mod handles;

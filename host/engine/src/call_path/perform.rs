@@ -1,5 +1,6 @@
 //! Begins a live call: checks it, reserves its cost, waits for its turn, and records its intent.
 
+use super::boxed::boxed;
 use super::call::{CallPath, blame};
 use super::run::{AnnouncedCall, ReadyCall, Request};
 use crate::abort::AbortReason;
@@ -36,7 +37,7 @@ impl CallPath {
     ) -> Result<Option<Value>, AbortReason> {
         match self.begin(function, call, decided, before, args).await? {
             Begun::Answered(outcome) => Ok(outcome),
-            Begun::Ready(call) => self.run(*call).await,
+            Begun::Ready(call) => boxed(|| self.run(*call)).await,
         }
     }
 
@@ -77,7 +78,7 @@ impl CallPath {
         if !self.open.is_idle() {
             // An attempt that waits for tasks continues from its records, so they must have the results of all calls.
             let parks = function.id.name == "wait" && function.id.unversioned() == TASKS;
-            Box::pin(self.await_calls(|_, earlier| parks || earlier.comes_before(classification)))
+            boxed(|| self.await_calls(|_, earlier| parks || earlier.comes_before(classification)))
                 .await?;
         }
         if !self.journal.is_replaying()
@@ -90,7 +91,7 @@ impl CallPath {
         let mut approval = None;
         if let (Some(groups), Some(key)) = (decision.approvers(), key) {
             let about = (classification, groups);
-            match Box::pin(self.approval(function, &call, about, key, &mut args)).await {
+            match boxed(|| self.approval(function, &call, about, key, &mut args)).await {
                 Ok(approved) => approval = Some(approved),
                 Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
             }
@@ -101,14 +102,14 @@ impl CallPath {
             .filter(|_| !self.journal.is_replaying());
         let admitted = match (target, self.providers.gate(&call.provider, &args)) {
             (None, None) => Ok((Reservation::default(), None)),
-            (target, gate) => Box::pin(self.admit(&mut call, target, gate, &args)).await,
+            (target, gate) => boxed(|| self.admit(&mut call, target, gate, &args)).await,
         };
         let (mut reservation, pass) = match admitted {
             Ok(admitted) => admitted,
             Err(refusal) => {
                 let refused = (&call, &classification.facts, &args[..]);
                 let refusal =
-                    Box::pin(self.keep_approval(refused, approval.is_some(), refusal)).await;
+                    boxed(|| self.keep_approval(refused, approval.is_some(), refusal)).await;
                 return self.refuse(function, call, refusal).map(Begun::Answered);
             }
         };

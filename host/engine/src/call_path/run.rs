@@ -1,6 +1,7 @@
 //! Runs a call that has begun: its provider answers, and the host settles the cost and records the outcome.
 
 use super::approval::CallApproval;
+use super::boxed::boxed;
 use super::call::{CallPath, blame};
 use super::open::CallState;
 use crate::abort::AbortReason;
@@ -11,6 +12,7 @@ use crate::provider::{Provider, ProviderAnswer, ProviderCall, ProviderFailure, W
 use crate::scope::CallScope;
 use crate::slots::WaitEnd;
 use crate::spending::Reservation;
+use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Effect};
@@ -120,21 +122,23 @@ impl CallPath {
             .has_own_deadline(&record.provider, &request.args);
         let request = request.of(&announced, &record.function);
         let (providers, absence) = (&mut self.providers, &mut self.absence);
-        let performing = providers.call(&record.provider, request);
+        let performing = boxed(|| providers.call(&record.provider, request));
         let answer = if is_at_endpoint {
             let performing = announced.when_durable(journal, performing);
-            Box::pin(absence.wait(journal, WaitEnd::Endpoint, performing)).await
+            boxed(|| absence.wait(journal, WaitEnd::Endpoint, performing)).await
         } else if let Err(failed) = announced.durable(journal).await {
             return Err(failed);
         } else if has_own_deadline {
-            Box::pin(absence.wait(
-                journal,
-                WaitEnd::Other,
-                journal.without_deadline(performing),
-            ))
+            boxed(|| {
+                absence.wait(
+                    journal,
+                    WaitEnd::Other,
+                    journal.without_deadline(performing),
+                )
+            })
             .await
         } else if is_waiting(record) {
-            Box::pin(absence.wait(journal, WaitEnd::Other, performing)).await
+            boxed(|| absence.wait(journal, WaitEnd::Other, performing)).await
         } else {
             performing.await
         };
@@ -214,13 +218,13 @@ impl CallPath {
 
 impl ReadyCall<'_> {
     /// The rest of the call as work of its own, which ends early with `stopped`.
-    fn detach<S: Future<Output = ()> + Send>(
+    fn detach(
         self,
         mut provider: Box<dyn Provider>,
         journal: Journal,
         limit: OutcomeLimit,
-        stopped: S,
-    ) -> impl Future<Output = Result<Option<Value>, AbortReason>> + Send + use<S> {
+        stopped: impl Future<Output = ()> + Send + 'static,
+    ) -> BoxFuture<'static, Result<Option<Value>, AbortReason>> {
         let (old, request) = (self.announced, self.request);
         let call = AnnouncedCall {
             record: old.record.into_owned(),
@@ -231,7 +235,7 @@ impl ReadyCall<'_> {
             since: old.since,
             effects: old.effects,
         };
-        async move {
+        boxed(|| async move {
             let request = request.of(&call, &call.record.function);
             let performing = async { provider.call(request).await };
             let answer = tokio::select! {
@@ -241,7 +245,7 @@ impl ReadyCall<'_> {
             };
             call.finish(&journal, (&limit.scope, limit.kib), answer)
                 .await
-        }
+        })
     }
 }
 

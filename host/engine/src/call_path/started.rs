@@ -4,6 +4,7 @@
 //! which the guest made them, and only outcomes come later. The guest learns the order of the ends from `next`, and a
 //! result from `finish`. Both are recorded, so a replay needs no concurrency.
 
+use super::boxed::boxed;
 use super::call::{CallPath, IncomingCall, UNKNOWN, decode};
 use super::open::{CallState, LostCall, OpenCall};
 use super::perform::Begun;
@@ -177,7 +178,7 @@ impl CallPath {
         }
         match self.begin(function, call, decided, before, args).await? {
             Begun::Answered(outcome) => Ok(CallState::Ended(outcome, None)),
-            Begun::Ready(call) => self.run_beside(*call).await,
+            Begun::Ready(call) => boxed(|| self.run_beside(*call)).await,
         }
     }
 
@@ -369,7 +370,7 @@ impl CallPath {
             && !self.journal.is_replaying()
             && self.journal.next_unmatched_call().is_none();
         let caught_up = match is_live && has_returned {
-            true => Box::pin(self.catch_up()).await,
+            true => boxed(|| self.catch_up()).await,
             false => Ok(()),
         };
         let ended = self.await_calls(|_, _| true).await;

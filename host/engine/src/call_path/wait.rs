@@ -3,6 +3,7 @@
 //! Invariant: a call never waits for a slot while it has a place at a gate, or a reservation of money that another call
 //! could wait for. The attempts with the slots may be waiting for exactly these.
 
+use super::boxed::boxed;
 use super::call::CallPath;
 use super::open::OpenCall;
 use crate::abort::AbortReason;
@@ -43,7 +44,7 @@ impl Absence {
     pub(super) async fn end(&mut self, journal: &Journal) {
         if std::mem::take(&mut self.0) {
             let entering = journal.subject().shared.slot.enter();
-            Box::pin(journal.without_deadline(entering)).await;
+            boxed(|| journal.without_deadline(entering)).await;
         }
     }
 }

@@ -47,8 +47,8 @@ const POOL_MEMORY_BYTES: usize = 1 << 30;
 const KEPT_MEMORY_BYTES: usize = 64 << 10;
 /// The same for a table.
 const KEPT_TABLE_BYTES: usize = 4 << 10;
-/// The same for a stack. An ordinary attempt uses 72 KiB of it, mostly for the host's own calls.
-const KEPT_STACK_BYTES: usize = 80 << 10;
+/// The same for a stack. An ordinary attempt uses less, mostly for the host's own calls.
+const KEPT_STACK_BYTES: usize = 52 << 10;
 /// The number of unused slots that may wait for another instance of the component that used them
 /// last.
 const WARM_SLOTS: u32 = 32;
