@@ -55,6 +55,8 @@ pub enum ErrorCode {
     TooLarge,
     /// A rule forbids the request, for example because no agent subscribes to the topic.
     Refused,
+    /// The flow of a chat has failed because a budget refused one of its calls.
+    OverBudget,
     /// A component or the manifest cannot be used as it is.
     Unusable,
     /// The queue of an agent is full, too many verifications wait, or the client has reached a limit. A later request can succeed.
@@ -69,7 +71,7 @@ pub enum ErrorCode {
 
 impl ErrorCode {
     /// All codes.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Malformed,
         Self::Unauthenticated,
         Self::Forbidden,
@@ -80,6 +82,7 @@ impl ErrorCode {
         Self::TooSlow,
         Self::TooLarge,
         Self::Refused,
+        Self::OverBudget,
         Self::Unusable,
         Self::Busy,
         Self::Stopping,
@@ -93,6 +96,7 @@ impl ErrorCode {
         match self {
             Self::Malformed => 400,
             Self::Unauthenticated => 401,
+            Self::OverBudget => 402,
             Self::Forbidden => 403,
             Self::NotFound => 404,
             Self::WrongMethod => 405,

@@ -109,6 +109,8 @@ pub enum RunEvent {
 pub struct RunEnd {
     /// Why the flow failed. `None` if it is done.
     pub error: Option<String>,
+    /// For a flow that has failed: `over-budget` if a budget was the reason, and otherwise `refused`.
+    pub code: Option<crate::ErrorCode>,
     /// The results as one text. A result that is a JSON string is in it without quotes.
     pub text: String,
     /// The events that are results.

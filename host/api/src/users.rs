@@ -27,7 +27,7 @@ pub struct ForgetReply {
     pub dead_letters: u64,
     /// Number of activations that waited for people.
     pub questions: u64,
-    /// Number of entries of the memory, including schedules and scores.
+    /// Number of entries of the memory, including schedules, scores and tokens.
     pub entries: u64,
     /// Number of records with content to erase.
     pub bodies: u64,

@@ -102,7 +102,7 @@ pub(crate) fn of(error: &anyhow::Error) -> CommandExit {
 /// The exit code for an error of the API.
 pub(crate) const fn of_code(code: ErrorCode) -> CommandExit {
     match code {
-        ErrorCode::Conflict => CommandExit::Rejected,
+        ErrorCode::Conflict | ErrorCode::OverBudget => CommandExit::Rejected,
         ErrorCode::Malformed
         | ErrorCode::NotFound
         | ErrorCode::WrongState

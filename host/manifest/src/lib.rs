@@ -833,7 +833,7 @@ impl Manifest {
             let people = group.keys.len().max(1);
             if group.needs == 0 || group.needs > people {
                 let message = format!(
-                    "`needs` of {name} must be from 1 to {people}, because the group has so many keys"
+                    "`needs` of {name} must be from 1 to {people}, because only their `keys` tell several people apart"
                 );
                 return Err((at(["people", name, "needs"]), message));
             }

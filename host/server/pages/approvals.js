@@ -39,11 +39,13 @@ export function askedPeople({ people, until }) {
   return `${groups.length ? `by ${groups.join(' and ')} ` : ''}until ${new Date(until).toLocaleString()}`;
 }
 
-/** The exact arguments with their origins, and the answers so far. @param {Question} question */
-export function askedCall({ answers, arguments: args, origins }) {
+/** The exact arguments with their origins, and the answers so far. @param {Question} question @param {string | null} [user] */
+export function askedCall({ answers, arguments: args, origins }, user) {
+  /** @param {string} path @param {string} text */
+  const origin = (path, text) => (user && text === json(user) ? 'the name of the user' : origins[path] && `in ${origins[path]}`);
   /** @param {string[]} entry */
   const row = ([path, text]) => html`<div><dt>${inert(path)}</dt><dd><code>${inert(text)}</code></dd>
-    <dd class=${origins[path] ? 'dim' : 'bad'}>${origins[path] ? `in ${inert(origins[path])}` : 'chosen by the agent'}</dd></div>`;
+    <dd class=${origin(path, text) ? 'dim' : 'bad'}>${inert(origin(path, text) || 'chosen by the agent')}</dd></div>`;
   return html`<dl class="arguments">${singleValues(args).filter(([path, text]) => path || text !== '{}').map(row)}</dl>
     ${answers.map((answer) => html`<p class="dim">Approved by ${inert(answer.by)}</p>`)}`;
 }
@@ -113,7 +115,7 @@ class Approvals extends Page {
       return html`<section class="question">${head}<h2>${agent} needs a decision</h2><p>${inert(message)}</p><p><code>manes answer ${short(id)}</code></p></section>`;
     }
     return html`<section class="question">${head}<h2>${agent} wants to call <code>${inert(question.about)}</code></h2>
-      ${askedCall(question)}<p class="dim">Needs an approval ${askedPeople(question)}.</p>
+      ${askedCall(question, user)}<p class="dim">Needs an approval ${askedPeople(question)}.</p>
       ${obstacle(question) ? html`<p>${obstacle(question)}</p>` : this.form(letter, question)}</section>`;
   }
 

@@ -2,7 +2,7 @@
 
 use crate::error::RouteError;
 use crate::ids;
-use crate::json::Json;
+use crate::json::{Json, header};
 use crate::principal::Principal;
 use crate::state::{HostState, LedgerState};
 use crate::waiting;
@@ -40,19 +40,6 @@ pub(crate) struct Submitted {
     pub(crate) known: Option<Subscriptions>,
 }
 
-/// The value of a header as text.
-pub(crate) fn header(headers: &HeaderMap, name: &str) -> Result<Option<String>, RouteError> {
-    let text = headers
-        .get(name)
-        .map(|value| String::from_utf8(value.as_bytes().to_vec()));
-    text.transpose().map_err(|_| {
-        RouteError::new(
-            ErrorCode::Malformed,
-            format!("the header {name} is not UTF-8"),
-        )
-    })
-}
-
 /// The id of an event in the header `Idempotency-Key`.
 pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, RouteError> {
     match header(headers, "Idempotency-Key")? {
@@ -79,8 +66,10 @@ pub(crate) async fn record(
     client.check(&format!("submit events on {topic}"), |scopes| {
         scopes.has_topic(&topic)
     })?;
-    let user = request
+    let user = client
         .user
+        .clone()
+        .or(request.user)
         .or_else(|| Some(client.token()?.view.scopes.only_user()?.to_owned()));
     let what = if user.is_some() {
         "act for this user"

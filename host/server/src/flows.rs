@@ -128,7 +128,7 @@ pub(crate) async fn threads(
     let mut threads = state
         .run(move |ledger| Ok(query::threads(ledger, &selection)?))
         .await?;
-    threads.retain(|thread| client.may(|scopes| scopes.has_user(thread.user.as_deref())));
+    threads.retain(|thread| client.sees(&client.name, thread.user.as_deref()));
     Ok(Json(threads))
 }
 

@@ -5,9 +5,9 @@ use crate::error::RouteError;
 use axum::Extension;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt as _;
 use manes_api::ErrorCode;
 use serde::Serialize;
@@ -72,4 +72,17 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Query<T> {
                 RouteError::new(ErrorCode::Malformed, message)
             })
     }
+}
+
+/// The value of a header as text.
+pub(crate) fn header(headers: &HeaderMap, name: &str) -> Result<Option<String>, RouteError> {
+    let text = headers
+        .get(name)
+        .map(|value| String::from_utf8(value.as_bytes().to_vec()));
+    text.transpose().map_err(|_| {
+        RouteError::new(
+            ErrorCode::Malformed,
+            format!("the header {name} is not UTF-8"),
+        )
+    })
 }

@@ -2,6 +2,7 @@
 
 use crate::error::RouteError;
 use crate::ids;
+use crate::json::header;
 use axum::Extension;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::middleware::Next;
@@ -16,11 +17,16 @@ use manes_runtime::host::Token;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+/// The name of the local dashboard as a client.
+pub(crate) const DASHBOARD: &str = "client/dashboard";
+
 /// The client of a request. The layer of a listener puts it into the extensions of each request.
 #[derive(Debug, Clone)]
 pub struct Principal {
     /// The name that the ledger records, as in `client/cli`.
     pub(crate) name: Arc<str>,
+    /// The header `Manes-User`. A proxy that logs people in sets it, so it counts on every route, and more than the body.
+    pub(crate) user: Option<String>,
     rights: Rights,
 }
 
@@ -81,6 +87,7 @@ impl Access {
 pub fn authenticated_as(principal: &str) -> Extension<Principal> {
     Extension(Principal {
         name: principal.into(),
+        user: None,
         rights: Rights::All,
     })
 }
@@ -113,7 +120,15 @@ impl<S: Sync> FromRequestParts<S> for Principal {
     type Rejection = RouteError;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, RouteError> {
-        parts.extensions.get().cloned().ok_or_else(unauthenticated)
+        let client = parts
+            .extensions
+            .get()
+            .cloned()
+            .ok_or_else(unauthenticated)?;
+        Ok(Self {
+            user: header(&parts.headers, "Manes-User")?,
+            ..client
+        })
     }
 }
 
@@ -121,6 +136,7 @@ impl Principal {
     pub(crate) fn of_token(token: Arc<Token>, turns: Arc<Semaphore>) -> Self {
         Self {
             name: format!("token/{}", token.view.name).into(),
+            user: None,
             rights: Rights::Token(token, turns),
         }
     }
@@ -128,6 +144,7 @@ impl Principal {
     pub(crate) fn stranger() -> Self {
         Self {
             name: "stranger".into(),
+            user: None,
             rights: Rights::Stranger,
         }
     }
@@ -186,7 +203,9 @@ impl Principal {
 
     /// A token inherits the flows of a revoked one with its name, so that it can replace it, but only those of its own users.
     fn has_started(&self, source: &str, user: Option<&str>) -> bool {
-        source == &*self.name && self.may(|scopes| scopes.has_user(user))
+        source == &*self.name
+            && (self.user.is_none() || self.user.as_deref() == user)
+            && self.may(|scopes| scopes.has_user(user))
     }
 
     fn has_submitted(&self, root: &Entry) -> bool {

@@ -81,7 +81,7 @@ fn client_routes() -> Vec<Route<HostState>> {
             .about("Submits an event, and streams its flow to the end. If the host stops first, the stream ends with an event `error`."),
         get("/v1/runs/{flow}", Token, runs::resume).headers(&[LAST])
             .about("Streams a flow from its beginning, also after it has ended."),
-        post("/v1/events", Topics, events::submit).headers(&[KEY])
+        post("/v1/events", Topics, events::submit).headers(&[KEY, USER])
             .about("Submits an event, like `manes run` and `manes emit`. The status is 201 for a new event, and 200 for a repeated one."),
         post(openai::COMPLETIONS, Topics, openai::complete).headers(&[KEY, USER, THREAD])
             .about("A run in the form of OpenAI's chat completions."),

@@ -66,7 +66,10 @@ fn contents(reply: &ForgetReply) -> String {
             count(reply.dead_letters, "dead letter"),
             count(reply.questions, "open question")
         ),
-        format!("  {} of the memory", count(reply.entries, "key")),
+        format!(
+            "  {} of the memory, including schedules and tokens",
+            count(reply.entries, "key")
+        ),
         format!("  the content of {}", count(reply.bodies, "record")),
     ];
     if !reply.shared_keys.is_empty() {

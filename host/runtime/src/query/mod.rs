@@ -27,6 +27,7 @@ pub use manes_api::{
     DeploymentsView, EventView, FlowSummary, FlowView,
 };
 pub use progress::{Cursor, FlowProgress};
+pub use questions::obstacle_to_change;
 pub use scores::{score, scores};
 pub use select::{FlowSelection, select, threads};
 pub use subscriptions::Subscriptions;

@@ -17,7 +17,7 @@ pub(crate) use pages::SignIn;
 use crate::connection::call;
 use crate::error::RouteError;
 use crate::json::Json;
-use crate::principal::authenticated_as;
+use crate::principal::{DASHBOARD, authenticated_as};
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Extension, Router};
@@ -34,8 +34,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 
-/// The principal of requests from the dashboard.
-const PRINCIPAL: &str = "client/dashboard";
 /// The route that exchanges the code of a link for a token.
 const SESSION: &str = "/v1/session";
 /// Browsers get no other content than the pages and the API, and run no script of a guest.
@@ -102,7 +100,7 @@ impl Dashboard {
     pub fn routes(&self, api: Router) -> Router {
         let state = DashboardState {
             dashboard: self.clone(),
-            api: api.layer(authenticated_as(PRINCIPAL)),
+            api: api.layer(authenticated_as(DASHBOARD)),
         };
         Router::new().fallback(answer).with_state(state)
     }

@@ -130,8 +130,10 @@ impl AgUi {
             RunEvent::Answer { .. } => custom("manes.answer", &event),
             RunEvent::Retry { .. } => custom("manes.retry", &event),
             RunEvent::End(RunEnd {
-                error: Some(why), ..
-            }) => vec![json!({ "type": "RUN_ERROR", "message": why, "code": "refused" })],
+                error: Some(why),
+                code,
+                ..
+            }) => vec![json!({ "type": "RUN_ERROR", "message": why, "code": code })],
             RunEvent::End(end) => vec![
                 json!({ "type": "RUN_FINISHED", "threadId": self.thread, "runId": self.run, "result": end.text }),
             ],

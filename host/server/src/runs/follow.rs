@@ -7,12 +7,15 @@ use crate::state::HostState;
 use crate::stream::PULSE;
 use crate::watches::{Subject, Watch};
 use manes_api::{ErrorCode, RunEnd, RunEvent, RunResult};
+use manes_engine::bodies::{CallBody, REFUSED};
 use manes_engine::event::{Event, EventContent};
 use manes_engine::live_text::DraftReader;
 use manes_engine::provider::BoxFuture;
 use manes_format::ids::FlowId;
+use manes_format::record::EndStatus;
 use manes_ledger::records::Records as _;
 use manes_ledger::{Entry, Ledger, RecordQuery};
+use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::host::{HostError, SubmissionReceipt};
 use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord, Subscriptions};
 use std::future::pending;
@@ -206,6 +209,11 @@ impl Run {
 
 fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64; 2]) -> RunEnd {
     let [_, cost] = query::used(&record);
+    let code = if record.attempts.iter().any(has_lacked_budget) {
+        ErrorCode::OverBudget
+    } else {
+        ErrorCode::Refused
+    };
     record
         .attempts
         .iter_mut()
@@ -228,8 +236,10 @@ fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64
             .any(|result| result.erased)
             .then(|| "the results were erased".to_owned())
     };
+    let error = view.failure().or_else(unrouted).or_else(erased);
     RunEnd {
-        error: view.failure().or_else(unrouted).or_else(erased),
+        code: error.is_some().then_some(code),
+        error,
         text: texts.join("\n\n"),
         results: view
             .results()
@@ -242,6 +252,20 @@ fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64
         output_tokens,
         cost,
     }
+}
+
+/// True if an attempt has failed after a budget had refused one of its calls.
+fn has_lacked_budget(attempt: &AttemptRecord) -> bool {
+    // The records have only the text of a refusal, and other refusals name a loop or a person.
+    let is_by_budget = |call: &Entry| {
+        let notes = CallBody::decode(call.body.as_deref()?).ok()?.notes?;
+        Some(notes.get(REFUSED)?.as_text()?.starts_with("the budget \""))
+    };
+    attempt.status() != Some(EndStatus::Done)
+        && attempt
+            .calls
+            .iter()
+            .any(|call| is_by_budget(call) == Some(true))
 }
 
 /// A result as a text for people.

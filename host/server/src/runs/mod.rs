@@ -13,8 +13,8 @@ pub(crate) mod mcp;
 pub(crate) mod openai;
 
 use crate::error::RouteError;
-use crate::events::{self, Submitted, header, idempotency_key};
-use crate::json::Json;
+use crate::events::{self, Submitted, idempotency_key};
+use crate::json::{Json, header};
 use crate::principal::Principal;
 use crate::state::HostState;
 use crate::stream::Events;
@@ -78,8 +78,7 @@ fn event(run: RunRequest, headers: &HeaderMap) -> Result<SubmitRequest, RouteErr
         id: idempotency_key(headers)?,
         topic: run.topic,
         to: run.to,
-        // A proxy that logs people in sets these headers, so they count more than the body.
-        user: header(headers, "Manes-User")?.or(run.user),
+        user: run.user,
         thread: header(headers, "Manes-Thread")?.or(run.thread),
         content_type: "application/json".to_owned(),
         data: run.data.to_string(),

@@ -147,8 +147,10 @@ pub(crate) async fn complete(
     }
     let answer = match timeout(WAIT_MAX, run.finish()).await {
         Ok(Ok(Some(RunEnd {
-            error: Some(why), ..
-        }))) => return Err(RouteError(completion.failure(&why))),
+            error: Some(why),
+            code,
+            ..
+        }))) => return Err(RouteError(completion.failure(code, &why))),
         Ok(Ok(Some(end))) => completion.whole(&end.text, "done", Some(&end)),
         Ok(Ok(None)) => completion.whole(WAITING, "waiting", None),
         Err(_) => completion.whole(UNFINISHED, "open", None),
@@ -212,9 +214,9 @@ impl Completion {
         self.object("chat.completion", &[choice], status, end)
     }
 
-    fn failure(&self, why: &str) -> ApiError {
+    fn failure(&self, code: Option<ErrorCode>, why: &str) -> ApiError {
         ApiError::new(
-            ErrorCode::Refused,
+            code.unwrap_or(ErrorCode::Refused),
             format!("the flow {} has failed: {why}", self.flow),
         )
     }
@@ -249,8 +251,10 @@ impl Completion {
             RunEvent::Text { message, text, .. } => vec![self.text(Some(message), &text, "open")],
             RunEvent::Withdraw { .. } => vec![self.text(None, WITHDRAWN, "withdrawn")],
             RunEvent::End(RunEnd {
-                error: Some(why), ..
-            }) => vec![error_body(&self.failure(&why))],
+                error: Some(why),
+                code,
+                ..
+            }) => vec![error_body(&self.failure(code, &why))],
             RunEvent::End(end) => {
                 let usage = self
                     .has_usage

@@ -185,3 +185,40 @@ fn a_group_is_notified_through_failures_and_a_kill() {
         "opening the link changes nothing"
     );
 }
+
+#[test]
+fn a_change_against_the_rules_leaves_the_question_open() {
+    let Refunds { desk, shop, _model } = Refunds::new("");
+    let rules = r#"shop/refund if amount from event and amount <= 100 ask leads", "shop/refund if amount > 100 ask other"#;
+    desk.write_manifest(
+        &std::fs::read_to_string(desk.manifest())
+            .unwrap()
+            .replace("shop/refund ask leads", rules),
+    );
+    let (up, app) = start(&desk);
+    let mut stream = app.post("/v1/runs", &run("refund 49 or at least 20"));
+    until_type(&mut stream, "approval");
+    let lena = client(&desk, &up, "lena --approve leads");
+    let letter = &lena.get("/v1/decisions").json(200)[0];
+    let change = |arguments: &str| {
+        decide(
+            &lena,
+            letter,
+            json!({ "decision": "approve", "arguments": arguments }),
+        )
+    };
+    for (arguments, why) in [
+        ("{}", "missing"),
+        (r#"{"amount":21}"#, "do not allow"),
+        (r#"{"amount":900}"#, "approval of other"),
+    ] {
+        let refused = change(arguments).json(422);
+        assert!(
+            refused["message"].as_str().unwrap().contains(why),
+            "{refused}"
+        );
+    }
+    change(r#"{"amount":20}"#).json(200);
+    until_type(&mut stream, "end");
+    assert_eq!(shop.calls(), [r#"refund {"amount":20}"#]);
+}

@@ -109,3 +109,26 @@ fn the_tokens_of_a_user_are_forgotten_with_them() {
     std::fs::remove_dir_all(desk.home().join("derived")).unwrap();
     assert_eq!(listed(&desk, "token list", "name"), ["app"]);
 }
+
+#[test]
+fn the_user_of_a_proxy_counts_on_every_route() {
+    let desk = clerk(&["[model.default]\nuses = \"script\""]);
+    let (_up, app) = start(&desk);
+    let of_ada = flow(
+        &app,
+        &json!({ "topic": "clerk", "data": "hi", "user": "ada", "thread": "t" }),
+    );
+    let as_bob = |line: &str, body: &str| app.send(line, &[("manes-user", "bob")], body);
+    for list in ["flows", "flows?user=ada", "threads"] {
+        assert_eq!(as_bob(&format!("GET /v1/{list}"), "").json(200), json!([]));
+    }
+    for route in [
+        "GET /v1/flows/ID",
+        "GET /v1/runs/ID",
+        "POST /v1/flows/ID/cancel",
+    ] {
+        as_bob(&route.replace("ID", &of_ada), "").json(404);
+    }
+    as_bob("POST /v1/events", &run("as ada").to_string()).json(201);
+    assert_eq!(listed(&desk, "flows", "user"), ["ada", "bob"]);
+}

@@ -235,3 +235,33 @@ fn a_script_begins_again_at_each_message_of_a_chat() {
         .collect();
     assert_eq!(content(app.post(PATH, &request)), "ok");
 }
+
+#[test]
+fn a_spent_budget_has_its_own_error() {
+    let model = Mock::new(|request| {
+        if request.text.contains("bad") {
+            Reply::error(400, "too long")
+        } else {
+            Reply::say("ok")
+        }
+    });
+    let desk = clerk(&[
+        "budget = [\"1 call per user per month\"]",
+        &model.section(""),
+    ]);
+    let (_up, app) = start(&desk);
+    app.post(PATH, &chat("hi", false)).json(200);
+    assert_eq!(
+        app.post(PATH, &chat("hi", false)).json(402)["error"]["code"],
+        "over-budget"
+    );
+    for (user, code) in [("ada", "over-budget"), ("bob", "refused")] {
+        let end = app
+            .post(
+                "/v1/runs",
+                &json!({ "topic": "clerk", "data": "bad", "user": user }),
+            )
+            .last();
+        assert_eq!(end.unwrap()["code"], code);
+    }
+}
