@@ -66,11 +66,7 @@ pub(crate) async fn record(
     client.check(&format!("submit events on {topic}"), |scopes| {
         scopes.has_topic(&topic)
     })?;
-    let user = client
-        .user
-        .clone()
-        .or(request.user)
-        .or_else(|| Some(client.token()?.view.scopes.only_user()?.to_owned()));
+    let user = client.user_for(request.user);
     let what = if user.is_some() {
         "act for this user"
     } else {
@@ -91,13 +87,9 @@ pub(crate) async fn record(
             "the name of a thread needs 1 to {THREAD_BYTES_MAX} bytes"
         )));
     }
-    // Without a user, nothing else keeps the conversations of two applications apart.
-    let thread = match client.token().filter(|_| user.is_none()) {
-        Some(token) => request
-            .thread
-            .map(|thread| format!("{}/{thread}", token.view.name)),
-        None => request.thread,
-    };
+    let thread = request
+        .thread
+        .map(|thread| client.thread_for(user.as_deref(), thread));
     let extensions = [
         (RECIPIENT, request.to),
         (THREAD, thread),
@@ -153,6 +145,10 @@ pub(crate) async fn submit(
         Ok(Some(ended)) => {
             let mut outcome = outcome(&host, &ledger, &receipt, known, ended).await?;
             client.narrow(&mut outcome.flow);
+            // After a time limit, these lines describe the work of all agents.
+            if ended == WaitEnd::TimeLimit && !client.may(Scopes::reads_all) {
+                outcome.waiting.clear();
+            }
             Some(outcome)
         }
     };

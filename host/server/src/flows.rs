@@ -6,7 +6,7 @@ use crate::principal::Principal;
 use crate::state::LedgerState;
 use axum::extract::{Path, State};
 use manes_api::{
-    ErrorCode, FlowQuery, FlowSummary, FlowView, FlowsQuery, ThreadView, ThreadsQuery,
+    ErrorCode, FlowQuery, FlowSummary, FlowView, FlowsQuery, Scopes, ThreadView, ThreadsQuery,
 };
 use manes_memory::User;
 use manes_policy::topic::{Pattern, Topic};
@@ -80,10 +80,14 @@ pub(crate) async fn list(
 async fn selection(
     state: &LedgerState,
     client: &Principal,
-    user: Option<String>,
-    thread: Option<String>,
+    mut user: Option<String>,
+    mut thread: Option<String>,
     until_ns: Option<u64>,
 ) -> Result<FlowSelection, RouteError> {
+    if !client.may(Scopes::reads_all) {
+        user = user.or_else(|| client.user_for(None));
+        thread = thread.map(|thread| client.thread_for(user.as_deref(), thread));
+    }
     let mut tags = None;
     if user.is_some() || thread.is_some() {
         user.as_deref().map_or(Ok(()), check_name)?;

@@ -26,7 +26,7 @@ pub struct Principal {
     /// The name that the ledger records, as in `client/cli`.
     pub(crate) name: Arc<str>,
     /// The header `Manes-User`. A proxy that logs people in sets it, so it counts on every route, and more than the body.
-    pub(crate) user: Option<String>,
+    user: Option<String>,
     rights: Rights,
 }
 
@@ -189,6 +189,21 @@ impl Principal {
             ErrorCode::Forbidden,
             format!("{} may not {what}", self.name),
         )
+    }
+
+    /// The user of a request that names this one.
+    pub(crate) fn user_for(&self, named: Option<String>) -> Option<String> {
+        let only = || Some(self.token()?.view.scopes.only_user()?.to_owned());
+        self.user.clone().or(named).or_else(only)
+    }
+
+    /// The full name of a thread. Without a user, only the name of the token keeps the conversations of two applications apart.
+    pub(crate) fn thread_for(&self, user: Option<&str>, thread: String) -> String {
+        let prefix = self.token().map(|token| format!("{}/", token.view.name));
+        match prefix.filter(|prefix| user.is_none() && !thread.starts_with(prefix)) {
+            Some(prefix) => prefix + &thread,
+            None => thread,
+        }
     }
 
     /// The sender of the only flows that this client sees. `None` if it sees all.

@@ -622,9 +622,11 @@ impl Host {
     /// # Errors
     /// [`HostError::Stopped`].
     pub async fn flow_needs_answer(&self, submitted: &SubmissionReceipt) -> Result<(), HostError> {
+        let mut pause = ANSWER_CHECK_INTERVAL;
         loop {
-            // Most flows end before the first check.
-            tokio::time::sleep(ANSWER_CHECK_INTERVAL).await;
+            // Most flows end before the first check. Thousands that wait in a queue must not keep the router busy.
+            tokio::time::sleep(pause).await;
+            pause = (pause + pause / 4).min(8 * ANSWER_CHECK_INTERVAL);
             let flow = submitted.flow;
             let (reply, waits) = oneshot::channel();
             self.send(RouterCommand::WaitsForPeople { flow, reply })

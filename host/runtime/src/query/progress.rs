@@ -42,6 +42,7 @@ pub struct FlowProgress {
     reply: Option<(u64, String)>,
     tokens: [u64; 2],
     has_asked: bool,
+    has_thread: bool,
     events: Vec<(Cursor, RunEvent)>,
 }
 
@@ -102,10 +103,10 @@ impl FlowProgress {
         self.tokens
     }
 
-    /// True if the flow has asked people, now or earlier.
+    /// True if the flow has asked people, now or earlier, or may stand behind a question in its thread.
     #[must_use]
-    pub const fn has_asked(&self) -> bool {
-        self.has_asked
+    pub fn may_wait_for_people(&self) -> bool {
+        self.has_asked || (self.has_thread && self.attempts.is_empty())
     }
 
     /// Takes the new events.
@@ -160,6 +161,7 @@ impl FlowProgress {
         {
             self.resume();
         }
+        self.has_thread |= entry.envelope.thread.is_some();
         self.has_asked |=
             ActivationState::after(&entry.envelope).is_some_and(ActivationState::waits_for_people);
         // The other events of a record can be repeated, so only the last one moves the cursor past it.

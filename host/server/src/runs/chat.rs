@@ -145,6 +145,8 @@ fn result(reply: Option<(u64, &str)>, end: &RunEnd) -> Vec<RunEvent> {
         let added = text.trim().strip_prefix(reply.trim());
         match added.filter(|added| added.is_empty() || added.starts_with('\n')) {
             Some(added) => text = added.trim_start(),
+            // The result has the reply in a field, so the reply still counts.
+            None if has_field(text, reply) => {}
             None => events.push(RunEvent::Withdraw {
                 messages: vec![message],
             }),
@@ -160,4 +162,11 @@ fn result(reply: Option<(u64, &str)>, end: &RunEnd) -> Vec<RunEvent> {
         events.push(RunEvent::Message { message: RESULT });
     }
     events
+}
+
+fn has_field(json: &str, text: &str) -> bool {
+    let fields = serde_json::from_str::<HashMap<String, Json>>(json).unwrap_or_default();
+    fields
+        .values()
+        .any(|field| field.as_str().map(str::trim) == Some(text.trim()))
 }

@@ -128,9 +128,7 @@ impl Run {
                     None => pending().await,
                 }
             };
-            // A flow without an attempt may stand behind a question in its thread.
-            let is_queued = self.progress.activations().next().is_none();
-            let asks = self.stops_for_people && (self.progress.has_asked() || is_queued);
+            let asks = self.stops_for_people && self.progress.may_wait_for_people();
             tokio::select! {
                 () = drafts => {}
                 () = self.watch.woken() => self.is_behind = true,
@@ -209,11 +207,11 @@ impl Run {
 
 fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64; 2]) -> RunEnd {
     let [_, cost] = query::used(&record);
-    let code = if record.attempts.iter().any(has_lacked_budget) {
-        ErrorCode::OverBudget
-    } else {
-        ErrorCode::Refused
-    };
+    let without_budget = record
+        .attempts
+        .iter()
+        .filter(|attempt| has_lacked_budget(attempt));
+    let without_budget: Vec<u64> = without_budget.map(|attempt| attempt.start.index).collect();
     record
         .attempts
         .iter_mut()
@@ -235,6 +233,13 @@ fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64
         view.results()
             .any(|result| result.erased)
             .then(|| "the results were erased".to_owned())
+    };
+    let code = match view
+        .failures()
+        .any(|failed| without_budget.contains(&failed.record))
+    {
+        true => ErrorCode::OverBudget,
+        false => ErrorCode::Refused,
     };
     let error = view.failure().or_else(unrouted).or_else(erased);
     RunEnd {

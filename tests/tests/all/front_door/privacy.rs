@@ -46,7 +46,7 @@ fn threads_without_a_user_belong_to_their_token() {
         (&app, "1", 2),
         (&other, "1", 2),
         (&other, "app/1", 2),
-        (&app, "1", 4),
+        (&app, "app/1", 4),
     ] {
         flow(
             client,
@@ -60,6 +60,10 @@ fn threads_without_a_user_belong_to_their_token() {
             messages
         );
     }
+    assert_eq!(
+        other.get("/v1/flows?thread=1").json(200)[0]["thread"],
+        "other/1"
+    );
     assert_eq!(
         listed(&desk, "flows --thread app/1", "source"),
         ["token/app"; 2]
@@ -79,7 +83,7 @@ fn a_new_token_with_an_old_name_sees_only_the_flows_of_its_users() {
         manes(&desk, "token revoke page").ok();
         let page = page(user);
         assert_eq!(page.get(&format!("/v1/runs/{id}")).status, status);
-        for list in ["/v1/flows", "/v1/threads"] {
+        for list in ["/v1/flows", "/v1/flows?thread=t", "/v1/threads"] {
             assert_eq!(page.get(list).json(200).as_array().unwrap().len(), count);
         }
     }

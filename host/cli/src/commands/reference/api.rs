@@ -28,7 +28,8 @@ curl --unix-socket "${MANES_HOME:-$HOME/.local/share/manes}"/control/*.sock http
   protocols of other parties.
 - An answer is JSON, and follows the [rules for stability](json.md#stability). An answer with the status 204 has no body.
 - `{flow}` and `{activation}` are ids. The first four digits are enough.
-- A token without `--read` or `--operate` sees only the flows that it has started. For this token, other flows do not exist.
+- A token without `--read` or `--operate` sees only the flows that it has started. For this token, other flows do not exist. With `--users`
+  or `Manes-User`, neither do compacted flows, because the name of their user is erased.
 - On the Unix socket, a connection serves one request, which must arrive within 5 seconds and can have about 6 MB. The front door
   has [its own limits](front-door.md#limits).
 - If a client disconnects, the host still finishes the work of the request. The front door allows five seconds for that. A flow
