@@ -191,7 +191,7 @@ impl Principal {
         )
     }
 
-    /// The user of a request that names this one.
+    /// The user of a request: from its header, from its body (`named`), or the only user of its token.
     pub(crate) fn user_for(&self, named: Option<String>) -> Option<String> {
         let only = || Some(self.token()?.view.scopes.only_user()?.to_owned());
         self.user.clone().or(named).or_else(only)

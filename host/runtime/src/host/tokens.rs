@@ -85,10 +85,14 @@ fn remove(table: &TokenTable, is_wanted: impl Fn(&TokenView) -> bool) {
 
 fn stored(entries: &Entries) -> Result<Vec<StoredToken>, MemoryError> {
     let found = entries.scan(TOKENS, "", usize::MAX, usize::MAX)?;
-    // A token with a scope of a later version counts as revoked.
+    // A token with a scope of a later version counts as revoked. So does one under another key, which `revoke` would miss.
     Ok(found
         .iter()
-        .filter_map(|entry| serde_json::from_str(&entry.value).ok())
+        .filter_map(|entry| {
+            serde_json::from_str(&entry.value)
+                .ok()
+                .filter(|token: &StoredToken| key(&token.view) == entry.key)
+        })
         .collect())
 }
 

@@ -14,7 +14,7 @@ mod tokens;
 mod webhooks;
 
 use crate::cli::desk::{Desk, Up};
-use crate::models::mock::{Mock, clerk};
+use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::manes;
 use manes_tests::door::DoorClient;
 use serde_json::{Value, json};
@@ -44,6 +44,20 @@ fn start(desk: &Desk) -> (Up, DoorClient) {
 /// A run of the role `clerk` for the user ada.
 fn run(text: &str) -> Value {
     json!({ "topic": "clerk", "data": text, "user": "ada" })
+}
+
+/// The workflow `team`, in which a judge votes before the clerk answers.
+fn team() -> (Mock, Desk) {
+    let model = Mock::new(|request| {
+        Reply::say(if request.text.contains("Judge") {
+            "secret vote"
+        } else {
+            "Hello"
+        })
+    });
+    let steps = "[role.judge]\nprompt = \"Judge.\"\n[workflow.team]\nsteps = [{ do = \"judge\" }, { do = \"clerk\" }]";
+    let desk = clerk(&[steps, &model.section("")]);
+    (model, desk)
 }
 
 /// A role whose model asks for a refund, which the group `leads` has to approve. `more` continues the section of the group.

@@ -1,6 +1,6 @@
 //! What one token can learn about the work of agents, of other tokens and of other users.
 
-use super::{LISTEN, client, run, start};
+use super::{LISTEN, client, run, start, team};
 use crate::cli::cmd::Cmd;
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::{listed, manes};
@@ -14,22 +14,16 @@ fn flow(client: &DoorClient, request: &Value) -> String {
 
 #[test]
 fn only_a_reader_sees_the_inside_of_a_flow() {
-    let model = Mock::new(|request| {
-        Reply::say(if request.text.contains("Judge") {
-            "secret vote"
-        } else {
-            "Hello"
-        })
-    });
-    let steps = "[role.judge]\nprompt = \"Judge.\"\n[workflow.team]\nsteps = [{ do = \"judge\" }, { do = \"clerk\" }]";
-    let desk = clerk(&[steps, &model.section("")]);
+    let (_model, desk) = team();
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&format!("unstreamed = [\"judge\"]\n{manifest}"));
     let (up, app) = start(&desk);
     let path = format!(
         "/v1/flows/{}",
         flow(&app, &json!({ "topic": "team", "data": "my question" }))
     );
     let shown = |client: &DoorClient| {
-        let view = client.get(&path).json(200).to_string();
+        let view = client.get(&path).text() + &client.get(&path.replace("flows", "runs")).text();
         ["my question", "Hello", "Judge.", "secret vote"].map(|text| view.contains(text))
     };
     assert_eq!(shown(&app), [true, true, false, false]);

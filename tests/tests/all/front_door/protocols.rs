@@ -1,4 +1,4 @@
-use super::{Refunds, client, decide, start};
+use super::{Refunds, client, decide, start, team};
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::{listed, manes};
 use crate::waiting::Counter;
@@ -79,15 +79,7 @@ fn a_role_gets_the_earlier_messages_from_the_client_or_from_its_thread() {
 
 #[test]
 fn a_chat_shows_the_reply_and_no_text_that_is_meant_for_others() {
-    let model = Mock::new(|request| {
-        Reply::say(if request.text.contains("Judge") {
-            "secret vote"
-        } else {
-            "Hello"
-        })
-    });
-    let steps = "[role.judge]\nprompt = \"Judge.\"\n[workflow.team]\nsteps = [{ do = \"judge\" }, { do = \"clerk\" }]";
-    let desk = clerk(&[steps, &model.section("")]);
+    let (_model, desk) = team();
     let (_up, app) = start(&desk);
     for topic in ["clerk", "team"] {
         let mut request = chat("hi", true);
