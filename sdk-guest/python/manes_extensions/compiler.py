@@ -1,0 +1,116 @@
+"""Compiles an unpacked source distribution to a shared library for componentize-py.
+
+The library imports the functions of libc and of Python, which componentize-py supplies when it links the
+component. So the build needs neither wasi-sdk nor a CPython for WASI.
+"""
+
+import json
+import os
+import re
+import shlex
+from collections.abc import Iterable
+from pathlib import Path
+
+from .recipes import PYTHON, C, Rust
+from .tools import RUST_TARGET, find_rust, find_zig, run
+
+PYO3_CONFIG = f"""\
+implementation=CPython
+version={PYTHON}
+shared=true
+abi3=false
+pointer_width=32
+build_flags=
+suppress_build_script_link_lines=true
+"""
+#: The packages ask for whole-program optimisation, which takes minutes. The host compiles small code sooner.
+PROFILE = {"OPT_LEVEL": "s", "LTO": "false", "CODEGEN_UNITS": "4", "DEBUG": "false", "STRIP": "false"}
+C_OPTIONS = ["-target", "wasm32-wasi", "-fPIC", "-Os", "-g0", "-DNDEBUG"]
+#: Older versions of the crate libc refer to clocks that the libc of componentize-py does not have.
+MIN_LIBC_PATCH = 180
+
+
+def complete_signatures(code: str) -> str:
+    """Adds the second parameter to METH_NOARGS functions in C that leave it out.
+
+    Python passes two arguments. Processors ignore the extra one, but WebAssembly traps.
+    """
+    for name in re.findall(r"(\w+)\s*,\s*METH_NOARGS", code):
+        code = re.sub(rf"(PyObject\s*\*\s*{name}\([^,()]+)\)", r"\1, PyObject *unused)", code)
+    return code
+
+
+class Compiler:
+    """Compiles extensions in one work folder, where they share the crates that they have in common."""
+
+    def __init__(self, recipes: Iterable[Rust | C], home: Path, work: Path) -> None:
+        """Raises `Unavailable` if one of the recipes needs a tool that is missing."""
+        self._rust = find_rust()
+        self._work = work
+        (work / "pyo3.txt").write_text(PYO3_CONFIG)
+        if any(isinstance(recipe, C) or recipe.has_c for recipe in recipes):
+            # Build scripts split the variable CC at spaces, so each tool gets a script.
+            zig = str(find_zig(home))
+            for tool, options in {"cc": C_OPTIONS, "ar": []}.items():
+                (work / tool).write_text(f'#!/bin/sh\nexec {shlex.join([zig, tool, *options])} "$@"\n')
+                (work / tool).chmod(0o755)
+
+    def compile(self, recipe: Rust | C, source: Path, library: Path) -> list[Path]:
+        """Writes the library, and returns the folders of the crates in it."""
+        inputs, crates = (self._c(recipe, source), []) if isinstance(recipe, C) else self._cargo(recipe, source)
+        options = ["--shared", "--experimental-pic", "-Bsymbolic", "--unresolved-symbols=import-dynamic"]
+        # Exporting all of Rust's std, as a cdylib does, would import all of WASI.
+        options += ["--no-export-dynamic", f"--export=PyInit_{recipe.module.rpartition('.')[2]}"]
+        run([self._rust.linker, "-flavor", "wasm", *options, "--strip-debug", *inputs, "-o", library])
+        return crates
+
+    def _c(self, recipe: C, source: Path) -> list[Path]:
+        options = ["-fvisibility=default", f"-I{Path(__file__).resolve().parent / 'include'}"]
+        objects = []
+        for file in map(source.joinpath, recipe.files):
+            file.write_text(complete_signatures(file.read_text("utf-8")), "utf-8")
+            objects.append(file.with_suffix(".o"))
+            run([self._work / "cc", *options, f"-I{source / recipe.include}", "-c", file, "-o", objects[-1]])
+        # Functions such as __multi3 come from Rust, whose copy of them is position-independent.
+        return [*objects, *self._rust.libraries.glob("libcompiler_builtins-*.rlib")]
+
+    def _cargo(self, recipe: Rust, source: Path) -> tuple[list[Path], list[Path]]:
+        manifest = f"--manifest-path={source / recipe.manifest}"
+        libc = re.search(r'name = "libc"\nversion = "0\.2\.(\d+)"', (source / "Cargo.lock").read_text("utf-8"))
+        if libc and int(libc[1]) < MIN_LIBC_PATCH:
+            run(["cargo", "update", manifest, "--package=libc", f"--precise=0.2.{MIN_LIBC_PATCH}"])
+        files: list[Path] = []
+        crates: list[Path] = []
+
+        def on_line(line: str) -> bool:
+            if not line.startswith('{"reason":'):
+                return False
+            message = json.loads(line)
+            if any(RUST_TARGET in Path(file).parts for file in message.get("filenames", [])):
+                files.extend(Path(file) for file in message["filenames"] if file.endswith(".a"))
+                crates.append(Path(message["manifest_path"]).parent)
+            return True
+
+        # No --locked: the lock file of a workspace also lists members that the distribution leaves out.
+        # cargo drops those, and keeps the other versions and their hashes.
+        command = ["cargo", "rustc", manifest, "--release", "--lib", "--crate-type=staticlib", "--color=never"]
+        command += [f"--target={RUST_TARGET}", "--quiet", "--message-format=json-render-diagnostics"]
+        run(command, on_line, **self._variables())
+        return files, crates
+
+    def _variables(self) -> dict[str, str]:
+        registry = Path(os.environ.get("CARGO_HOME") or Path.home() / ".cargo") / "registry/src"
+        # These replace the user's flags, which are meant for other targets. No path of this machine remains.
+        flags = ["--cap-lints=warn", f"--remap-path-prefix={registry}=crates", f"--remap-path-prefix={self._work}="]
+        target = RUST_TARGET.replace("-", "_")
+        return {f"CARGO_PROFILE_RELEASE_{key}": value for key, value in PROFILE.items()} | {
+            "CARGO_ENCODED_RUSTFLAGS": "\x1f".join(flags),
+            "CARGO_TARGET_DIR": str(self._work / "target"),
+            "PYO3_CONFIG_FILE": str(self._work / "pyo3.txt"),
+            f"CC_{target}": str(self._work / "cc"),
+            f"AR_{target}": str(self._work / "ar"),
+            "CFLAGS": "",
+            # zig does not know the name that the crate cc has for this target.
+            "CRATE_CC_NO_DEFAULTS": "1",
+            "RUST_BACKTRACE": "0",
+        }
