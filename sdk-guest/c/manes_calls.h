@@ -40,6 +40,19 @@ uint64_t manes_calls_start_model(const char *model, size_t model_size, const abi
 MANES_IMPORT("manes:calls/model-calls@0.1.0", "finish")
 void manes_calls_finish_model(uint64_t id, abi_reply_result *reply);
 
+/* OpenAI's Chat Completions and Responses, and Anthropic's Messages. */
+typedef enum manes_relay_format { MANES_RELAY_CHAT, MANES_RELAY_RESPONSES, MANES_RELAY_MESSAGES } manes_relay_format;
+
+MANES_IMPORT("manes:calls/relay-calls@0.1.0", "start")
+uint64_t manes_calls_start_relay(const char *model, size_t model_size, manes_relay_format format, const char *betas,
+                                 size_t betas_size, const char *body, size_t body_size);
+
+MANES_IMPORT("manes:calls/relay-calls@0.1.0", "read")
+void manes_calls_read_relay(uint64_t id, abi_option *piece);
+
+MANES_IMPORT("manes:calls/relay-calls@0.1.0", "finish")
+void manes_calls_finish_relay(uint64_t id, abi_text_result *body);
+
 MANES_IMPORT("manes:calls/http-calls@0.1.0", "start")
 uint64_t manes_calls_start_http(const char *method, size_t method_size, const char *url, size_t url_size,
                                 const abi_pair *headers, size_t header_count, const void *body, size_t body_size);

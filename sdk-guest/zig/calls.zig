@@ -51,6 +51,37 @@ pub fn finishModel(id: u64) models.Error!models.Reply {
     return manes.unwrap(models.Error, call("model-calls", "finish", Finish, .{id}));
 }
 
+/// OpenAI's Chat Completions and Responses, and Anthropic's Messages.
+pub const Format = enum { chat, responses, messages };
+
+/// A request to a model in the format of a provider.
+pub const RelayRequest = struct {
+    /// Name of a model in the manifest. Empty for `default`. It replaces the model in the body.
+    model: []const u8 = "",
+    format: Format,
+    /// The value of the header `anthropic-beta`.
+    betas: []const u8 = "",
+    /// A JSON object.
+    body: []const u8,
+};
+
+/// Starts a request to a model in the format of a provider, and returns the id of the call.
+pub fn startRelay(request: RelayRequest) u64 {
+    return call("relay-calls", "start", fn (RelayRequest) u64, .{request});
+}
+
+/// Waits for the next piece of a streamed answer: whole server-sent events. Returns null if only `finishRelay` is left.
+/// `next` returns the id of a streamed call whenever this function would not wait.
+pub fn readRelay(id: u64) ?[]const u8 {
+    return call("relay-calls", "read", fn (u64) ?[]const u8, .{id});
+}
+
+/// Waits for the body of the answer, without the pieces that `readRelay` has returned.
+pub fn finishRelay(id: u64) models.Error![]const u8 {
+    const Finish = fn (u64) manes.Result([]const u8, models.Refusal);
+    return manes.unwrap(models.Error, call("relay-calls", "finish", Finish, .{id}));
+}
+
 /// Starts `manes.http.send`, and returns the id of the call.
 pub fn startHttp(request: http.Request) u64 {
     return call("http-calls", "start", fn (http.Request) u64, .{request});

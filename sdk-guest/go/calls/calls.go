@@ -12,6 +12,7 @@ import (
 	"manes/internal/wit/manes/calls/calls"
 	"manes/internal/wit/manes/calls/httpcalls"
 	"manes/internal/wit/manes/calls/modelcalls"
+	"manes/internal/wit/manes/calls/relaycalls"
 	"manes/internal/wit/manes/calls/toolcalls"
 	"manes/models"
 	"manes/tools"
@@ -22,6 +23,17 @@ type (
 	HTTPRequest = httpcalls.Request
 	// HTTPResponse is the answer of a server.
 	HTTPResponse = httpcalls.Response
+	// RelayRequest is a request to a model in the format of a provider.
+	RelayRequest = relaycalls.Request
+	// Format is the format of a RelayRequest and of its answer.
+	Format = relaycalls.Format
+)
+
+// The formats are OpenAI's Chat Completions and Responses, and Anthropic's Messages.
+const (
+	FormatChat      = relaycalls.FormatChat
+	FormatResponses = relaycalls.FormatResponses
+	FormatMessages  = relaycalls.FormatMessages
 )
 
 // Next waits until a started call has ended, and returns its id. It returns nil after withinMS milliseconds. Without
@@ -47,6 +59,19 @@ func StartModel(request models.Request) uint64 { return modelcalls.Start(request
 func FinishModel(id uint64) (models.Reply, error) {
 	reply, err := modelcalls.Finish(id)
 	return reply, failure.Of(err)
+}
+
+// StartRelay starts a request to a model in the format of a provider, and returns its id.
+func StartRelay(request RelayRequest) uint64 { return relaycalls.Start(request) }
+
+// ReadRelay waits for the next piece of a streamed answer: whole server-sent events. It returns nil if only FinishRelay
+// is left. Next returns the id of a streamed call whenever ReadRelay would not wait.
+func ReadRelay(id uint64) *string { return relaycalls.Read(id) }
+
+// FinishRelay waits for the body of the answer, without the pieces that ReadRelay has returned.
+func FinishRelay(id uint64) (string, error) {
+	body, err := relaycalls.Finish(id)
+	return body, failure.Of(err)
 }
 
 // StartHTTP starts a request, and returns its id.
