@@ -114,6 +114,17 @@ check-providers: dev
     target/providers/bin/pip install --quiet --requirement tests/providers/requirements.txt
     MANES_HOME="$PWD/target/languages" target/providers/bin/python tests/providers/check.py target/debug/manes
 
+# The libraries are installed in target/frameworks. tests/frameworks/README.md has the options.
+# Run unchanged programs on common libraries as agents: `./justw frameworks`, or `./justw frameworks python/openai`.
+[positional-arguments]
+frameworks *ARGS: dev setup
+    python3 tests/frameworks/run.py "$@"
+
+# Measure these programs: build time, size, speed, memory and growth of the ledger.
+[positional-arguments]
+bench-frameworks *ARGS: build setup
+    python3 tests/frameworks/run.py --measure --manes target/release/manes "$@"
+
 # Run the official conformance suite for MCP. It needs Node.js 22 or later.
 mcp-conformance: build guests
     npm install --silent --no-save --prefix target/mcp-conformance @modelcontextprotocol/conformance@0.1.16

@@ -85,7 +85,7 @@ def whole(body: Json, answer: Answer) -> Json:
 
 
 def events(body: Json, answer: Answer) -> Iterator[Json]:
-    completion = whole(body, answer) | {"object": "chat.completion.chunk"}
+    completion: Json = whole(body, answer) | {"object": "chat.completion.chunk"}
     [choice] = completion["choices"]
 
     def chunk(delta: Json, reason: str | None = None) -> Json:

@@ -105,9 +105,15 @@ class Answer:
 
     text: str
     tool: str | None = None
+    # The first piece of a text has random digits, so that no other answer can continue it.
+    first_length: int = 8
+
+    def open_with(self, piece: str) -> None:
+        self.text, self.first_length = piece + self.text, len(piece)
 
     def pieces(self) -> Iterator[str]:
-        at = 0
+        at = self.first_length
+        yield self.text[:at]
         while at < len(self.text):
             length = random.choice([1, 1, 2, 3, 5, 9])
             yield self.text[at : at + length]
@@ -168,4 +174,4 @@ def decide(question: Question, city: str, words: int) -> Answer:
     if schema is not None:
         return Answer(json.dumps(instance(schema, schema, city), ensure_ascii=False), tool)
     subject = "; ".join(question.results) or question.prompt[:200]
-    return Answer(" ".join([f"«{subject}»", AWKWARD, *random.choices(WORDS, k=words), new_id("#")]))
+    return Answer(" ".join([new_id("«"), f"{subject}»", AWKWARD, *random.choices(WORDS, k=words)]))

@@ -20,7 +20,7 @@ from types import ModuleType
 import mock_chat
 import mock_messages
 import mock_responses
-from mock_model import Answer, Invalid, Json, Question, decide, require
+from mock_model import Answer, Invalid, Json, Question, decide, require, tokens
 
 FORMATS = {"/v1/chat/completions": mock_chat, "/v1/responses": mock_responses, "/v1/messages": mock_messages}
 ERRORS = {400: "invalid_request_error", 401: "authentication_error", 404: "not_found_error", 429: "rate_limit_error"}
@@ -36,6 +36,10 @@ class Exchange:
     body: Json
     question: Question
     answer: Answer
+
+    @property
+    def tokens(self) -> int:
+        return tokens(self.body) + tokens(self.answer.text)
 
 
 @dataclass

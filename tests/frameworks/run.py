@@ -1,0 +1,145 @@
+"""Runs programs on common libraries as agents, against a mock model. The exit code is 1 if a check fails."""
+
+import argparse
+import os
+import secrets
+import shutil
+import signal
+import subprocess
+import sys
+import textwrap
+import time
+import traceback
+from pathlib import Path
+
+import measure
+from checks import PLAIN, WITH_MODELS, Check
+from checks_hosted import hosted
+from mock_server import serving
+from project import HERE, NATIVE_PYTHON, PYTHON, ROOT, WORK, Failure, Project, Sample, samples
+from running import Host
+
+Plan = dict[Sample, dict[str, Check]]
+
+
+def matches(name: str, filters: list[str]) -> bool:
+    """A filter is a whole name, or its part before or after the slash."""
+    return not filters or any(f"/{each}/" in f"/{name}/" for each in filters)
+
+
+def checks_of(sample: Sample, arguments: argparse.Namespace) -> dict[str, Check]:
+    if arguments.measure:
+        return {} if sample.library == "hosted" else {"measure": measure.measure}
+    checks = {"plain": PLAIN, "hosted": hosted(sample.language)}.get(sample.library, WITH_MODELS)
+    return {name: check for name, check in checks.items() if matches(name, arguments.check)}
+
+
+def parse() -> tuple[argparse.Namespace, Plan]:
+    parser = argparse.ArgumentParser(description=__doc__)
+    option = parser.add_argument
+    home = os.environ.get("MANES_HOME", ROOT / "target/languages")
+    option("names", nargs="*", metavar="NAME", help="only these samples: python, langgraph or python/langgraph")
+    option("--check", action="append", default=[], metavar="NAME", help="only these checks: crash or tools/chat")
+    option("--list", action="store_true", help="list the samples and their checks")
+    option("--measure", action="store_true", help="print a table of times and sizes instead of checking")
+    option("--manes", type=Path, default=ROOT / "target/debug/manes", metavar="BINARY", help="the binary to test")
+    option("--home", type=Path, default=home, metavar="FOLDER", help="the MANES_HOME for compilers and caches")
+    option("--sdk", action="store_true", help="use the files in sdk-guest instead of the SDKs inside the binary")
+    arguments = parser.parse_intermixed_args()
+    chosen = [sample for sample in samples() if matches(str(sample), arguments.names)]
+    plan = {sample: checks for sample in chosen if (checks := checks_of(sample, arguments))}
+    names = [name for checks in plan.values() for name in checks]
+    for filters, known in [(arguments.names, list(map(str, chosen))), (arguments.check, names)]:
+        if unknown := [each for each in filters if not any(matches(name, [each]) for name in known)]:
+            parser.error(f"nothing has the name {', '.join(unknown)}; see --list")
+    if not arguments.list and not arguments.manes.is_file():
+        parser.error(f"{arguments.manes} does not exist; run `./justw dev`")
+    return arguments, plan
+
+
+def report(text: str) -> None:
+    print(text, file=sys.stderr, flush=True)
+
+
+def passes(name: str, check: Check, host: Host) -> bool:
+    began, problem = time.monotonic(), ""
+    try:
+        check(host)
+    except Failure as failure:
+        problem = str(failure)
+    except Exception:
+        problem = traceback.format_exc()
+    report(f"{'FAILED' if problem else 'ok':6} {host.project.sample} {name} ({time.monotonic() - began:.0f} s)")
+    if problem:
+        report(textwrap.indent(problem, "    "))
+    return not problem
+
+
+def failures(host: Host, checks: dict[str, Check], arguments: argparse.Namespace) -> list[str]:
+    def set_up(host: Host) -> None:
+        project = host.project
+        project.create()
+        project.manes("setup", project.sample.language.sdk)
+        if project.sample.language is PYTHON:
+            # Some native extensions are written in C.
+            project.manes("setup", "zig")
+        if arguments.sdk:
+            project.use_sdk_of_checkout()
+        if not arguments.measure:
+            project.manes("build")
+            host.prepare()
+
+    if not passes("setup", set_up, host):
+        return ["setup"]
+    failed = []
+    for name, check in checks.items():
+        if not passes(name, check, host):
+            failed.append(name)
+            report(f"    see `manes --ledger {host.project.ledger} flows`")
+            # Open flows would disturb the next check.
+            host.kill()
+            host.project.begin_ledger()
+    return failed
+
+
+def run_sample(sample: Sample, checks: dict[str, Check], arguments: argparse.Namespace) -> list[str]:
+    """Returns the failed checks. If there are any, their ledgers stay until the next run of the sample."""
+    ledgers = WORK / "ledgers" / str(sample)
+    shutil.rmtree(ledgers, ignore_errors=True)
+    ledgers.mkdir(parents=True)
+    with serving(key=secrets.token_hex(16)) as mock:
+        host = Host(Project(sample, mock, arguments.manes.resolve(), arguments.home.resolve(), ledgers))
+        try:
+            failed = failures(host, checks, arguments)
+        finally:
+            host.stop()
+    if not failed:
+        shutil.rmtree(ledgers)
+    return [f"{sample} {name}" for name in failed]
+
+
+def main() -> None:
+    arguments, plan = parse()
+    if arguments.list:
+        for sample, checks in plan.items():
+            print(f"{sample}: {' '.join(checks)}")
+        return
+    # Stop the host also when this process is terminated.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    languages = {sample.language for sample in plan}
+    for language in languages:
+        language.install()
+    failed = []
+    if arguments.measure:
+        measure.print_head()
+    elif PYTHON in languages and not arguments.check and subprocess.call([NATIVE_PYTHON, HERE / "test_mock.py", "-q"]):
+        failed.append("test_mock.py")
+    for sample, checks in plan.items():
+        failed += run_sample(sample, checks, arguments)
+    if failed:
+        sys.exit(f"failed: {', '.join(failed)}")
+    report(f"{sum(map(len, plan.values()))} passed")
+
+
+if __name__ == "__main__":
+    main()
