@@ -75,6 +75,13 @@ export function mock(
   },
 ): void;
 export function mock(
+  module: 'manes/relay',
+  functions: {
+    send?(format: string, body: any): object;
+    stream?(format: string, body: any): Iterable<object>;
+  },
+): void;
+export function mock(
   module: 'manes/tools',
   functions: {
     available?(): Array<{ name: string; description?: string; parameters?: Values }>;

@@ -16,6 +16,7 @@ import { join, relative, resolve } from 'node:path';
 import { exportedInterfaces } from './bindings.js';
 import { bundle } from './bundle.js';
 import { prepare } from './project.js';
+import { usedWorld } from './world.js';
 
 const [source, kind, out, toolchain, folder] = process.argv.slice(2);
 
@@ -64,19 +65,6 @@ ${interfaces.map(interfaceExport).join('')}`;
 
 const interfaceExport = ([name, types]) =>
   `export const ${name} = exportInterface('${name}', ${JSON.stringify(types)}, source.${name});\n`;
-
-/**
- * Removes the imports that the code does not use from the world, which is the first item of the
- * text.
- */
-function usedWorld(text, imports) {
-  const end = text.indexOf('\n}');
-  const isUsed = (line) => {
-    const [, id] = line.match(/^\s*import ([^@;]+)/) ?? [];
-    return !id || imports.includes(id);
-  };
-  return text.slice(0, end).split('\n').filter(isUsed).join('\n') + text.slice(end);
-}
 
 /** Explains the mistakes that an author can make in code that runs when a module is loaded. */
 function explain(message) {

@@ -1,0 +1,40 @@
+// Builds a program: code that was written for Node. `manes build` runs this in the folder of the project:
+//
+//   node .manes/sdk/js/build/program.js SOURCE FUNCTION OUT.wasm TOOLCHAIN FOLDER
+//
+// The component OUT.wasm has the engine and the libraries, and stays as it is while they do. The user's
+// own code goes to OUT.program. TOOLCHAIN and FOLDER are the same as for `index.js`.
+//
+// Progress goes to standard output. Errors go to standard error, and the exit code is then 1.
+
+import { realpathSync, writeFileSync } from 'node:fs';
+import { relative, resolve } from 'node:path';
+import { buildComponent } from './program/component.js';
+import { dataFiles } from './program/data.js';
+import { bundleOwnCode } from './program/own.js';
+import { openToolchain } from './program/toolchain.js';
+
+const PROGRAM_MIB_MAX = 4;
+
+const [source, name, out, toolchain, folder] = process.argv.slice(2);
+const tools = openToolchain(resolve(toolchain));
+
+try {
+  const main = realpathSync(source);
+  const { libraries, ...own } = await bundleOwnCode(tools, main, name);
+  const files = libraries.some(({ path }) => /^node:fs\b/.test(path)) ? dataFiles('.', own.sources) : {};
+  for (const file of Object.keys(files)) console.log(`including ${file}`);
+  const text = JSON.stringify({ source: relative('', main), name, ...own, files });
+  if (Buffer.byteLength(text) > PROGRAM_MIB_MAX * 2 ** 20) {
+    throw new Error(
+      `${source} and the files that it uses have more than ${PROGRAM_MIB_MAX} MiB; ` +
+        'move large data into a package, or get it from a tool',
+    );
+  }
+  await buildComponent(tools, libraries, folder, out);
+  writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
+} catch (/** @type {any} */ error) {
+  const messages = error.errors ? await tools.esbuild.formatMessages(error.errors, { kind: 'error' }) : [error.message];
+  console.error(messages.join('').trim());
+  process.exitCode = 1;
+}

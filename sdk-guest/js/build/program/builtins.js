@@ -1,0 +1,38 @@
+// The modules of Node in the sandbox.
+
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { SDK } from './toolchain.js';
+
+/** @type {Record<string, string>} The modules that have no file of their own name in `program/node`. */
+const ELSEWHERE = {
+  events: 'events/events.js',
+  'path/posix': './node/path.js',
+  'readline/promises': './node/readline.js',
+  string_decoder: 'string_decoder/lib/string_decoder.js',
+};
+
+/** The folder from which the code of `builtinText` imports. */
+export const RUNTIME = join(SDK, 'program');
+
+/** @type {(name: string) => string | undefined} */
+export function implementationOf(name) {
+  const file = `./node/${name.replace('/', '-')}.js`;
+  return existsSync(join(RUNTIME, file)) ? file : ELSEWHERE[name];
+}
+
+/** @param {string} name Returns the code of the module `node:NAME`. */
+export function builtinText(name) {
+  const file = implementationOf(name);
+  // Libraries test what these have before they use it.
+  const functions = ['events', 'process'].includes(name) ? [] : functionsOf(name);
+  const own = file ? `require('${file}')` : '{}';
+  return `module.exports = require('./absent.js').completed('${name}', ${own}, ${JSON.stringify(functions)});`;
+}
+
+/** @param {string} name */
+function functionsOf(name) {
+  const properties = Object.getOwnPropertyDescriptors(createRequire(import.meta.url)(`node:${name}`));
+  return Object.keys(properties).filter((key) => typeof properties[key].value === 'function');
+}

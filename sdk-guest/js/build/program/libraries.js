@@ -1,0 +1,93 @@
+// Bundles the libraries of a program with the runtime of the SDK.
+
+import { isBuiltin } from 'node:module';
+import { basename, sep } from 'node:path';
+import { adapters } from './adapters.js';
+import { builtinText, RUNTIME } from './builtins.js';
+import { findModule, PLAIN } from './packages.js';
+import { BUNDLING, LOWERING } from './toolchain.js';
+
+/** @typedef {import('./toolchain.js').Library} Library */
+
+const quote = JSON.stringify;
+
+/**
+ * Returns the code, the interfaces that it imports, and the files that it was made of. The code expects
+ * `globalThis.manesLate`: the keys of the libraries that the build must not load.
+ *
+ * @param {import('./toolchain.js').Toolchain} tools
+ * @param {Library[]} libraries
+ * @returns {Promise<{ code: string, imports: string[], inputs: string[] }>}
+ */
+export async function bundleLibraries({ esbuild, folder }, libraries) {
+  const { outputFiles, metafile } = await esbuild.build({
+    ...BUNDLING,
+    stdin: { contents: entryText(libraries), resolveDir: RUNTIME, sourcefile: 'entry.mjs' },
+    define: {
+      'process.env.NODE_ENV': '"production"',
+      'import.meta.url': '"file:///app/node_modules/library.js"',
+      __dirname: '"/app/node_modules"',
+      __filename: '"/app/node_modules/library.js"',
+    },
+    plugins: [modules(folder), adapters],
+  });
+  // The engine keeps the text of each function.
+  const shorter = { format: 'esm', minifyWhitespace: true, minifyIdentifiers: true, lineLimit: 500 };
+  const { code } = await esbuild.transform(withEngineGenerators(outputFiles[0].text), { ...LOWERING, ...shorter });
+  /** @type {Array<{ imports: Array<{ path: string }> }>} */
+  const [{ imports }] = Object.values(metafile.outputs);
+  return { code, imports: imports.map(({ path }) => path), inputs: Object.keys(metafile.inputs) };
+}
+
+/**
+ * Packages get at the prototype of async iterators through an empty generator, so the second pass must not
+ * rewrite that one.
+ *
+ * @param {string} code
+ */
+const withEngineGenerators = (code) =>
+  code.replace(/async function\* ?\(\) \{\n\s*\}/g, '(0, eval)("(async function* () {})")');
+
+/** @param {Library[]} libraries */
+function entryText(libraries) {
+  const items = libraries.map(({ key, path, isRequired }) => {
+    const load = `async () => ${isRequired ? 'require' : 'import'}(${quote(path)})`;
+    return `{ key: ${quote(key)}, isLate: manesLate.includes(${quote(key)}), load: ${load} }`;
+  });
+  return `import { exportProgram } from './index.js';
+    export const { handler, program } = exportProgram([${items.join(', ')}]);`;
+}
+
+/**
+ * A module that cannot work throws when it is loaded. That fails the build if a library needs it, and does
+ * no harm if it is optional.
+ *
+ * @type {(toolchain: string) => import('esbuild').Plugin}
+ */
+const modules = (toolchain) => ({
+  name: 'manes',
+  setup(build) {
+    build.onResolve({ filter: /^(manes|wasi):/ }, ({ path }) => ({ path, external: true, sideEffects: false }));
+    // readable-stream would bring its own `process`.
+    build.onResolve({ filter: /^process\/$/ }, () => ({ path: 'process', namespace: 'node' }));
+    build.onResolve({ filter: /^[@\w]/ }, async ({ path, kind, resolveDir, pluginData }) => {
+      if (pluginData === PLAIN) return undefined;
+      if (isBuiltin(path)) return { path: path.replace(/^node:/, ''), namespace: 'node' };
+      const isPolyfill = (resolveDir + sep).startsWith(RUNTIME + sep);
+      const { file, problem } = await findModule(build, { path, kind, resolveDir: isPolyfill ? toolchain : resolveDir });
+      if (problem && isPolyfill) return { errors: [{ text: `the toolchain lacks ${path}; remove ${toolchain}` }] };
+      if (problem) return { path: problem, namespace: 'impossible' };
+      return file ? { path: file } : undefined;
+    });
+    build.onLoad({ filter: /^/, namespace: 'node' }, ({ path }) => ({ contents: builtinText(path), resolveDir: RUNTIME }));
+    build.onLoad({ filter: /^/, namespace: 'impossible' }, ({ path }) => throwing(path));
+    build.onLoad({ filter: /\.(node|wasm)$/ }, ({ path }) =>
+      throwing(`the sandbox cannot run ${basename(path)}. Use a package in plain JavaScript`),
+    );
+  },
+});
+
+/** @param {string} message */
+const throwing = (message) => ({
+  contents: `module.exports = {}; throw Object.assign(new Error(${quote(message)}), { code: 'MODULE_NOT_FOUND' });`,
+});

@@ -1,0 +1,137 @@
+// Bundles the user's own modules, and finds the libraries that they import. In the bundle, `__manes` is
+// the object that `program/source.js` passes to it.
+
+import { readFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { relative, sep } from 'node:path';
+import { implementationOf } from './builtins.js';
+import { withLines } from './lines.js';
+import { findModule, knownReason, PLAIN } from './packages.js';
+import { BUNDLING, LOWERING, SDK } from './toolchain.js';
+
+/** @typedef {import('./toolchain.js').Library} Library */
+/** @typedef {import('./toolchain.js').Toolchain} Toolchain */
+
+const quote = JSON.stringify;
+
+/**
+ * @param {Toolchain} tools
+ * @param {string} main The absolute path of the source.
+ * @param {string} name The function, or `__main__`.
+ */
+export async function bundleOwnCode(tools, main, name) {
+  /** @type {Map<string, Library>} */
+  const libraries = new Map();
+  const { entry, ending } = await accessTo(tools, main, name);
+  const { outputFiles } = await tools.esbuild.build({
+    ...BUNDLING,
+    stdin: { contents: entry, resolveDir: process.cwd() },
+    banner: { js: '(async function (__manes) { "use strict";' },
+    footer: { js: '})' },
+    define: {
+      'import.meta': '__manesMeta',
+      __dirname: '__manesMeta.dirname',
+      __filename: '__manesMeta.filename',
+      'require.main': '__manesMain',
+      // The bundler would otherwise put in a constant.
+      'process.env.NODE_ENV': 'process.env.NODE_ENV',
+    },
+    sourcemap: 'inline',
+    sourcesContent: false,
+    plugins: [linkLibraries(libraries), ownFiles(main, ending)],
+  });
+  const { code, map } = await tools.esbuild.transform(outputFiles[0].text, { ...LOWERING, sourcemap: true });
+  const sorted = [...libraries.values()].sort((one, other) => (one.key < other.key ? -1 : 1));
+  return { ...withLines(code, JSON.parse(map)), libraries: sorted };
+}
+
+/**
+ * Returns the entry module, and a line for the end of the source. One of them hands over the function.
+ *
+ * @param {Toolchain} tools
+ * @param {string} main
+ * @param {string} name
+ */
+async function accessTo({ esbuild }, main, name) {
+  const run = `import ${quote(main)};`;
+  if (name === '__main__') return { entry: run, ending: '' };
+  const imported = { entry: `import { ${name} as entry } from ${quote(main)}; __manes.entry = entry;`, ending: '' };
+  const { metafile } = await esbuild.build({ ...BUNDLING, entryPoints: [main], packages: 'external' });
+  const [{ exports, entryPoint }] = Object.values(metafile.outputs);
+  if (exports.includes(name)) return imported;
+
+  const isCommonJs = metafile.inputs[entryPoint].format === 'cjs';
+  if (/^[\p{ID_Continue}$]+$/u.test(name)) {
+    // Only a name that is declared at the top level can be exported.
+    const { code } = await esbuild.transform(readFileSync(main), { loader: 'default', sourcefile: main });
+    const isDeclared = await esbuild.transform(`${code}export { ${name} };`).catch(() => false);
+    if (isDeclared) return { entry: run, ending: `\n;__manes.entry = ${name};` };
+    // The exports of CommonJS are known only when it runs.
+    if (isCommonJs && code.includes(name)) return imported;
+  }
+  const choice = exports.length > 0 && !isCommonJs ? `one of its exports (${exports.join(', ')})` : 'one of its functions';
+  throw new Error(
+    `${relative('', main)} has no function \`${name}\`; set \`function\` to ${choice}, or to "__main__" for a script`,
+  );
+}
+
+/** @type {(main: string, ending: string) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
+const ownFiles = (main, ending) => ({
+  name: 'manes',
+  setup(build) {
+    build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
+      const text = readFileSync(path, 'utf8').replace(/^#!.*/, '');
+      // The additions share the first line, so that all lines keep their numbers.
+      let start = '';
+      if (/import\.meta|__dirname|__filename|require\.main/.test(text)) {
+        start = `var __manesMeta = __manes.meta(${quote(relative('', path))});`;
+      }
+      if (text.includes('require.main')) start += 'var __manesMain = __manesMeta.main ? module : undefined;';
+      return { contents: start + text + (path === main ? ending : ''), loader: 'default' };
+    });
+  },
+});
+
+/** @type {(libraries: Map<string, Library>) => import('esbuild').Plugin} Replaces each library by a link to it. */
+const linkLibraries = (libraries) => ({
+  name: 'manes',
+  setup(build) {
+    build.onResolve({ filter: /^/, namespace: 'imported' }, ({ path }) => ({ path, namespace: 'required' }));
+    build.onResolve({ filter: /^[@#\w]/ }, async (wanted) => {
+      if (wanted.pluginData === PLAIN) return undefined;
+      const { file, problem, isMissing } = isBuiltin(wanted.path)
+        ? findBuiltin(wanted.path)
+        : await findModule(build, wanted);
+      // The bundler allows a missing package inside of `try`.
+      if (isMissing && wanted.kind !== 'import-statement') return undefined;
+      if (problem) return { errors: [{ text: problem }] };
+      if (!file || !isLibrary(file)) return undefined;
+      const isRequired = wanted.kind === 'require-call';
+      const namespace = isRequired ? 'required' : 'imported';
+      // The bundler would take a key that ends in `.mjs` for a module without `module.exports`.
+      const key = `${relative('', file)} (${namespace})`;
+      libraries.set(key, { key, name: wanted.path, path: file, isRequired });
+      return { path: key, namespace };
+    });
+    build.onLoad({ filter: /^/, namespace: 'required' }, ({ path }) => ({
+      contents: `module.exports = __manes.loaded.get(${quote(path)});`,
+    }));
+    build.onLoad({ filter: /^/, namespace: 'imported' }, ({ path }) => ({
+      contents: `export * from ${quote(path)};
+        const main = __manes.loaded.get(${quote(path)}).default;
+        export default (main?.__esModule && main.default) || main;`,
+    }));
+  },
+});
+
+/** @type {(file: string) => boolean} */
+const isLibrary = (file) => isBuiltin(file) || file.startsWith(SDK + sep) || file.split(sep).includes('node_modules');
+
+/** @type {(specifier: string) => Awaited<ReturnType<typeof findModule>>} */
+function findBuiltin(specifier) {
+  const name = specifier.replace(/^node:/, '');
+  if (implementationOf(name)) return { file: `node:${name}` };
+  const reason = knownReason(`node:${name}`);
+  const advice = reason ? `, because ${reason}` : '; use a package that also works in a browser';
+  return { problem: `the sandbox does not have node:${name}${advice}` };
+}

@@ -1,0 +1,10 @@
+import { jsonSchema, tool } from 'ai';
+import { toolsForModels } from './tools.js';
+
+export const hostTools = () =>
+  Object.fromEntries(
+    toolsForModels().map(({ name, parameters, ...rest }) => [
+      name,
+      tool({ ...rest, inputSchema: jsonSchema(parameters), strict: false }),
+    ]),
+  );

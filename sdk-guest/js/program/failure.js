@@ -1,0 +1,52 @@
+// Stack traces, and the failure that the host gets for an uncaught exception.
+
+import { CallError, failure, isFailure, Reject } from '../errors.js';
+import { outages } from './models.js';
+import { arrivals, placeAt, program } from './source.js';
+
+/** The name that the engine gives to evaluated code. */
+const USER_CODE = '<input>';
+
+/** @type {(error: Error, sites: NodeJS.CallSite[]) => string} */
+export function prepareStackTrace(error, sites) {
+  const frames = sites.flatMap((site) => {
+    const place = site.getFileName() === USER_CODE ? placeAt(site.getLineNumber() ?? 0) : undefined;
+    const name = site.getFunctionName();
+    return place || name ? `    at ${name || '<anonymous>'} (${place ?? 'library'})` : [];
+  });
+  return [`${error.name}: ${error.message}`, ...frames].join('\n');
+}
+
+/** @param {unknown} error Returns the `failure` of `manes:agent/types`. */
+export function failureOf(error) {
+  if (!(error instanceof Error) || isFailure(error)) return failure(error);
+  const chain = causes(error);
+  const outage = chain.map(outageOf).find(Boolean);
+  if (outage) return failure(outage);
+
+  let text = `${error.name === 'Error' ? error.constructor.name : error.name}: ${error.message}`;
+  for (const { message } of chain) if (!text.includes(message)) text += `; caused by: ${message}`;
+  const place = String(error.stack).match(/^ {4}at .* \((.+:\d+)\)$/m)?.[1] ?? arrivals.get(error);
+  return failure(new Reject(`${text} (${place ?? program.source})`));
+}
+
+/** @param {Error} error Returns it with all exceptions that have led to it. */
+function causes(error) {
+  /** @type {Set<Error & { errors?: unknown, error?: unknown }>} */
+  const found = new Set([error]);
+  for (const { cause, errors, error: inner } of found) {
+    for (const other of [cause, inner, errors].flat()) if (other instanceof Error) found.add(other);
+  }
+  return [...found];
+}
+
+/**
+ * Libraries make their own exceptions from the answer of a model, and keep only the host's message.
+ *
+ * @param {Error} error
+ */
+function outageOf(error) {
+  if (error instanceof CallError) return error.code === 'unavailable' ? error : undefined;
+  const text = String(error.message);
+  return outages.find(({ message }) => text.includes(message) || text.includes(JSON.stringify(message)));
+}

@@ -1,0 +1,12 @@
+import { ROOT } from '../source.js';
+
+export const EOL = '\n';
+export const arch = () => process.arch;
+export const availableParallelism = () => 1;
+export const endianness = () => 'LE';
+export const homedir = () => ROOT;
+export const hostname = () => 'manes';
+export const platform = () => process.platform;
+export const release = () => '0.2';
+export const tmpdir = () => '/tmp';
+export const type = () => 'WASI';

@@ -1,0 +1,69 @@
+// `readline` and `readline/promises` for the standard input, so that a chat for the terminal gets the
+// event's data as what the user types. Prompts are not printed, because they are no part of the result.
+
+import { EventEmitter } from 'node:events';
+import { stdin } from '../stdio.js';
+
+/** @type {string[] | undefined} */
+let lines;
+
+function nextLine() {
+  lines ??= stdin.read()?.toString().replace(/\r?\n$/, '').split(/\r?\n/);
+  return lines?.shift();
+}
+
+export class Interface extends EventEmitter {
+  closed = false;
+
+  constructor() {
+    super();
+    setImmediate(() => this.#emitLines());
+  }
+
+  #emitLines() {
+    while (!this.closed && this.listenerCount('line') > 0) {
+      const line = nextLine();
+      if (line === undefined) this.close();
+      else this.emit('line', line);
+    }
+  }
+
+  /**
+   * A question after the last line ends the program, like the end of the input in Node.
+   *
+   * @param {unknown[]} given
+   * @returns {Promise<string>}
+   */
+  question(...given) {
+    const callback = given.at(-1);
+    return new Promise((resolve) => {
+      setImmediate(() => {
+        const line = nextLine();
+        if (line !== undefined) return typeof callback === 'function' ? callback(line) : resolve(line);
+        this.close();
+        process.exit();
+      });
+    });
+  }
+
+  prompt() {}
+
+  setPrompt() {}
+
+  close() {
+    if (this.closed) return;
+    this.closed = true;
+    this.emit('close');
+  }
+
+  async *[Symbol.asyncIterator]() {
+    for (let line; !this.closed && (line = nextLine()) !== undefined; ) yield line;
+    this.close();
+  }
+}
+
+/** @param {{ input?: unknown }} options */
+export function createInterface(options) {
+  if ((options.input ?? options) !== stdin) throw new TypeError('readline reads only process.stdin in the sandbox');
+  return new Interface();
+}

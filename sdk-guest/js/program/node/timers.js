@@ -1,0 +1,1 @@
+export { clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from '../timers.js';

@@ -1,0 +1,60 @@
+// The user's own code, which the host passes to each new instance.
+
+import { loaded } from './libraries.js';
+
+/**
+ * @typedef {object} Program
+ * @property {string} source The path of the main file in the project.
+ * @property {string} name The function to call, or `__main__`.
+ * @property {string} code An expression: an async function that runs the modules.
+ * @property {string[]} sources The paths of the modules.
+ * @property {number[]} lines For each line of the code, an index of `sources` or -1, and a line there.
+ * @property {Record<string, string>} files The data files by their paths in the project.
+ */
+
+/** The folder of the project, as the program sees it. */
+export const ROOT = '/app';
+
+/** @type {Program} */
+export const program = { source: '', name: '', code: '', sources: [], lines: [], files: {} };
+
+export const isScript = () => program.name === '__main__';
+
+/** @param {number} line A line of the code, from 1. Returns a text such as `agent.ts:12`. */
+export function placeAt(line) {
+  const source = program.sources[program.lines[line * 2 - 2]];
+  return source && `${source}:${program.lines[line * 2 - 1]}`;
+}
+
+/** @type {WeakMap<object, string>} The first `await` of the user at which each exception arrived. */
+export const arrivals = new WeakMap();
+
+// The stack of a library's exception ends at the library's last `await`. To find the user's line, the
+// build turns `await value` into `await (awaited[LINE] = value)`.
+const awaited = new Proxy(
+  {},
+  {
+    set(_, line, value) {
+      if (!(value instanceof Promise)) return true;
+      value.then(undefined, (error) => {
+        if (error instanceof Error && !arrivals.has(error)) arrivals.set(error, placeAt(Number(line)));
+      });
+      return true;
+    },
+  },
+);
+
+/** @param {string} path Returns `import.meta` for this file. */
+function meta(path) {
+  const filename = `${ROOT}/${path}`;
+  const main = isScript() && path === program.source;
+  return { filename, dirname: filename.replace(/\/[^/]*$/, ''), url: `file://${encodeURI(filename)}`, main };
+}
+
+/** Runs the top level of the user's modules. `entry` of the result is what the manifest names. */
+export async function evaluate() {
+  const link = { awaited, loaded, meta, entry: /** @type {any} */ (undefined) };
+  // oxlint-disable-next-line no-eval -- The engine has no other way to load code after the build.
+  await (0, eval)(program.code)(link);
+  return link;
+}

@@ -1,0 +1,94 @@
+// The standard streams. A script reads the event's data, and its output is the result. All other output
+// goes to the log.
+
+import { EventEmitter } from 'node:events';
+import { log } from '../index.js';
+import { isBuilding } from './snapshot.js';
+import { isScript } from './source.js';
+
+class Output extends EventEmitter {
+  /** The text that has not gone to the log. */
+  text = '';
+  isTTY = false;
+  writable = true;
+  #decoder = new TextDecoder();
+
+  /** @param {1 | 2} fd */
+  constructor(fd) {
+    super();
+    this.fd = fd;
+  }
+
+  /**
+   * @param {string | Uint8Array} chunk
+   * @param {unknown[]} rest
+   */
+  write(chunk, ...rest) {
+    const text = typeof chunk === 'string' ? chunk : this.#decoder.decode(chunk, { stream: true });
+    if (!isBuilding()) this.text += text;
+    if (text.endsWith('\n') && (this.fd === 2 || !isScript())) this.flush();
+    const done = rest.at(-1);
+    if (typeof done === 'function') queueMicrotask(() => done());
+    return true;
+  }
+
+  /** Removes the text, and returns it without the end of its last line. */
+  take() {
+    const { text } = this;
+    this.text = '';
+    return text.endsWith('\n') ? text.slice(0, -1) : text;
+  }
+
+  flush() {
+    const text = this.take();
+    if (text) log[this.fd === 1 ? 'info' : 'warn'](text);
+  }
+}
+
+class Input extends EventEmitter {
+  /** @type {string | Uint8Array} The data that nothing has read. */
+  data = '';
+  fd = 0;
+  isTTY = false;
+  /** @type {BufferEncoding | undefined} */
+  #encoding;
+  #isFlowing = false;
+
+  constructor() {
+    super();
+    this.on('newListener', (name) => (name === 'data' || name === 'readable') && this.resume());
+  }
+
+  /** @param {BufferEncoding} encoding */
+  setEncoding(encoding) {
+    this.#encoding = encoding;
+    return this;
+  }
+
+  read() {
+    if (this.data.length === 0) return null;
+    const bytes = Buffer.from(this.data);
+    this.data = '';
+    return this.#encoding ? bytes.toString(this.#encoding) : bytes;
+  }
+
+  resume() {
+    if (this.#isFlowing) return this;
+    this.#isFlowing = true;
+    setImmediate(() => {
+      this.emit('readable');
+      if (this.data.length > 0) this.emit('data', this.read());
+      this.emit('end');
+      this.emit('close');
+    });
+    return this;
+  }
+
+  async *[Symbol.asyncIterator]() {
+    if (this.data.length > 0) yield this.read();
+  }
+}
+
+export const stdin = new Input();
+export const stdout = new Output(1);
+export const stderr = new Output(2);
