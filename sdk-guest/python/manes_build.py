@@ -8,6 +8,13 @@ manes_build.py component PROJECT SOURCE KIND WIT OUT
     its own is a toolbox. WIT is a folder with the world `component`. Generated modules are written
     beside it. Problems in the source go to standard error.
 
+manes_build.py program-imports PROJECT SOURCE
+    Like `imports`, for an existing program.
+
+manes_build.py program PROJECT SOURCE FUNCTION WIT OUT
+    Builds a component with the libraries of an existing program, unless OUT already has them.
+    Writes the program's own files beside it, with the extension `.program`.
+
 manes_build.py interfaces PROJECT
     Writes modules for the interfaces in PROJECT/wit, for editors and unit tests.
 """
@@ -29,6 +36,7 @@ OPTIONAL = {
     "manes.http": "manes:http/client@0.1.0",
     "manes.memory": "manes:memory/memory@0.1.0",
     "manes.models": "manes:llm/chat@0.1.0",
+    "manes.relay": "manes:calls/relay-calls@0.1.0",
     "manes.schedules": "manes:schedule/schedules@0.1.0",
     "manes.tasks": "manes:flow/tasks@0.1.0",
     "manes.tools": "manes:tools/tools@0.1.0",
@@ -71,6 +79,9 @@ def imports(project: Path, source: str) -> list[str]:
     elif {OPTIONAL["manes.models"], OPTIONAL["manes.tools"]} <= used:
         # A conversation starts the tools of a turn together.
         used.add(STARTED[OPTIONAL["manes.tools"]])
+    if OPTIONAL["manes.relay"] in used:
+        # A stream that is closed early cancels its call.
+        used.add(CALLS)
     return sorted(used)
 
 
@@ -199,6 +210,14 @@ if __name__ == "__main__":
                 print(interface)
         case ["component", project, source, kind, wit, out]:
             component(Path(project), source, kind, Path(wit), Path(out))
+        case ["program-imports", project, source]:
+            from manes_program import commands
+
+            print(*commands.interfaces(Path(project), source), sep="\n")
+        case ["program", project, source, function, wit, out]:
+            from manes_program import commands
+
+            commands.build(Path(project), source, function, Path(wit), Path(out))
         case ["interfaces", project]:
             interfaces(Path(project))
         case _:

@@ -17,7 +17,7 @@ An agent handles events. A handler gets the data of an event and returns the eve
 
 These modules are separate, because a component claims only the interfaces that it uses:
 ``manes.models``, ``manes.tools``, ``manes.memory``, ``manes.schedules``, ``manes.tasks``,
-``manes.http``.
+``manes.http``, ``manes.relay``.
 ``manes.testing`` runs agents in unit tests.
 """
 

@@ -24,23 +24,47 @@ calls = _optional("calls")
 tool_calls = _optional("tool_calls")
 model_calls = _optional("model_calls")
 http_calls = _optional("http_calls")
+relay_calls = _optional("relay_calls")
 
 #: The awaited calls by their ids. The event loop completes a future when its call has ended.
 waiting: "dict[int, asyncio.Future[None]]" = {}
+#: Calls that ``next`` has reported while no task awaited them, such as a stream between two reads.
+reported: set[int] = set()
+
+
+def report(call_id: int) -> None:
+    """Passes on an id that ``next`` has returned."""
+    ended = waiting.pop(call_id, None)
+    if ended is None or ended.done():
+        reported.add(call_id)
+    else:
+        ended.set_result(None)
+
+
+async def ready(call_id: int) -> None:
+    """Waits until ``next`` has reported a call."""
+    # At the top, this import would add asyncio to every component.
+    import asyncio
+
+    if call_id in reported:
+        reported.remove(call_id)
+        return
+    waiting[call_id] = asyncio.get_running_loop().create_future()
+    try:
+        await waiting[call_id]
+    finally:
+        waiting.pop(call_id, None)
 
 
 async def result(functions: Any, *arguments: Any) -> Any:
     """Makes a call with ``start`` and ``finish`` of an interface. Other tasks run in between."""
-    # At the top, this import would add asyncio to every component.
     import asyncio
 
-    ended = asyncio.get_running_loop().create_future()
     call_id = functions.start(*arguments)
-    waiting[call_id] = ended
     try:
-        await ended
+        await ready(call_id)
     except asyncio.CancelledError:
-        waiting.pop(call_id, None)
+        reported.discard(call_id)
         calls.cancel(call_id)
         raise
     return call(functions.finish, call_id)

@@ -45,9 +45,8 @@ class Loop(asyncio.BaseEventLoop):
     def _wake(self, within_ms: int | None) -> bool:
         """Wakes the task of the next call that ends. Returns False if there is none."""
         call_id = _started.calls.next(within_ms)
-        ended = _started.waiting.pop(call_id, None)
-        if ended is not None and not ended.done():
-            ended.set_result(None)
+        if call_id is not None:
+            _started.report(call_id)
         return call_id is not None
 
     def _process_events(self, events: None) -> None:

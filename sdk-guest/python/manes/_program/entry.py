@@ -1,0 +1,83 @@
+"""Calls the function of a program for an event."""
+
+import asyncio
+import importlib
+import inspect
+import io
+import runpy
+import sys
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import redirect_stdout
+from typing import Any
+
+from manes._event import Draft, Event
+from manes._failure import Reject
+from manes._program import graphs, values
+
+#: Functions to call when the program has returned.
+at_end: list[Callable[[], None]] = []
+
+
+def run(module: str, function: str, event: Event) -> Draft:
+    """Imports the program, calls its function, and returns the event for the result."""
+    # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
+    asyncio.set_event_loop(asyncio.new_event_loop())
+    result = None
+    try:
+        result = (
+            _script(module, event) if function == "__main__" else _call(module, function, event)
+        )
+    except SystemExit as end:
+        if end.code:
+            raise
+    while at_end:
+        at_end.pop()()
+    return values.draft(f"{event.topic}.done", result)
+
+
+def _call(module: str, name: str, event: Event) -> Any:
+    function: Any = importlib.import_module(module)
+    for part in name.split("."):
+        function = getattr(function, part)
+    if graphs.is_graph(function):
+        return graphs.invoke(function, values.data(event), event.thread or event.flow)
+    if not callable(function):
+        raise Reject(
+            f"`{name}` has the type {type(function).__name__}; "
+            "`function` must name a function or a compiled LangGraph graph"
+        )
+    result = function(*values.arguments(function, event))
+    if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
+        result = asyncio.run(_awaited(result))
+    return _joined(list(result)) if isinstance(result, Iterator) else result
+
+
+async def _awaited(result: Any) -> Any:
+    if inspect.isawaitable(result):
+        result = await result
+    if isinstance(result, AsyncIterator):
+        return _joined([piece async for piece in result])
+    return result
+
+
+def _joined(pieces: list[Any]) -> Any:
+    # The last delta of a stream often has None as its text.
+    is_text = all(isinstance(piece, str | None) for piece in pieces)
+    return "".join(filter(None, pieces)) if is_text else pieces
+
+
+def _script(module: str, event: Event) -> str:
+    value = values.data(event)
+    given = "" if value is None else value if isinstance(value, str) else event.data
+    sys.argv[:] = [module, given] if given and isinstance(given, str) else [module]
+    content = given.encode() if isinstance(given, str) else given
+    sys.stdin = io.TextIOWrapper(io.BytesIO(content), "utf-8")
+    printed = io.BytesIO()
+    output = io.TextIOWrapper(printed, "utf-8", write_through=True)
+    try:
+        with redirect_stdout(output):
+            runpy.run_module(module, run_name="__main__", alter_sys=True)
+    except SystemExit as end:
+        if end.code:
+            raise
+    return printed.getvalue().decode(errors="replace").removesuffix("\n")

@@ -1,0 +1,58 @@
+"""The exports of a component that runs a program."""
+
+import base64
+import json
+import sys
+from typing import Any
+
+from manes._call import Err, interface
+from manes._component import events
+from manes._failure import Retry
+from manes._program import entry, environment, failures, files, fresh
+
+_wit = interface("manes_agent_types_0_1_0")
+
+
+class Exports:
+    """The interfaces ``manes:program/program`` and ``manes:agent/handler``."""
+
+    _text = ""
+
+    def load(self, text: str) -> None:
+        Exports._text = text
+
+    def describe(self) -> Any:
+        return _wit.Description("program", "0.1.0", "A Python program", [], [], [], [])
+
+    def handle(self, event: Any) -> list[Any]:
+        if not self._text:
+            raise Err(_wit.Failure_Reject("the component has no program; run `manes build`"))
+        program = json.loads(self._text)
+        try:
+            environment.fill()
+            fresh.renew()
+            _mount(program)
+            result = entry.run(program["module"], program["function"], events.from_host(event))
+            return [events.to_host(result)]
+        except BaseException as error:
+            failure = failures.judge(error, program["texts"])
+        finally:
+            for stream in (sys.stdout, sys.stderr):
+                stream.flush()
+        reason = str(failure).encode(errors="replace").decode()
+        if isinstance(failure, Retry):
+            raise Err(_wit.Failure_Retry(_wit.Retry(reason, failure.delay_ms)))
+        raise Err(_wit.Failure_Reject(reason))
+
+
+def _mount(program: dict[str, Any]) -> None:
+    """Puts the project at ``/``, which is the working directory."""
+    for path, text in program["texts"].items():
+        files.add(path, text.encode())
+    for path, text in program["binaries"].items():
+        files.add(path, base64.b64decode(text))
+    sys.path[:0] = program["roots"]
+    # As in a new process, an own `queue.py` or `agents/` comes before a library with this name.
+    if hidden := (sys.modules.keys() & program["names"]) - {"__main__"}:
+        for name in [name for name in sys.modules if name.partition(".")[0] in hidden]:
+            del sys.modules[name]

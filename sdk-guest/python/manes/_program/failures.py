@@ -1,0 +1,52 @@
+"""What an uncaught exception of a program means for its event."""
+
+import traceback
+from collections.abc import Container, Iterator
+
+from manes._failure import Reject, Retry, Unavailable
+from manes._program.exchange import ERROR_HEADER
+
+_HINTS: dict[type[BaseException], str] = {
+    ModuleNotFoundError: "if the package is installed, import it in a file of the program",
+    FileNotFoundError: "grant its folder with `directories` in the manifest",
+    EOFError: "the standard input of a script has only the data of the event",
+}
+
+
+def judge(error: BaseException, own_files: Container[str]) -> Reject | Retry:
+    """Returns a Retry if something was unavailable, and otherwise a Reject that explains."""
+    if isinstance(error, BaseExceptionGroup):
+        members = [judge(each, own_files) for each in error.exceptions]
+        return min(members, key=lambda each: isinstance(each, Retry))
+    if isinstance(error, Reject | Retry):
+        return error
+    text = f"{type(error).__name__}: {error}"
+    causes = list(_causes(error))
+    for cause in causes:
+        if isinstance(cause, Reject | Retry) and str(cause) not in text:
+            text += f"; {cause}"
+        elif (hint := _HINTS.get(type(cause), "")) not in text:
+            text += f"; {hint}"
+    text += _place(error, own_files)
+    for cause in causes:
+        if isinstance(cause, Retry):
+            return Retry(text, cause.delay_ms)
+        headers = getattr(getattr(cause, "response", cause), "headers", None)
+        if headers and hasattr(headers, "get") and headers.get(ERROR_HEADER) == "unavailable":
+            return Unavailable(text)
+    return Reject(text)
+
+
+def _causes(error: BaseException | None) -> Iterator[BaseException]:
+    seen = set()
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        error = error.__cause__ if error.__suppress_context__ else error.__context__
+
+
+def _place(error: BaseException, own_files: Container[str]) -> str:
+    for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
+        if frame.f_code.co_filename in own_files:
+            return f" ({frame.f_code.co_filename.removeprefix('/')}:{line})"
+    return ""

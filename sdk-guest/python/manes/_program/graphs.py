@@ -1,0 +1,38 @@
+"""A compiled graph of LangGraph as the function of a program."""
+
+import asyncio
+import sys
+from typing import Any
+
+
+def is_graph(value: object) -> bool:
+    """Returns whether a value is a compiled graph."""
+    pregel = sys.modules.get("langgraph.pregel")
+    return pregel is not None and isinstance(value, pregel.Pregel)
+
+
+def invoke(graph: Any, data: Any, thread: str) -> Any:
+    """Runs a graph. If it keeps messages, a text is a user's message and gets a text as answer."""
+    is_chat = isinstance(data, str) and "messages" in graph.channels
+    given = {"messages": [_user_message(data)]} if is_chat else data
+    config = {"configurable": {"thread_id": thread}}
+    # Only `ainvoke` runs both plain and async nodes, but this checkpointer refuses it.
+    if type(graph.checkpointer).__name__ == "SqliteSaver" or _is_plain_entrypoint(graph):
+        state = graph.invoke(given, config)
+    else:
+        state = asyncio.run(graph.ainvoke(given, config))
+    if not is_chat or not state or not state.get("messages") or "__interrupt__" in state:
+        return state
+    [last] = sys.modules["langchain_core.messages"].convert_to_messages(state["messages"][-1:])
+    return str(last.text)
+
+
+def _user_message(text: str) -> Any:
+    return sys.modules["langchain_core.messages"].HumanMessage(text)
+
+
+def _is_plain_entrypoint(graph: Any) -> bool:
+    """Such a function waits for its tasks, which `ainvoke` would run on the loop that it blocks."""
+    return not hasattr(graph, "builder") and all(
+        getattr(node.bound, "func", None) for node in graph.nodes.values()
+    )

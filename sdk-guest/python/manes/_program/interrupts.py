@@ -1,0 +1,122 @@
+"""LangGraph's ``interrupt`` as a question to a person.
+
+``invoke`` and the other ways to run a graph are built on ``stream`` and ``astream``. If the agent
+has a tool ``people/GROUP``, these two go on after an interrupt, with the answer of that group.
+"""
+
+import functools
+import json
+from collections.abc import AsyncIterator, Iterator
+from contextlib import aclosing, closing
+from typing import Any
+
+from langgraph._internal._config import ensure_config  # type: ignore[import-not-found]
+from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
+from langgraph.types import Command  # type: ignore[import-not-found]
+
+from manes import tools
+from manes._failure import Denied
+from manes._program import values
+
+
+def adapt(pregel: Any) -> None:
+    """Wraps the two methods in the class of all graphs."""
+    own_stream, own_astream = pregel.stream, pregel.astream
+
+    @functools.wraps(own_stream)
+    def stream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
+        run = asking if _asks(config) else own_stream
+        return run(graph, input, config, **options)
+
+    @functools.wraps(own_astream)
+    def astream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
+        run = asking_async if _asks(config) else own_astream
+        return run(graph, input, config, **options)
+
+    def asking(graph: Any, input: Any, config: Any, **options: Any) -> Iterator[Any]:
+        graph, config = _resumable(graph, config)
+        while True:
+            with closing(own_stream(graph, input, config, **options)) as chunks:
+                yield from (chunk for chunk in chunks if not _announces(chunk))
+            config = _latest(config)
+            if (input := _answers(graph.get_state(config))) is None:
+                return
+
+    async def asking_async(
+        graph: Any, input: Any, config: Any, **options: Any
+    ) -> AsyncIterator[Any]:
+        graph, config = _resumable(graph, config)
+        while True:
+            async with aclosing(own_astream(graph, input, config, **options)) as chunks:
+                async for chunk in chunks:
+                    if not _announces(chunk):
+                        yield chunk
+            config = _latest(config)
+            if (input := _answers(await graph.aget_state(config))) is None:
+                return
+
+    pregel.stream, pregel.astream = stream, astream
+
+
+@functools.cache
+def _people() -> str:
+    return next((tool.name for tool in tools.available() if tool.name.startswith("people/")), "")
+
+
+def _asks(config: Any) -> bool:
+    """A graph that runs inside another one leaves its interrupts to that one."""
+    return bool(_people()) and "__pregel_task_id" not in ensure_config(config)["configurable"]
+
+
+def _resumable(graph: Any, config: Any) -> tuple[Any, Any]:
+    """Lends a checkpointer to a graph without one, as LangGraph's own server does."""
+    config = {"configurable": {}, **(config or {})}
+    if graph.checkpointer:
+        return graph, config
+    config["configurable"] = {"thread_id": "manes", **config["configurable"]}
+    return graph.copy({"checkpointer": InMemorySaver(serde=_Lenient())}), config
+
+
+class _Lenient:
+    """Keeps an object as it is if it cannot be serialized, which such a graph never needed."""
+
+    def dumps_typed(self, value: Any) -> Any:
+        try:
+            return InMemorySaver.serde.dumps_typed(value)
+        except TypeError:
+            return "object", value
+
+    def loads_typed(self, stored: Any) -> Any:
+        return stored[1] if stored[0] == "object" else InMemorySaver.serde.loads_typed(stored)
+
+
+def _latest(config: Any) -> Any:
+    """Returns the settings for the newest checkpoint, also if the run began at an older one."""
+    kept = {key: value for key, value in config["configurable"].items() if key != "checkpoint_id"}
+    return {**config, "configurable": kept}
+
+
+def _announces(chunk: Any) -> bool:
+    """Returns whether a chunk of any stream mode reports a call of ``interrupt``."""
+    if isinstance(chunk, tuple) and chunk:
+        chunk = chunk[-1]
+    if not isinstance(chunk, dict):
+        return False
+    if chunk.keys() >= {"type", "ns", "data"}:
+        return bool(chunk.get("interrupts")) or _announces(chunk["data"])
+    return bool(chunk.get("__interrupt__"))
+
+
+def _answers(state: Any) -> Any:
+    """Asks the open questions. Returns the command that resumes, or None if there are none."""
+    waiting = [each for task in state.tasks if not task.result for each in task.interrupts]
+    answers = {each.id: _ask(each.value) for each in waiting}
+    return Command(resume=answers) if answers else None
+
+
+def _ask(question: object) -> Any:
+    arguments = {"question": json.loads(values.write(question)), "answer": True}
+    try:
+        return tools.call(_people(), arguments).data["answer"]
+    except Denied:
+        return False

@@ -1,0 +1,100 @@
+"""Prepares the interpreter while the component is built. Each activation starts from the result."""
+
+import gc
+import importlib
+import io
+import json
+import os
+import sys
+import traceback
+from pathlib import Path
+from typing import Any
+
+from manes._program import absent, environment, files, fresh, threads
+
+#: Folders of the standard library that are of no use in a component.
+_USELESS = (
+    "_pyrepl config-3.14-wasm32-wasi curses ensurepip idlelib pydoc_data tkinter turtledemo venv"
+)
+
+
+def prepare(folder: Path) -> dict[str, object]:
+    """Follows ``plan.json`` in a folder, writes ``report.json``, and returns the exports."""
+    plan = json.loads((folder / "plan.json").read_text())
+    _adapt()
+    # These import `http.client`, which has to find the stand-in for `ssl`.
+    from manes._program import clients, exports, rehearsal
+
+    clients.install()
+    failed = {name: why for name, names in plan["imports"].items() if (why := _import(name, names))}
+    is_broken = bool(failed.keys() & plan["required"])
+    stops = is_broken or plan["is_trial"]
+    if not stops:
+        _keep_files([root for root in sys.path if root != str(folder)])
+    notes = [] if is_broken else rehearsal.run(plan["imports"])
+    report = {"failed": failed, "notes": notes, "loaded": sorted(sys.modules), "has_stopped": stops}
+    (folder / "report.json").write_text(json.dumps(report))
+    if stops:
+        os._exit(1)
+    if "langgraph.pregel" in sys.modules:
+        from manes._program import interrupts
+
+        interrupts.adapt(sys.modules["langgraph.pregel"].Pregel)
+    _seal(folder)
+    return dict.fromkeys(["ManesAgentHandler010", "ManesProgramProgram010"], exports.Exports)
+
+
+def _adapt() -> None:
+    environment.fill()
+    files.install()
+    fresh.watch()
+    absent.install()
+    threads.install()
+
+
+def _import(module: str, names: list[str]) -> dict[str, Any] | None:
+    """Imports a module with some of its names, which it may load lazily. Describes a failure."""
+    try:
+        importlib.import_module(module)
+        __import__(module, fromlist=names)
+    except Exception as error:
+        first: BaseException = error
+        while cause := first.__cause__ or first.__context__:
+            first = cause
+        frames = [frame for frame, _ in traceback.walk_tb(first.__traceback__)]
+        return {
+            "message": f"{type(first).__name__}: {first}",
+            "missing": first.name if isinstance(first, ImportError) else None,
+            "inside": frames[-1].f_globals.get("__name__") if frames else None,
+        }
+    return None
+
+
+def _keep_files(roots: list[str]) -> None:
+    """Keeps the files that an activation may still need: all but the modules that are imported."""
+    loaded = {getattr(module, "__dict__", {}).get("__file__") for module in sys.modules.values()}
+    for root in roots:
+        for folder, folders, names in os.walk(root):
+            if folder == sys.prefix:
+                folders[:] = [name for name in folders if name not in _USELESS.split()]
+            for path in (f"{folder}/{name}" for name in names if not name.endswith(".pyc")):
+                # An extension is linked into the component. An import only has to find its name.
+                if path.endswith(".so"):
+                    files.add(path, b"")
+                elif path not in loaded or path.endswith("__init__.py"):
+                    files.add(path, Path(path).read_bytes(), compression=6)
+
+
+def _seal(work: Path) -> None:
+    sys.dont_write_bytecode = True
+    sys.pycache_prefix = None
+    sys.path.remove(str(work))
+    sys.path[:] = filter(os.path.isdir, sys.path)
+    sys.path_importer_cache.clear()
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            # Each write is recorded.
+            stream.reconfigure(line_buffering=True, write_through=False)
+    gc.collect()
+    # A collection would write to the pages of the snapshot, which activations otherwise share.
+    gc.freeze()

@@ -1,0 +1,86 @@
+"""The argument of a program's function, and the event for its result."""
+
+import dataclasses
+import datetime
+import decimal
+import enum
+import inspect
+import json
+import pathlib
+import uuid
+from collections import deque
+from collections.abc import Callable, Mapping, Set
+from typing import Any
+
+from manes._agent import decode
+from manes._event import Draft, Event
+from manes._failure import Reject
+
+
+def data(event: Event) -> Any:
+    """Returns the data of an event: a JSON value, a text or bytes."""
+    if not event.content_type.partition(";")[0].strip().endswith("json"):
+        return event.data
+    try:
+        return event.json() if event.data else None
+    except ValueError as error:
+        raise Reject(f"the data of {event.topic} is not JSON: {error}") from None
+
+
+def arguments(function: Callable[..., Any], event: Event) -> list[Any]:
+    """Returns the data as the first parameter wants it, or nothing if there is no parameter."""
+    try:
+        signature = inspect.signature(function, eval_str=True)
+    except NameError:
+        # An annotation has a name that is imported only for type checkers.
+        return [data(event)] if inspect.unwrap(function).__code__.co_argcount else []
+    first = next(iter(signature.parameters.values()), None)
+    if first is None or first.kind in (first.KEYWORD_ONLY, first.VAR_KEYWORD):
+        return []
+    kind, value = first.annotation, data(event)
+    if hasattr(kind, "model_validate"):
+        return [kind.model_validate(value)]
+    if dataclasses.is_dataclass(kind):
+        return [decode(event, kind)]
+    return [event.data if kind is str and not isinstance(value, str) else value]
+
+
+def draft(topic: str, result: object) -> Draft:
+    """Returns the event for a result."""
+    if isinstance(result, str):
+        # Half of a surrogate pair is not text for the host.
+        return Draft(topic, result.encode(errors="replace").decode(), "text/plain")
+    if isinstance(result, bytes):
+        return Draft(topic, result, "application/octet-stream")
+    return Draft(topic, write(result))
+
+
+def write(value: object) -> str:
+    """Returns a value as JSON."""
+    text = json.dumps(
+        value, default=_plain, ensure_ascii=False, allow_nan=False, separators=(",", ":")
+    )
+    return text.encode(errors="replace").decode()
+
+
+def _plain(value: Any) -> Any:
+    if hasattr(type(value), "model_dump"):
+        return value.model_dump(mode="json")
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        names = [field.name for field in dataclasses.fields(value)]
+        return {name: getattr(value, name) for name in names if not name.startswith("_")}
+    match value:
+        case enum.Enum():
+            return value.value
+        case datetime.date() | datetime.time():
+            return value.isoformat()
+        case uuid.UUID() | decimal.Decimal() | pathlib.PurePath():
+            return str(value)
+        case Mapping():
+            return dict(value)
+        case Set() | deque():
+            return list(value)
+    raise TypeError(
+        f"a value of the type {type(value).__name__} has no JSON form; "
+        "return a text, JSON data, a dataclass or a pydantic model"
+    )

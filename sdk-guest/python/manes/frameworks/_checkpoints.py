@@ -1,0 +1,93 @@
+"""A checkpointer of LangGraph in the memory of the thread."""
+
+import base64
+from collections.abc import Iterator
+from typing import Any
+
+import ormsgpack  # type: ignore[import-not-found]
+from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
+
+from manes._program import entry
+from manes.frameworks._document import Document
+
+
+class ThreadSaver(InMemorySaver):  # type: ignore[misc]
+    """Keeps the state of a graph between the events of a thread. It needs the grant ``thread/*``.
+
+    The memory changes only when an attempt succeeds, so the saver writes once, when the program has
+    returned. It keeps the newest checkpoint. Graphs that share a thread need different names.
+    """
+
+    def __init__(self, name: str = "default", *, serde: Any = None) -> None:
+        super().__init__(serde=serde)
+        self._name = name
+        self._documents: dict[Any, Document] = {}
+
+    def get_tuple(self, config: Any) -> Any:
+        self._load(config["configurable"]["thread_id"])
+        return super().get_tuple(config)
+
+    def list(self, config: Any, **options: Any) -> Any:
+        if config:
+            self._load(config["configurable"]["thread_id"])
+        return super().list(config, **options)
+
+    def put(self, config: Any, *arguments: Any, **options: Any) -> Any:
+        self._load(config["configurable"]["thread_id"])
+        return super().put(config, *arguments, **options)
+
+    def delete_thread(self, thread_id: str) -> None:
+        self._load(thread_id)
+        super().delete_thread(thread_id)
+
+    def save(self) -> None:
+        """Writes the state to the memory. Only a unit test has to call this."""
+        for thread, document in self._documents.items():
+            # With the messages first, most entries of a long conversation stay as they are.
+            rows = [ormsgpack.packb(row) for row in self._rows(thread)]
+            rows.sort(key=len, reverse=True)
+            document.write(" ".join(base64.b64encode(row).decode() for row in rows))
+
+    def _load(self, thread: Any) -> None:
+        if thread in self._documents:
+            return
+        # The program may have used another saver with this name before.
+        for earlier in entry.at_end:
+            earlier()
+        document = self._documents[thread] = Document("langgraph", self._name, str(thread))
+        entry.at_end.append(self.save)
+        for row in document.read().split():
+            value, table, *key = _tuples(ormsgpack.unpackb(base64.b64decode(row)))
+            if table == "storage":
+                self.storage[thread][key[0]][key[1]] = value
+            else:
+                is_map = table in ("writes", "transcript_entries")
+                getattr(self, table)[thread, *key] = dict(value) if is_map else value
+
+    def _rows(self, thread: Any) -> Iterator[tuple[Any, ...]]:
+        """Yields what is still needed from the tables of the base class: value, table and key."""
+        newest = max(self.storage[thread][""], default="")
+        for space, checkpoints in self.storage[thread].items():
+            current = max(checkpoints, default="")
+            # A subgraph that has run in an earlier step is never continued.
+            if ":" in space and current < newest:
+                continue
+            versions: dict[tuple[str, Any], None] = {}
+            while saved := checkpoints.get(current):
+                checkpoint, metadata = map(self.serde.loads_typed, saved[:2])
+                versions |= dict.fromkeys(checkpoint["channel_versions"].items())
+                yield saved, "storage", space, current
+                yield [*self.writes[thread, space, current].items()], "writes", space, current
+                # A DeltaChannel is restored from the writes since its last snapshot.
+                current = saved[2] if metadata.get("counters_since_delta_snapshot") else ""
+            for version in versions:
+                if blob := self.blobs.get((thread, space, *version)):
+                    yield blob, "blobs", space, *version
+        for table in ("transcripts", "transcript_entries"):
+            for (owner, *key), value in getattr(self, table, {}).items():
+                if owner == thread:
+                    yield [*value.items()] if isinstance(value, dict) else value, table, *key
+
+
+def _tuples(value: Any) -> Any:
+    return tuple(map(_tuples, value)) if isinstance(value, list) else value

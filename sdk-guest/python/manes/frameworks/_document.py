@@ -1,0 +1,48 @@
+"""A text in the memory of the thread that may be longer than an entry."""
+
+import functools
+import sys
+from urllib.parse import quote
+
+from manes import memory
+
+#: Characters in one entry. A text that grows at its end rewrites only its last entry.
+PART = 16 * 1024
+
+
+class Document:
+    """The entries below ``thread/NAME/…/``. Creating a document reads them."""
+
+    def __init__(self, *names: str) -> None:
+        self._prefix = "/".join(["thread", *(quote(name, safe="") for name in names), ""])
+        entries = list(memory.scan(self._prefix))
+        self._parts = {entry.key: entry.value for entry in entries}
+        self._head = self._prefix + "parts"
+        self._parts.pop(self._head, None)
+        self._version: int | None = next((e.version for e in entries if e.key == self._head), 0)
+
+    def read(self) -> str:
+        """Returns the text, which is empty at first."""
+        return "".join(self._parts.values())
+
+    def write(self, text: str) -> None:
+        """Replaces the text."""
+        parts = {
+            f"{self._prefix}{start // PART:06}": text[start : start + PART]
+            for start in range(0, len(text), PART)
+        }
+        if parts == self._parts:
+            return
+        if self._version is not None or len(parts) != len(self._parts):
+            # All writers change this entry, so the parts of two attempts are never mixed.
+            memory.put(self._head, len(parts), self._version)
+        for key, part in parts.items():
+            if self._parts.get(key) != part:
+                memory.put(key, part)
+        for key in sorted(self._parts.keys() - parts.keys()):
+            memory.remove(key)
+        self._parts, self._version = parts, None
+
+
+#: Returns a document, which an activation reads only once. A unit test spans many activations.
+open_document = functools.lru_cache(None if sys.platform == "wasi" else 0)(Document)

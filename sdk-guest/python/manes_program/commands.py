@@ -1,0 +1,70 @@
+"""The commands of ``manes_build.py`` for existing programs."""
+
+import io
+import os
+import re
+import sys
+from pathlib import Path
+
+import manes_build
+
+from manes_program import bundle, libraries
+from manes_program.component import Component
+from manes_program.packages import Installed
+from manes_program.sources import Sources
+
+
+def interfaces(project: Path, source: str) -> list[str]:
+    """Returns the interfaces that the component of a program imports."""
+    installed, sources = _read(project, source, "__main__")
+    known = manes_build.OPTIONAL | {
+        manes_build._module(name): name
+        for direction, name in manes_build.interfaces_of(project)
+        if direction == "import"
+    }
+    modules = {"manes.relay", *(name for name in known if libraries.uses(sources.imports, name))}
+    if libraries.uses(sources.imports, "manes.frameworks"):
+        modules |= {"manes.memory", "manes.models", "manes.tools"}
+    if "langgraph" in installed.modules:
+        # An interrupt calls a tool.
+        modules.add("manes.tools")
+    used = {known[module] for module in modules}
+    started = {
+        call for name, call in manes_build.STARTED.items() if name in (*used, known["manes.http"])
+    }
+    return sorted({manes_build.CALLS, *used, *started})
+
+
+def build(project: Path, source: str, function: str, wit: Path, out: Path) -> None:
+    """Writes the text of a program, and builds its component if that is out of date."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(line_buffering=True)
+    installed, sources = _read(project, source, function)
+    sources.check_function()
+    text = bundle.text(sources)
+    component = Component(project, installed, libraries.imports(sources, installed), wit, out)
+    if not component.is_current():
+        component.build()
+    out.with_suffix(".program").write_text(text, "utf-8")
+
+
+def _read(project: Path, source: str, function: str) -> tuple[Installed, Sources]:
+    project = project.resolve()
+    installed = Installed(project)
+    if installed.site:
+        _prefer_python_of(installed.site)
+    return installed, Sources(project, source, function, installed.modules)
+
+
+def _prefer_python_of(site: Path) -> None:
+    """Starts again with the program's own Python if that is newer, and so knows more syntax."""
+    minor = re.match(r"python3\.(\d+)", site.parent.name)
+    python = site.parents[2] / "bin/python"
+    if (
+        minor
+        and int(minor[1]) > sys.version_info.minor
+        and python.exists()
+        and not sys.flags.no_site
+    ):
+        # With -S, the `.pth` files of packages do not run.
+        os.execv(python, [str(python), "-B", "-S", *sys.argv])

@@ -1,0 +1,181 @@
+"""Builds the component with the interpreter, the SDK and the libraries of a program."""
+
+import hashlib
+import json
+import shutil
+import sys
+from pathlib import Path
+from typing import Any
+
+import manes_build
+import manes_extensions
+
+from manes_program import Problem, libraries
+from manes_program.outline import Import, Need
+from manes_program.packages import Installed, Package
+
+_ENTRY = """\
+# The entry module of the component. Written by `manes build`.
+import sys
+
+folder = __file__.rpartition("/")[0]
+sys.pycache_prefix = f"{folder}/bytecode"
+
+from pathlib import Path
+from manes._program import snapshot
+
+globals().update(snapshot.prepare(Path(folder)))
+"""
+
+
+class Component:
+    """The component at ``out``. The build's sandbox sees copies of the packages, and no project."""
+
+    def __init__(
+        self, project: Path, installed: Installed, imports: list[Import], wit: Path, out: Path
+    ) -> None:
+        self._project, self._installed, self._imports = project, installed, imports
+        self._wit, self._out = wit, out
+        self._work = out.with_suffix(".work")
+        self._record = out.with_suffix(".libraries")
+        self._names = {name for each in imports for name in self._owners(each)}
+
+    def is_current(self) -> bool:
+        """Returns whether the last build has the same packages, and has imported all modules."""
+        try:
+            record = json.loads(self._record.read_text())
+        except (OSError, ValueError):
+            return False
+        loaded = set(record["loaded"])
+        return (
+            self._out.is_file()
+            and record["key"] == self._key(set(record["undeclared"]))
+            and all(
+                each.module in loaded
+                or libraries.is_standard(each.module)
+                or (not self._is_required(each) and each.module in record["failed"])
+                for each in self._imports
+            )
+        )
+
+    def build(self) -> None:
+        """Builds the component."""
+        self._record.unlink(missing_ok=True)
+        undeclared: set[str] = set()
+        while True:
+            packages = self._stage(undeclared)
+            # A trial leaves bytecode behind. The compiler's garbage would bloat the snapshot.
+            marks = [self._work / f"{each.digest}.compiled" for each in packages]
+            is_trial = not all(mark.exists() for mark in marks)
+            names = ", ".join(sorted(self._names | undeclared)) or "Python"
+            print(
+                f"importing {names}" if is_trial else "taking a snapshot, which later edits reuse"
+            )
+            report = self._run(is_trial)
+            if missing := self._missing(report) - undeclared - {each.name for each in packages}:
+                undeclared |= missing
+                continue
+            self._check(report["failed"])
+            if not is_trial:
+                break
+            for mark in marks:
+                mark.touch()
+        for note in report["notes"]:
+            print(f"warning: {note}")
+        shutil.rmtree(self._work / "lib")
+        self._record.write_text(
+            json.dumps({**report, "key": self._key(undeclared), "undeclared": sorted(undeclared)})
+        )
+
+    def _missing(self, report: Any) -> set[str]:
+        """Returns the installed packages that an import has missed, such as those of an extra."""
+        modules = [why["missing"] or "" for why in report["failed"].values()]
+        return {name for module in modules for name in self._installed.owners(module)}
+
+    def _owners(self, wanted: Import) -> set[str]:
+        modules = [f"{wanted.module}.{name}" for name in wanted.names] or [wanted.module]
+        return {name for module in modules for name in self._installed.owners(module)}
+
+    def _key(self, undeclared: set[str]) -> str:
+        digest = hashlib.sha256(manes_build.TOOL.encode())
+        for file in [self._wit, *sorted(manes_build.SDK.glob("manes*/**/*.py"))]:
+            digest.update(file.read_bytes())
+        for package in self._installed.closure(self._names | undeclared):
+            digest.update(package.digest.encode())
+        return digest.hexdigest()
+
+    def _stage(self, undeclared: set[str]) -> list[Package]:
+        """Fills the folder that the interpreter imports from, and returns the packages in it."""
+        site = self._work / "lib/site-packages"
+        shutil.rmtree(site, ignore_errors=True)
+        shutil.copytree(manes_build.SDK / "manes", site / "manes")
+        manes_build._write_modules(self._project, site, "import")
+        packages = self._installed.closure(self._names | undeclared)
+        for package in packages:
+            package.copy(site)
+        if self._installed.site:
+            try:
+                built = manes_extensions.provide(
+                    self._installed.site, [each.name for each in packages]
+                )
+            except manes_extensions.Unavailable as error:
+                raise Problem(str(error)) from None
+            for path, file in built.items():
+                (site / path).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(file, site / path)
+        return packages
+
+    def _run(self, is_trial: bool) -> Any:
+        """Runs ``manes._program.snapshot``, and returns its report."""
+        folder = self._work / "entry"
+        folder.mkdir(exist_ok=True)
+        imports: dict[str, list[str]] = {}
+        for each in self._imports:
+            imports.setdefault(each.module, []).extend(each.names)
+        required = [each.module for each in self._imports if self._is_required(each)]
+        plan = {"imports": imports, "required": required, "is_trial": is_trial}
+        (folder / "plan.json").write_text(json.dumps(plan))
+        (folder / "manes_entry.py").write_text(_ENTRY)
+        report = folder / "report.json"
+        report.unlink(missing_ok=True)
+        world = ["-q", "-d", self._wit, "-w", "component", "--full-names"]
+        try:
+            manes_build._run(
+                [*world, "componentize", "-p", folder, "manes_entry", "-o", self._out],
+                VIRTUAL_ENV=str(self._work),
+            )
+        except SystemExit as end:
+            if "fuel allocated for hostcalls" in str(end):
+                raise Problem(
+                    f"the libraries {', '.join(sorted(self._names))} need more than the 128 MiB that a "
+                    "snapshot can have; import fewer of them, or split the program into several agents"
+                ) from None
+            # The interpreter ends itself after a trial, and after a failed import.
+            if not report.is_file() or not json.loads(report.read_text())["has_stopped"]:
+                raise
+        return json.loads(report.read_text())
+
+    def _is_required(self, wanted: Import) -> bool:
+        # The standard library has modules for other systems, which programs import conditionally.
+        return wanted.need >= (Need.POSSIBLE if self._owners(wanted) else Need.CERTAIN)
+
+    def _check(self, failed: dict[str, Any]) -> None:
+        for each in self._imports:
+            if self._is_required(each) and (why := failed.get(each.module)):
+                raise Problem(
+                    f"{each.place}: cannot import {each.module}: {why['message']}\n{self._advice(why)}"
+                )
+
+    def _advice(self, why: dict[str, Any]) -> str:
+        missing = why["missing"] or ""
+        for name in sorted(
+            self._installed.owners(missing) or self._installed.owners(why["inside"] or "")
+        ):
+            if self._installed.packages[name].is_native and name not in manes_extensions.KNOWN:
+                return (
+                    f"The package {name} has machine code that Manes cannot build for the sandbox. "
+                    "Use a package in Python alone, or move this work into a tool of an MCP server."
+                )
+        if missing.partition(".")[0] in sys.stdlib_module_names:
+            return f"The sandbox has no {missing}. Move the work that needs it into a tool of an MCP server."
+        return "Check that this import works in the virtual environment, and supports Python 3.14."

@@ -1,0 +1,107 @@
+"""The packages in the author's virtual environment."""
+
+import csv
+import hashlib
+import os
+import re
+import shutil
+from collections.abc import Iterable
+from importlib.metadata import PathDistribution
+from pathlib import Path
+
+#: ``manes._program.absent`` has stand-ins for these packages.
+REPLACED = {"tiktoken", "truststore"}
+
+_NATIVE = re.compile(r"\.(so(\.[\d.]+)?|dylib|pyd)$")
+_UNUSED = re.compile(
+    r"\.(py[cix]|pxd|pth|[ach]|cpp|exe)$|\.dist-info/(?!METADATA|entry_points|top_level)"
+)
+
+
+def environment(project: Path) -> Path | None:
+    """Returns the virtual environment of a project."""
+    folders = [project / ".venv", project / "venv"]
+    if active := os.environ.get("VIRTUAL_ENV"):
+        folders.append(Path(active))
+    return next((folder for folder in folders if (folder / "lib").is_dir()), None)
+
+
+def _normal(name: str) -> str:
+    return re.sub(r"[-_.]+", "-", name).lower()
+
+
+class Package:
+    """An installed distribution."""
+
+    def __init__(self, info: Path) -> None:
+        self._info = info
+        name, _, self.version = info.stem.partition("-")
+        self.name = _normal(name)
+        record = (info / "RECORD").read_text("utf-8")
+        self.digest = hashlib.sha256(record.encode()).hexdigest()
+        paths = (row[0] for row in csv.reader(record.splitlines()) if row)
+        self.files = [
+            p for p in paths if not (p.startswith("/") or "../" in p or p.endswith(".pyc"))
+        ]
+
+    @property
+    def is_native(self) -> bool:
+        """Whether it has machine code. Some packages also work without theirs."""
+        return any(map(_NATIVE.search, self.files))
+
+    def requirements(self, extra: str) -> list[tuple[str, str]]:
+        """Returns the names and extras that an extra needs. The empty extra is the package itself."""
+        found = []
+        for line in PathDistribution(self._info).requires or []:
+            wanted = re.match(r"([\w.-]+)\s*(?:\[(.*?)\])?", line)
+            extras = re.findall(r"extra\s*==\s*[\"'](.+?)[\"']", line) or [""]
+            if wanted and extra in map(_normal, extras):
+                own = {"", *(wanted[2] or "").replace(" ", "").split(",")}
+                found += [(_normal(wanted[1]), _normal(each)) for each in own]
+        return found
+
+    def copy(self, target: Path) -> None:
+        """Copies the files that a component can use."""
+        for file in self.files:
+            source = self._info.parent / file
+            if not _NATIVE.search(file) and not _UNUSED.search(file) and source.is_file():
+                (target / file).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy2(source, target / file)
+
+
+class Installed:
+    """All packages of a project."""
+
+    def __init__(self, project: Path) -> None:
+        folder = environment(project)
+        self.site = max(folder.glob("lib/*/site-packages"), default=None) if folder else None
+        records = sorted(self.site.glob("*.dist-info/RECORD")) if self.site else []
+        self.packages = {each.name: each for each in (Package(file.parent) for file in records)}
+        #: The packages with files in each module. Several of them can share a namespace.
+        self.modules: dict[str, set[str]] = {}
+        for package in self.packages.values():
+            for file in package.files:
+                module = (
+                    file.partition(".")[0].replace("/", ".")
+                    if file.endswith((".py", ".so"))
+                    else ""
+                )
+                while module and package.name not in self.modules.setdefault(module, set()):
+                    self.modules[module].add(package.name)
+                    module = module.rpartition(".")[0]
+
+    def owners(self, module: str) -> set[str]:
+        """Returns the packages that have a module, or else the nearest module above it."""
+        while module and module not in self.modules:
+            module = module.rpartition(".")[0]
+        return self.modules.get(f"{module}.__init__") or self.modules.get(module, set())
+
+    def closure(self, names: Iterable[str]) -> list[Package]:
+        """Returns these packages and the installed ones that they need."""
+        seen, pending = set(), [(name, "") for name in names]
+        while pending:
+            name, extra = wanted = pending.pop()
+            if wanted not in seen and name in self.packages and name not in REPLACED:
+                seen.add(wanted)
+                pending += self.packages[name].requirements(extra)
+        return [self.packages[name] for name in sorted({name for name, _ in seen})]

@@ -1,0 +1,132 @@
+"""The program's own modules: those that its source file imports, directly or not."""
+
+import sys
+from collections.abc import Container, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from manes_program import Problem
+from manes_program.outline import Import, Need, Outline
+
+
+class Sources:
+    """Follows the imports of a source file. ``installed`` has the modules of all libraries."""
+
+    def __init__(
+        self, project: Path, source: str, function: str, installed: Container[str]
+    ) -> None:
+        self.project = project
+        self.source = project / source
+        self.function = function
+        if "." in self.source.stem:
+            raise Problem(f"Python cannot import {source}, because its name has a dot; rename it")
+        self.outlines: dict[Path, Outline] = {}
+        #: The imports of everything that is not in the project.
+        self.imports: list[Import] = []
+        #: The names of the own modules and packages at the top level.
+        self.names: set[str] = set()
+        self._installed = installed
+        self._needs: dict[Path, Need] = {}
+        top = self._top()
+        self.module = ".".join(self.source.relative_to(top).with_suffix("").parts).removesuffix(
+            ".__init__"
+        )
+        #: The folders in which imports search.
+        self.roots = list(dict.fromkeys([top, self.source.parent, project, project / "src"]))
+        self._follow(Import(self.module, need=Need.CERTAIN), self.source)
+        self.texts = {text for outline in self.outlines.values() for text in outline.texts}
+
+    def check_function(self) -> None:
+        """Fails unless the source file has the function, and one argument is enough for it."""
+        outline, file = self._outline(self.source), self.source.relative_to(self.project)
+        name = self.function.partition(".")[0]
+        is_open = "__getattr__" in outline.globals or any("*" in i.names for i in outline.imports)
+        if name != "__main__" and name not in outline.globals and not is_open:
+            known = "".join(f'"{each}", ' for each in outline.functions if not each.startswith("_"))
+            raise Problem(
+                f"{file} has no function `{name}`; set `function` to {known}"
+                'the name of a compiled graph, or "__main__" to run the file as a script'
+            )
+        if (node := outline.functions.get(self.function)) and not node.decorator_list:
+            needed = len(node.args.posonlyargs + node.args.args) - len(node.args.defaults)
+            if needed > 1 or None in node.args.kw_defaults:
+                raise Problem(
+                    f"{file}:{node.lineno}: `{name}` gets one argument, the data of the event; "
+                    "give its other parameters default values"
+                )
+
+    def _top(self) -> Path:
+        """Returns the folder above the packages that the source file is a part of."""
+        top = self.source.parent
+        dots = max((_level(each.module) for each in self._outline(self.source).imports), default=0)
+        while top != self.project and (dots > 0 or (top / "__init__.py").is_file()):
+            top, dots = top.parent, dots - 1
+        if dots > 0:
+            raise Problem(
+                f"{self.source.name} has a relative import, so it is a part of a package; "
+                "put manes.toml in the folder above this package"
+            )
+        return top
+
+    def _outline(self, file: Path) -> Outline:
+        if file not in self.outlines:
+            is_script = file == self.source and self.function == "__main__"
+            name = file.relative_to(self.project).as_posix()
+            self.outlines[file] = Outline(name, file.read_bytes(), is_script)
+        return self.outlines[file]
+
+    def _visit(self, file: Path, need: Need) -> None:
+        if self._needs.get(file, -1) >= need:
+            return
+        self._needs[file] = need
+        for each in self._outline(file).imports:
+            self._follow(replace(each, need=min(each.need, need)), file)
+        for package in sorted(self._outline(file).plugins):
+            if root := self._root(package, file):
+                modules = sorted(root.joinpath(*package.split(".")).glob("*.py"))
+                self._follow(Import(package, tuple(each.stem for each in modules)), file)
+
+    def _follow(self, wanted: Import, importer: Path) -> None:
+        root = self._root(wanted.module, importer)
+        if root is None:
+            self.imports.append(wanted)
+            return
+        parts = [part for part in wanted.module.split(".") if part]
+        if not _level(wanted.module):
+            self.names.add(parts[0])
+        target = root.joinpath(*parts)
+        if not root.is_relative_to(self.project) or not (_file(target) or target.is_dir()):
+            if wanted.need is Need.CERTAIN:
+                raise Problem(f"{wanted.place}: the project has no module {wanted.module}")
+            return
+        for path in _paths(root, parts, wanted.names):
+            if file := _file(path):
+                self._visit(file, wanted.need)
+
+    def _root(self, module: str, importer: Path) -> Path | None:
+        """Returns the folder in which the name of an own module starts."""
+        if level := _level(module):
+            return importer.parents[min(level, len(importer.parents)) - 1]
+        name = module.partition(".")[0]
+        found = [root for root in self.roots if _file(root / name)]
+        # A folder without `__init__.py` comes after all libraries.
+        if name not in self._installed and name not in sys.stdlib_module_names and name != "manes":
+            found += [root for root in self.roots if any((root / name).rglob("*.py"))]
+        return next(iter(found), None)
+
+
+def _level(module: str) -> int:
+    return len(module) - len(module.lstrip("."))
+
+
+def _file(module: Path) -> Path | None:
+    return next(filter(Path.is_file, [module / "__init__.py", Path(f"{module}.py")]), None)
+
+
+def _paths(path: Path, parts: list[str], names: tuple[str, ...]) -> Iterator[Path]:
+    """Yields the modules that an import may load: the packages on its way, and its names."""
+    for part in parts:
+        yield (path := path / part)
+    yield from (path / name for name in names)
+    if "*" in names:
+        yield from (file.with_suffix("") for file in sorted(path.glob("*.py")))

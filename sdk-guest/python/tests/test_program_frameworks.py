@@ -1,0 +1,160 @@
+"""Tools, memory and questions for frameworks. Tests that need a missing framework are skipped."""
+
+import asyncio
+import operator
+import re
+from typing import Annotated, TypedDict
+
+import pytest
+from manes import Agent, Denied, memory, testing, tools
+from manes._program import entry
+from manes.frameworks._document import PART, Document
+from manes.frameworks._tools import offers
+
+CONFIG = {"configurable": {"thread_id": "a/b"}}
+
+
+class State(TypedDict):
+    words: Annotated[list, operator.add]
+
+
+@pytest.fixture(autouse=True)
+def empty_memory():
+    testing.reset()
+
+
+def activation(function):
+    agent, results = Agent("a"), []
+
+    @agent.on("ask")
+    def handle():
+        results.append(function())
+        while entry.at_end:
+            entry.at_end.pop()()
+
+    testing.run(agent, testing.event("ask", thread="trip"))
+    return results[0]
+
+
+def grant(monkeypatch, *names):
+    def call(name, arguments):
+        asked.append(arguments["question"])
+        if arguments["question"] == "no":
+            raise Denied("refused")
+        return tools.Output("", {"answer": arguments["question"].upper()})
+
+    asked = []
+    monkeypatch.setattr(tools, "available", lambda: [tools.Tool(name, "", {}) for name in names])
+    monkeypatch.setattr(tools, "call", call)
+    return asked
+
+
+def parallel(*nodes, state=State, saver=None):
+    builder = pytest.importorskip("langgraph.graph").StateGraph(state)
+    for number, node in enumerate(nodes):
+        builder.add_node(f"node{number}", node).add_edge("__start__", f"node{number}")
+    return builder.compile(saver)
+
+
+def asking(*questions):
+    interrupt = pytest.importorskip("langgraph.types").interrupt
+    return lambda state: {"words": [interrupt(question) for question in questions]}
+
+
+def test_tools_get_distinct_safe_names_and_report_denials(monkeypatch):
+    grant(monkeypatch, "files/read", "a/b.c", "a/b_c", "a/" + "x" * 80, "a/" + "x" * 81)
+    names = {offer.name for offer in offers([])}
+    assert len(names) == 5 and all(re.fullmatch(r"[\w-]{1,64}", name) for name in names)
+    [read] = offers(["files/*"])
+    assert (read.name, read.call(question="no")) == ("files__read", "denied: refused")
+    with pytest.raises(ValueError, match="no granted tool"):
+        offers(["bank/*"])
+
+
+def test_a_growing_document_keeps_its_old_entries():
+    text = "😀" * PART * 20
+    activation(lambda: Document("a").write(text))
+    before = activation(lambda: list(memory.scan("thread/a/0")))
+    activation(lambda: Document("a").write(text + "1"))
+    assert activation(lambda: list(memory.scan("thread/a/0")))[:-1] == before
+    assert activation(lambda: Document("a").read()) == text + "1"
+    activation(lambda: Document("a").write("2"))
+    assert activation(lambda: Document("a").read()) == "2"
+
+
+def test_a_session_outlives_its_activation():
+    pytest.importorskip("agents")
+    from manes.frameworks.openai_agents import ThreadSession
+
+    def use(method, *arguments):
+        return activation(lambda: asyncio.run(getattr(ThreadSession(), method)(*arguments)))
+
+    items = [{"content": text} for text in ("a\nb", "\u2028", "c")]
+    use("add_items", items)
+    assert use("pop_item") == items[2]
+    assert [use("get_items", limit) for limit in (0, 1, 3)] == [[], items[1:2], items[:2]]
+    use("clear_session")
+    assert use("pop_item") is None
+
+
+@pytest.mark.parametrize("is_delta", [False, True])
+def test_a_saver_keeps_the_state_and_drops_the_history_if_it_can(is_delta):
+    delta = pytest.importorskip("langgraph.channels.delta").DeltaChannel
+    from manes.frameworks.langgraph import ThreadSaver
+
+    class Deltas(TypedDict):
+        words: Annotated[list, delta(lambda old, writes: sum(writes, old))]
+
+    def graph():
+        state = Deltas if is_delta else State
+        return parallel(lambda _: {"words": ["b"]}, state=state, saver=ThreadSaver())
+
+    for turn in (1, 2, 3):
+        state = activation(lambda: graph().invoke({"words": ["a"]}, CONFIG))
+        assert state == {"words": ["a", "b"] * turn}
+    history = activation(lambda: list(graph().get_state_history(CONFIG)))
+    assert len(history) == (9 if is_delta else 1)
+
+
+def test_a_saver_lets_a_later_event_resume_a_subgraph():
+    resume = pytest.importorskip("langgraph.types").Command(resume="blue")
+    from manes.frameworks.langgraph import ThreadSaver
+
+    def invoke(given):
+        return parallel(parallel(asking("colour")), saver=ThreadSaver()).invoke(given, CONFIG)
+
+    assert "__interrupt__" in activation(lambda: invoke({"words": []}))
+    assert activation(lambda: invoke(resume)) == {"words": ["blue"]}
+
+
+@pytest.fixture
+def adapted(monkeypatch):
+    pregel = pytest.importorskip("langgraph.pregel").Pregel
+    from manes._program import interrupts
+
+    for name in ("stream", "astream"):
+        monkeypatch.setattr(pregel, name, getattr(pregel, name))
+    interrupts.adapt(pregel)
+    interrupts._people.cache_clear()
+
+
+@pytest.mark.parametrize(
+    "run",
+    [
+        lambda graph, given: graph.invoke(given),
+        lambda graph, given: graph.invoke(given, version="v2").value,
+        lambda graph, given: asyncio.run(graph.ainvoke(given)),
+    ],
+)
+def test_people_get_each_question_once(adapted, monkeypatch, run):
+    asked = grant(monkeypatch, "files/read", "people/staff")
+    silent = asking("d")
+    graph = parallel(asking("a", "no"), parallel(asking("c")), lambda state: silent(state) and None)
+    assert run(graph, {"words": []}) == {"words": ["A", False, "C"]}
+    assert sorted(asked) == ["a", "c", "d", "no"]
+
+
+def test_without_people_an_interrupt_ends_the_run(adapted, monkeypatch):
+    grant(monkeypatch, "files/read")
+    [interrupt] = parallel(asking("a")).invoke({"words": []})["__interrupt__"]
+    assert interrupt.value == "a"
