@@ -146,6 +146,18 @@ pub struct CallView {
     #[serde(default)]
     #[schemars(with = "String")]
     pub leaf: Digest,
+    /// What the model has said, if the outcome is an answer in the format of a provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub said: Option<SaidView>,
+}
+
+/// An answer of a model.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct SaidView {
+    /// Its text.
+    pub text: String,
+    /// The names of the tools that it calls.
+    pub tools: Vec<String>,
 }
 
 /// An activation.

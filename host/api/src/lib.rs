@@ -34,7 +34,7 @@ pub use error::{ApiError, ErrorCode};
 pub use events::{FlowOutcome, SubmitReply, SubmitRequest};
 pub use flows::{
     ActivationView, CallView, EventView, FlowQuery, FlowStreamQuery, FlowSummary, FlowView,
-    FlowsQuery, ForkView, TextChunk,
+    FlowsQuery, ForkView, SaidView, TextChunk,
 };
 pub use host::{DashboardLink, HostView, ManifestView};
 pub use ledger::{

@@ -160,4 +160,7 @@ pub struct SuggestedGrants {
     pub agents: BTreeMap<String, Vec<String>>,
     /// False if a part of the flow could not be replayed, so that grants may be missing.
     pub complete: bool,
+    /// The lines that would allow the denied calls, by name of the agent. The manifest has them as comments.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub denied: BTreeMap<String, Vec<String>>,
 }

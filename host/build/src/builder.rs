@@ -126,9 +126,10 @@ async fn build_locked(
                 report(&format!("building {names} ({title})"));
                 if let Some(language) = language {
                     sdk::write(&manifest.folder, language)?;
-                    for name in targets.iter().map(|target| &target.name) {
+                    for BuildTarget { name, function, .. } in &targets {
                         let grants = manifest.grants(name).unwrap_or_default();
-                        let has_some = !grants.directories.is_empty() || !grants.env.is_empty();
+                        let has_some = !grants.directories.is_empty()
+                            || (!grants.env.is_empty() && function.is_none());
                         if has_some && !language.has_files() {
                             report(&format!(
                                 "`directories` and `env` of {name} have no effect, because components in \

@@ -3,6 +3,7 @@
 mod c;
 mod go;
 mod javascript;
+mod program;
 mod python;
 mod rust;
 mod zig;
@@ -11,6 +12,7 @@ use crate::encode;
 use crate::language::Language;
 use crate::sources::{BuildMethod, BuildTarget};
 use crate::toolchain::{InstalledToolchain, Toolchain};
+use crate::world::{Imports, World};
 use anyhow::{Context as _, Result, anyhow, bail};
 use manes_manifest::BUILD_FOLDER;
 use std::path::{Path, PathBuf};
@@ -21,6 +23,8 @@ use tokio::process::Command;
 struct SourceBuild<'a> {
     /// True for an agent, false for a capability.
     is_agent: bool,
+    /// True for an existing program, which has a `function`.
+    is_program: bool,
     /// The main source file.
     source: &'a Path,
     /// The folder of the project, which can have a folder `wit`.
@@ -60,17 +64,23 @@ impl<'a> SourceBuild<'a> {
                 source.display()
             )
         })?;
+        let tools = Toolchain::of(language);
+        let mut installed = tools.find(home).await?;
+        if target.function.is_some() && !tools.is_current(&installed) {
+            installed = tools.install(home).await?;
+        }
         let project = target.project.clone();
         let work = project.join(BUILD_FOLDER).join(&target.name);
         std::fs::create_dir_all(&work)
             .with_context(|| format!("failed to create {}", work.display()))?;
         let build = Self {
             is_agent: target.is_agent,
+            is_program: target.function.is_some(),
             source,
             project,
             work,
             sdk: target.folder.join(crate::sdk::FOLDER),
-            tools: Toolchain::of(language).find(home).await?,
+            tools: installed,
         };
         Ok((language, build))
     }
@@ -79,6 +89,14 @@ impl<'a> SourceBuild<'a> {
     fn interfaces(&self) -> Option<PathBuf> {
         let folder = self.project.join("wit");
         folder.is_dir().then_some(folder)
+    }
+
+    fn world(&self, imports: Imports<'_>) -> Result<World> {
+        let own = self.interfaces();
+        match self.is_program {
+            true => World::of_interpreter(imports, own.as_deref()),
+            false => World::new(self.is_agent, imports, own.as_deref()),
+        }
     }
 
     /// A folder with an empty world, for generators that need one.
@@ -130,6 +148,12 @@ pub(crate) async fn write_interfaces(target: &BuildTarget, home: &Path) -> Resul
 pub(crate) async fn build_source(target: &BuildTarget, home: &Path) -> Result<()> {
     let (language, build) = SourceBuild::new(target, home).await?;
     build.write_interfaces(language).await?;
+    if let Some(function) = &target.function {
+        return write(
+            &target.component,
+            &program::build(&build, language, function, home).await?,
+        );
+    }
     let component = match language {
         Language::Rust => rust::build(&build).await,
         Language::Python => python::build(&build).await,

@@ -6,6 +6,7 @@
 pub mod builder;
 mod compile;
 mod encode;
+pub mod existing;
 pub mod imports;
 pub mod language;
 mod lock;

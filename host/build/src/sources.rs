@@ -52,6 +52,8 @@ pub struct BuildTarget {
     pub component: PathBuf,
     /// How it is built.
     pub method: BuildMethod,
+    /// The function in the source, if that is an existing program.
+    pub function: Option<String>,
     /// The manifest's folder.
     pub folder: PathBuf,
     /// The folder with the sources of this component alone.
@@ -85,6 +87,7 @@ impl BuildTarget {
         Some(Self {
             name: files.name.to_owned(),
             is_agent: files.is_agent,
+            function: files.function.map(str::to_owned),
             component: manifest.resolve(files.component),
             method,
             folder: manifest.folder.clone(),
@@ -121,9 +124,40 @@ impl BuildTarget {
                 let sdk = self.language().map(crate::sdk::digest).unwrap_or_default();
                 let linked = crate::encode::digest();
                 let source = self.relative(source).display();
-                format!("source {source} with {sdk} and {linked}")
+                let program = self
+                    .function
+                    .as_ref()
+                    .map(|function| format!(" for {function} with {}", self.libraries()));
+                format!(
+                    "source {source} with {sdk} and {linked}{}",
+                    program.unwrap_or_default()
+                )
             }
         }
+    }
+
+    /// A digest that changes when a package manager changes the libraries of the project. Python has their versions in the
+    /// names of folders, and npm writes a file of its own.
+    fn libraries(&self) -> Digest {
+        let list = |folder: PathBuf| folder.read_dir().into_iter().flatten().flatten();
+        let own = [".venv", "venv"]
+            .map(|name| self.project.join(name))
+            .into_iter();
+        let mut environments = own.chain(std::env::var_os("VIRTUAL_ENV").map(PathBuf::from));
+        let environment = environments
+            .find(|folder| folder.is_dir())
+            .filter(|_| self.language() == Some(Language::Python));
+        let versions = environment
+            .into_iter()
+            .flat_map(|folder| list(folder.join("lib")));
+        let packages = versions.flat_map(|version| list(version.path().join("site-packages")));
+        let names = packages.map(|package| package.file_name().into_encoded_bytes());
+        let mut state: Vec<_> = names.filter(|name| name.ends_with(b".dist-info")).collect();
+        state.sort();
+        state.extend(std::fs::read(
+            self.project.join("node_modules/.package-lock.json"),
+        ));
+        Digest::of(&state.concat())
     }
 
     /// True if a change of the file can change the component. Besides its own project, a component can use sources of

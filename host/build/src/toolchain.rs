@@ -182,6 +182,13 @@ impl Toolchain {
         })
     }
 
+    /// False if another version of Manes has installed the tools, with other libraries for existing programs.
+    #[must_use]
+    pub fn is_current(self, installed: &InstalledToolchain) -> bool {
+        let lock = std::fs::read_to_string(installed.folder().join("package-lock.json"));
+        self != Self::JavaScript || lock.is_ok_and(|lock| lock == NODE_LOCK)
+    }
+
     /// Installs the tools below `home`, or adds the target to an existing Rust.
     ///
     /// # Errors
@@ -204,7 +211,9 @@ impl Toolchain {
         let lock = lock(tools, |_| ()).await;
         let _lock = lock.map_err(|error| failed(std::io::Error::other(error)))?;
         // Another process may have installed them in the meantime.
-        if let Ok(found) = self.find(home).await {
+        if let Ok(found) = self.find(home).await
+            && self.is_current(&found)
+        {
             return Ok(found);
         }
         if folder.exists() {

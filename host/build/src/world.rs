@@ -10,7 +10,7 @@ use wit_parser::{PackageId, Resolve, WorldId};
 pub(crate) const WORLD: &str = "component";
 
 /// The packages that all components can use. A package comes after the packages that it uses.
-const PACKAGES: [(&str, &str); 14] = [
+const PACKAGES: [(&str, &str); 15] = [
     ("agent.wit", include_str!("../../../wit/agent.wit")),
     ("flow.wit", include_str!("../../../wit/flow/flow.wit")),
     ("http.wit", include_str!("../../../wit/http/http.wit")),
@@ -22,6 +22,10 @@ const PACKAGES: [(&str, &str); 14] = [
     ),
     ("tools.wit", include_str!("../../../wit/tools/tools.wit")),
     ("calls.wit", include_str!("../../../wit/calls/calls.wit")),
+    (
+        "program.wit",
+        include_str!("../../../wit/program/program.wit"),
+    ),
     ("io.wit", include_str!("../../engine/wit/deps/io.wit")),
     (
         "clocks.wit",
@@ -43,10 +47,11 @@ const PACKAGES: [(&str, &str); 14] = [
 ];
 
 /// Interfaces that a compiled module may import. A component gets only the used ones.
-const OPTIONAL: [&str; 14] = [
+const OPTIONAL: [&str; 15] = [
     "manes:calls/calls@0.1.0",
     "manes:calls/http-calls@0.1.0",
     "manes:calls/model-calls@0.1.0",
+    "manes:calls/relay-calls@0.1.0",
     "manes:calls/tool-calls@0.1.0",
     "manes:flow/tasks@0.1.0",
     "manes:http/client@0.1.0",
@@ -71,6 +76,21 @@ pub(crate) enum Imports<'a> {
     Only(&'a [&'a str]),
 }
 
+impl Imports<'_> {
+    fn items(&self) -> Vec<String> {
+        let names = match self {
+            Self::All => &OPTIONAL[..],
+            Self::Only(names) => names,
+        };
+        names.iter().map(|name| format!("import {name};")).collect()
+    }
+
+    /// True if they include this world of the project.
+    fn include(&self, world: &str) -> bool {
+        matches!(self, Self::All) || world != OWN_IMPORTS
+    }
+}
+
 /// The world of a component, with all packages that it needs.
 #[derive(Debug)]
 pub(crate) struct World {
@@ -87,19 +107,30 @@ impl World {
     /// The project's own WIT is invalid.
     pub(crate) fn new(is_agent: bool, imports: Imports<'_>, own: Option<&Path>) -> Result<Self> {
         let contract = if is_agent { "agent" } else { "provider" };
-        let (names, has_all) = match imports {
-            Imports::All => (&OPTIONAL[..], true),
-            Imports::Only(names) => (names, false),
-        };
         let mut items = vec![format!("include manes:agent/{contract}@0.1.0;")];
-        items.extend(names.iter().map(|name| format!("import {name};")));
-        let is_included = |world: &str| has_all || world != OWN_IMPORTS;
+        items.extend(imports.items());
+        let is_included = |world: &str| imports.include(world);
         let world = Self::with(WORLD, items.clone(), own, is_included)?;
         if is_agent || world.exports_own_interface() {
             return Ok(world);
         }
         items.push("export manes:tools/toolbox@0.1.0;".to_owned());
         Self::with(WORLD, items, own, is_included)
+    }
+
+    /// The world of the interpreter of a program.
+    ///
+    /// # Errors
+    /// The project's own WIT is invalid.
+    pub(crate) fn of_interpreter(imports: Imports<'_>, own: Option<&Path>) -> Result<Self> {
+        let mut items = imports.items();
+        items.push(
+            "include manes:agent/agent@0.1.0; export manes:program/program@0.1.0;".to_owned(),
+        );
+        if let Imports::All = imports {
+            items.push("import wasi:cli/environment@0.2.12;".to_owned());
+        }
+        Self::with(WORLD, items, own, |world| imports.include(world))
     }
 
     /// True if the world exports more than the contract of every capability.

@@ -459,6 +459,15 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         (None, false) if is_chosen(call) => format!("→ {} (your answer)", json(&call.outcome)),
         (None, false) if call.status == "reused" => format!("→ {} (reused)", json(&call.outcome)),
         (None, false) if call.status == "open" => style.dim("running"),
+        (None, false) if let Some(said) = &call.said => {
+            let calls = said.tools.iter().map(|tool| format!(" {tool}(…)"));
+            format!(
+                "→ {}",
+                excerpt(&plain(
+                    (said.text.clone() + &calls.collect::<String>()).trim()
+                ))
+            )
+        }
         (None, false) if call.outcome.is_none() => {
             style.dim(&format!("({} not stored)", bytes(call.bytes)))
         }

@@ -201,14 +201,38 @@ impl Follower {
         Ok(!messages.is_empty())
     }
 
+    /// Stores the artifacts of a component. The interpreter comes first, so that a crash leaves no program without it.
+    fn fetch_component(&self, digest: &Digest) -> Result<(), ClusterError> {
+        let fetch = |digest: &Digest| {
+            let content = message::content(&*self.server, digest)?;
+            if content.is_none() {
+                tracing::warn!(%digest, "the server does not have this component");
+            }
+            Ok::<_, ClusterError>(content)
+        };
+        let named = fetch(digest)?;
+        let interpreter = named
+            .as_deref()
+            .and_then(manes_format::program::interpreter_of);
+        let interpreter = interpreter.filter(|digest| self.copy.lacks_artifact(digest));
+        for content in interpreter
+            .as_ref()
+            .map(fetch)
+            .transpose()?
+            .flatten()
+            .into_iter()
+            .chain(named)
+        {
+            self.copy.put_artifact(&content)?;
+        }
+        Ok(())
+    }
+
     fn take(&mut self, message: &LogMessage) -> Result<(), ClusterError> {
         let next = message::next_block(&*self.server, message, self.copy.next_block())?;
         if let Some(block) = next {
             for digest in self.copy.missing_artifacts(&block) {
-                match message::content(&*self.server, &digest)? {
-                    Some(content) => drop(self.copy.put_artifact(&content)?),
-                    None => tracing::warn!(%digest, "the server does not have this component"),
-                }
+                self.fetch_component(&digest)?;
             }
             self.end = Some(self.copy.add(&block)?);
             (self.before, self.is_found) = (self.last, true);

@@ -11,20 +11,23 @@ use crate::interface::{Interface, InterfaceFunction, add_started};
 use crate::interpose::{self, shape};
 use crate::store_data::StoreData;
 use manes_format::ids::Digest;
+use manes_format::program::ProgramParts;
 use manes_policy::function::{FunctionId, compatible};
 use manes_policy::host_package::HostPackage;
+use program::Program;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{Component, InstancePre, Linker};
 
 mod contract;
+mod program;
 
 pub(crate) use contract::interfaces as host_interfaces;
 
 /// A compiled and linked component.
 pub struct CompiledComponent {
-    /// SHA-256 of its bytes.
+    /// Its [digest](manes_format::program::component_digest).
     pub digest: Digest,
     /// Size in bytes.
     pub bytes: usize,
@@ -38,6 +41,7 @@ pub struct CompiledComponent {
     pub agent: Option<AgentIndices>,
     /// The number of the pool's instances that one of its instances counts as.
     pub(crate) pool_share: u32,
+    pub(crate) program: Option<Program>,
 }
 
 impl std::fmt::Debug for CompiledComponent {
@@ -58,7 +62,13 @@ impl CompiledComponent {
         check_header(bytes.len(), bytes)?;
         let invalid = |error: wasmtime::Error| LoadError::invalid(format!("{error:#}"));
         let engine = wasm.engine();
-        let component = engine::compile(wasm, bytes)?;
+        let program = ProgramParts::of(bytes)
+            .map(|parts| Program::compile(wasm, parts))
+            .transpose()?;
+        let (digest, component) = match &program {
+            Some(program) => (program.digest, Component::clone(&program.interpreter)),
+            None => (Digest::of(bytes), engine::compile(wasm, bytes)?),
+        };
         let mut names = shape::ResourceNames::default();
         let mut imports = interfaces(wasm, &component, &mut names, Direction::Import)?;
         let exports = interfaces(wasm, &component, &mut names, Direction::Export)?;
@@ -72,13 +82,14 @@ impl CompiledComponent {
         let pre = linker.instantiate_pre(&component).map_err(invalid)?;
         let agent = AgentIndices::new(&pre).ok();
         Ok(Arc::new(Self {
-            digest: Digest::of(bytes),
+            digest,
             bytes: bytes.len(),
             imports,
             exports: Arc::new(exports),
             pre,
             agent,
             pool_share: engine::pool_share(&component),
+            program,
         }))
     }
 

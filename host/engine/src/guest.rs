@@ -50,6 +50,9 @@ pub async fn instantiate(
         raise_limit_for_events(&mut store);
     }
     let instance = loaded.pre.instantiate_async(&mut store).await?;
+    if let Some(program) = &loaded.program {
+        Box::pin(program.load(&mut store, &instance)).await?;
+    }
     store.set_fuel(limits.fuel)?;
     Ok((store, instance))
 }

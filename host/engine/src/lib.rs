@@ -37,6 +37,7 @@ pub mod slots;
 pub mod spending;
 pub mod store_data;
 pub mod tasks;
+pub mod thoughts;
 pub mod threads;
 pub mod time;
 pub mod tool_schema;

@@ -43,7 +43,8 @@ pub const DELAY_MS_MAX: u64 = 30 * 24 * 3600 * 1000;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Limits {
-    /// Linear memory of one instance in MiB. An attempt that needs more ends.
+    /// Linear memory of one instance in MiB. An attempt that needs more ends. If the component of an agent has more than 24 MiB, the
+    /// default grows by its size.
     pub memory_mib: u64,
     /// Fuel of one attempt. About 3,500,000,000 units are one second of computing.
     pub fuel: u64,

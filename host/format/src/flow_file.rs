@@ -13,6 +13,8 @@ use thiserror::Error;
 
 /// The value of the field `format` in flow files that this version writes and reads.
 pub const FORMAT: &str = "manes-flow/1";
+/// The value in a file that also has the interpreters of [programs](crate::program).
+pub const FORMAT_WITH_PROGRAMS: &str = "manes-flow/2";
 
 /// A flow file. The fields are unverified claims until [`FlowFile::verify`] succeeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,7 +57,9 @@ pub enum FlowFileError {
     #[error("not a flow file in canonical form")]
     NotCanonical,
     /// The file has the format of another version.
-    #[error("unsupported format {found:?}: this version reads only {FORMAT:?}")]
+    #[error(
+        "unsupported format {found:?}: this version reads only {FORMAT:?} and {FORMAT_WITH_PROGRAMS:?}"
+    )]
     Format {
         /// The field `format` of the file.
         found: String,
@@ -126,7 +130,14 @@ impl FlowFile {
     /// # Errors
     /// The first check that fails.
     pub fn verify(&self) -> Result<ProvenFlow, FlowFileError> {
-        if self.format != FORMAT {
+        let has_programs = self.interpreters().next().is_some();
+        if self.format
+            != if has_programs {
+                FORMAT_WITH_PROGRAMS
+            } else {
+                FORMAT
+            }
+        {
             return Err(FlowFileError::Format {
                 found: self.format.clone(),
             });
@@ -166,7 +177,13 @@ impl FlowFile {
         })
     }
 
-    /// The components by digest, after checking that a deployment names each of them.
+    fn interpreters(&self) -> impl Iterator<Item = Digest> {
+        self.components
+            .iter()
+            .filter_map(|stub| crate::program::interpreter_of(&stub.0))
+    }
+
+    /// The components by digest, after checking that a deployment or a program names each of them.
     fn components_of(
         &self,
         records: &[Proven],
@@ -175,6 +192,7 @@ impl FlowFile {
         let named: HashSet<Digest> = deployments
             .filter(|envelope| is_deployment(envelope))
             .filter_map(|envelope| envelope.component)
+            .chain(self.interpreters())
             .collect();
         let check = |component: &Base64| {
             let digest = Digest::of(&component.0);

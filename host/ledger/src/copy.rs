@@ -119,17 +119,22 @@ impl LedgerCopy {
     /// [`LedgerCopy::put_artifact`] before the block is added.
     #[must_use]
     pub fn missing_artifacts(&self, block: &[u8]) -> Vec<Digest> {
-        let files = &self.writer.store.files;
-        let is_missing = |digest: &Digest| {
-            let path = files.artifact(digest);
-            files.disk.open(&path, OpenMode::Read).is_err()
-        };
         let named = Block::decode(block).map(|block| artifacts_in(&block));
         named
             .unwrap_or_default()
             .into_iter()
-            .filter(is_missing)
+            .filter(|digest| self.lacks_artifact(digest))
             .collect()
+    }
+
+    /// True if this copy does not have the artifact.
+    #[must_use]
+    pub fn lacks_artifact(&self, digest: &Digest) -> bool {
+        let files = &self.writer.store.files;
+        files
+            .disk
+            .open(&files.artifact(digest), OpenMode::Read)
+            .is_err()
     }
 
     /// The content of the artifacts that `block` names, as far as this copy has them.
@@ -137,10 +142,7 @@ impl LedgerCopy {
     /// # Errors
     /// An artifact is damaged, or the disk cannot be read.
     pub fn artifacts_of(&self, block: &Block) -> Result<Vec<Bytes>, LedgerError> {
-        let named = artifacts_in(block).into_iter();
-        named
-            .filter_map(|digest| self.writer.store.artifact(&digest).transpose())
-            .collect()
+        self.artifacts_of_components(&artifacts_in(block))
     }
 
     /// Stores an artifact durably.

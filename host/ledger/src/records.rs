@@ -3,6 +3,8 @@
 use crate::{DerivedFiles, Entry, Ledger, LedgerError, LedgerReader, RecordQuery, read_each};
 use bytes::Bytes;
 use manes_format::ids::{Digest, LedgerId};
+use manes_format::program;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Number of entries that are read at a time.
@@ -22,6 +24,37 @@ pub trait Records {
     /// # Errors
     /// The ledger is damaged, or the disk cannot be read.
     fn artifact(&self, digest: &Digest) -> Result<Option<Bytes>, LedgerError>;
+
+    /// The component with this digest, if all its artifacts are stored.
+    ///
+    /// # Errors
+    /// The ledger is damaged, or the disk cannot be read.
+    fn component(&self, digest: &Digest) -> Result<Option<Bytes>, LedgerError> {
+        match self.artifact(digest)? {
+            Some(stub) if let Some(interpreter) = program::interpreter_of(&stub) => {
+                let interpreter = self.artifact(&interpreter)?;
+                Ok(interpreter.map(|interpreter| program::join(&interpreter, &stub).into()))
+            }
+            whole => Ok(whole),
+        }
+    }
+
+    /// The stored artifacts of these components. An interpreter comes once, and before its programs.
+    ///
+    /// # Errors
+    /// The ledger is damaged, or the disk cannot be read.
+    fn artifacts_of_components(&self, digests: &[Digest]) -> Result<Vec<Bytes>, LedgerError> {
+        let (mut artifacts, mut interpreters) = (Vec::new(), HashSet::new());
+        for digest in digests {
+            let named = self.artifact(digest)?;
+            let interpreter = named.as_deref().and_then(program::interpreter_of);
+            if let Some(interpreter) = interpreter.filter(|digest| interpreters.insert(*digest)) {
+                artifacts.extend(self.artifact(&interpreter)?);
+            }
+            artifacts.extend(named);
+        }
+        Ok(artifacts)
+    }
 
     /// Positions that include every record that matches the query, in ascending order. Without an
     /// index these are all positions.

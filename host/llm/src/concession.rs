@@ -23,6 +23,24 @@ impl Dialect {
         }
     }
 
+    /// True if the variant differs from `known` in more than the way in which the host writes a conversation. Only then does it
+    /// change a body that a guest has written.
+    pub(crate) fn changes_any_body(self, known: Self) -> bool {
+        let Self {
+            schemas,
+            sees_pictures,
+            takes_hints,
+            ..
+        } = known;
+        known
+            != Self {
+                schemas,
+                sees_pictures,
+                takes_hints,
+                ..self
+            }
+    }
+
     /// The variant to try after the server has refused `prompt`. `None` if the error has another cause.
     pub(crate) fn after(self, error: &EndpointError, prompt: &Prompt) -> Option<Self> {
         let status = error.status?;

@@ -9,6 +9,7 @@ use crate::dialect::{Dialect, Format};
 use crate::error::EndpointError;
 use crate::formats::{Reader, WireRequest};
 use crate::frames::Frames;
+use crate::listener::Listener;
 use crate::prompt::{Prompt, RequestSettings};
 use crate::received::{EndpointAnswer, Received};
 use crate::service::Service;
@@ -68,6 +69,8 @@ pub(crate) struct Endpoint {
     service: Service,
     secrets: Vec<SecretValue>,
     dialect: Mutex<Dialect>,
+    /// True for OpenAI's own address, which has both Chat Completions and Responses.
+    is_openai: bool,
 }
 
 impl Endpoint {
@@ -123,33 +126,52 @@ impl Endpoint {
                 stall: Duration::from_secs(section.stall_s()),
             },
             service,
+            is_openai,
             secrets: credentials.secrets,
         })
     }
 
-    /// Sends a request. `on_text` gets the text while it arrives.
+    /// Sends a request.
     pub(crate) async fn complete(
         &self,
         request: &Request,
         settings: &RequestSettings,
-        on_text: &(dyn Fn(&str) + Sync),
+        listener: Listener<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
         let known = *self.dialect.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut dialect = known;
+        let relayed = request.relayed.as_deref();
+        let guests = relayed.map(|relayed| Format::from(relayed.format));
+        let first = match guests {
+            Some(format @ (Format::Chat | Format::Responses)) if self.is_openai => {
+                Dialect { format, ..known }
+            }
+            _ => known,
+        };
+        let mut dialect = first;
         loop {
+            let listener = Listener {
+                takes_events: guests == Some(dialect.format),
+                ..listener
+            };
             let prompt = Prompt::new(&self.service.model, request, settings, dialect);
             let mut answer = Received::new(&prompt);
-            let sent = match WireRequest::of(&prompt) {
-                Some(request) => self.connection.send(request, &mut answer, on_text).await,
+            let mut wire = WireRequest::of(&prompt);
+            if let Some(relayed) = relayed {
+                relayed
+                    .complete(&prompt, wire.as_mut())
+                    .map_err(|why| EndpointError::refused(self.cleaned(&why)))?;
+            }
+            let sent = match wire {
+                Some(request) => self.connection.send(request, &mut answer, listener).await,
                 None => {
                     let to = (&self.connection, self.service.kind);
-                    other::send(to, &prompt, &mut answer, on_text).await
+                    other::send(to, &prompt, &mut answer, &|text| listener.text(text)).await
                 }
             };
             let has_begun = answer.bytes() > 0;
             let error = match sent.and_then(|()| answer.finish(&prompt)) {
                 Ok(answer) => {
-                    if dialect != known {
+                    if dialect != known && first == known {
                         *self.dialect.lock().unwrap_or_else(PoisonError::into_inner) =
                             dialect.lasting(known);
                     }
@@ -157,7 +179,10 @@ impl Endpoint {
                 }
                 Err(error) => error,
             };
-            match dialect.after(&error, &prompt).filter(|_| !has_begun) {
+            let may_help = |next: &Dialect| {
+                !has_begun && (!listener.takes_events || next.changes_any_body(dialect))
+            };
+            match dialect.after(&error, &prompt).filter(may_help) {
                 Some(next) => dialect = next,
                 None => {
                     return Err(EndpointError {
@@ -205,7 +230,7 @@ impl Connection {
         &self,
         mut request: WireRequest,
         answer: &mut Received,
-        on_text: &(dyn Fn(&str) + Sync),
+        listener: Listener<'_>,
     ) -> Result<(), EndpointError> {
         let mut address = self.address(&request.path);
         if let Some((name, value)) = request.query {
@@ -215,6 +240,9 @@ impl Connection {
         let mut post = self.http.post(address).json(&request.body);
         if let Some((name, value)) = request.header {
             post = post.header(name, value);
+        }
+        if !request.betas.is_empty() {
+            post = post.header("anthropic-beta", &request.betas);
         }
         if let Some(key) = &self.key {
             let (name, scheme) = request.credential;
@@ -241,7 +269,7 @@ impl Connection {
                 &body,
             ));
         }
-        self.receive(response, request.read, answer, on_text).await
+        self.receive(response, request.read, answer, listener).await
     }
 
     async fn receive(
@@ -249,7 +277,7 @@ impl Connection {
         mut response: Response,
         read: Reader,
         answer: &mut Received,
-        on_text: &(dyn Fn(&str) + Sync),
+        listener: Listener<'_>,
     ) -> Result<(), EndpointError> {
         let kind = response.headers().get(CONTENT_TYPE);
         let is_json = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
@@ -268,7 +296,7 @@ impl Connection {
             };
             let Some(bytes) = bytes else {
                 let last = frames.finish();
-                last.map_or(Ok(()), |frame| add(&frame, read, answer, on_text))?;
+                last.map_or(Ok(()), |frame| add(&frame, read, answer, listener))?;
                 return match is_document && answer.bytes() == 0 && answer.ending.is_none() {
                     true => Err(self.wrong_address("other data than a model's answer")),
                     false => Ok(()),
@@ -282,7 +310,7 @@ impl Connection {
             }
             size += bytes.len();
             for frame in frames.push(&bytes) {
-                add(&frame, read, answer, on_text)?;
+                add(&frame, read, answer, listener)?;
             }
             if answer.bytes().max(frames.bytes()) > ANSWER_BYTES_MAX || size > STREAM_BYTES_MAX {
                 return Err(too_large());
@@ -316,7 +344,7 @@ fn add(
     frame: &str,
     read: Reader,
     answer: &mut Received,
-    on_text: &(dyn Fn(&str) + Sync),
+    listener: Listener<'_>,
 ) -> Result<(), EndpointError> {
     if frame == "[DONE]" || answer.is_over {
         answer.is_over = true;
@@ -335,7 +363,8 @@ fn add(
         return Err(EndpointError::from_event(&event));
     }
     read(answer, &event)?;
-    on_text(answer.new_text());
+    listener.event(&event);
+    listener.text(answer.new_text());
     Ok(())
 }
 

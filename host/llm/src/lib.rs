@@ -10,7 +10,8 @@
 //! | `dialect`, `concession` | the details in which servers of one format differ |
 //! | `prompt`, `names`, `schema` | a request in the form that servers accept |
 //! | `formats` | the wire format of each provider |
-//! | `frames`, `received`, `calls` | an answer while it arrives |
+//! | `frames`, `received`, `calls`, `listener` | an answer while it arrives |
+//! | `relay` | requests and answers in the formats of providers, for existing programs |
 //! | `error` | why a request has failed |
 //! | `breaker` | stops requests to a server that fails again and again |
 //! | `script` | a model that answers from a file |
@@ -31,17 +32,18 @@ mod endpoint;
 mod error;
 mod formats;
 mod frames;
+mod listener;
 mod local;
 mod model;
 mod names;
 mod prompt;
 mod provider;
 mod received;
+mod relay;
 mod schema;
 mod script;
 mod service;
 mod setup;
-mod thoughts;
 mod types;
 
 pub use setup::ModelFactory;

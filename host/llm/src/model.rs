@@ -6,14 +6,15 @@ use crate::answer;
 use crate::breaker::Breaker;
 use crate::endpoint::Endpoint;
 use crate::error::EndpointError;
+use crate::listener::Listener;
 use crate::prompt::{RequestSettings, TokenLimit};
 use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
+use crate::relay::RelayedAnswer;
 use crate::schema;
 use crate::script::{self, Script};
 use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
 use cost::{higher, is_within, left, sum};
 use manes_engine::gate::{Gate, GatePass};
-use manes_engine::live_text::DraftWriter;
 use manes_engine::provider::BoxFuture;
 use manes_engine::spending::{Allowance, CallCost, CostRange};
 use manes_manifest::{ModelPrice, ModelSection};
@@ -76,8 +77,7 @@ pub(crate) struct FailedTry {
 
 /// One call of an agent, with the requests that were made for it.
 pub(crate) struct ModelCall<'a> {
-    /// Gets the text while it arrives.
-    pub(crate) draft: &'a DraftWriter,
+    pub(crate) listener: Listener<'a>,
     /// True if the request may begin with the earlier turns of a thread, or those that a chat client has sent.
     pub(crate) is_in_chat: bool,
     /// Between 0 and 1. It spreads the retries of many hosts.
@@ -236,10 +236,26 @@ impl Model {
             call.cost = sum(call.cost, self.cost(&answer.usage));
             usage.add(&answer.usage);
             usage.cost = self.cost(&usage).money;
+            let relayed = call.listener.relayed;
+            let is_passed_on = relayed.is_some_and(RelayedAnswer::is_passed_on);
             let stop = match &answer.ending {
+                Ending::Complete if is_passed_on && !answer.turn.calls.is_empty() => {
+                    Ok(Stop::Calls)
+                }
+                Ending::Complete if is_passed_on => Ok(Stop::Done),
+                // The guest continues such a turn of Anthropic with its next request.
+                Ending::Other(reason)
+                    if is_passed_on && ["pause_turn", "compaction"].contains(&&**reason) =>
+                {
+                    Ok(Stop::Done)
+                }
                 Ending::Complete => answer::check_turn(request, schema, &mut answer),
                 _ => {
-                    let takes_part = call.takes_parts && schema.is_none();
+                    // An existing program knows its own limit, and no budget.
+                    let takes_part = match relayed {
+                        Some(_) => answer.ending != Ending::Length || limit == self.limit(request),
+                        None => call.takes_parts && schema.is_none(),
+                    };
                     let stop = self.incomplete(request, &answer, limit, takes_part);
                     // The model had not finished its plan, and a call may lack a part of its arguments.
                     answer.turn.calls.clear();
@@ -333,7 +349,11 @@ impl Model {
             let settings = RequestSettings {
                 limit: self.next_limit(request, share, call)?,
                 temperature: request.temperature.or(self.section.temperature),
-                effort: self.section.reasoning_effort.clone(),
+                effort: request
+                    .relayed
+                    .as_ref()
+                    .and_then(|relayed| relayed.effort.clone())
+                    .or_else(|| self.section.reasoning_effort.clone()),
                 is_correction,
             };
             let overflow = share.kept.map(|_| &self.overflow);
@@ -436,16 +456,15 @@ impl Model {
         settings: &RequestSettings,
         call: &ModelCall<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
-        let on_text = &|text: &str| call.draft.push(text);
-        call.draft.restart();
+        call.listener.restart(&self.label);
         let answer = match &self.source {
             ModelSource::Endpoint(endpoint) => {
-                return endpoint.complete(request, settings, on_text).await;
+                return endpoint.complete(request, settings, call.listener).await;
             }
             ModelSource::Script(script) => script.complete(request, call.is_in_chat).await?,
             ModelSource::BuiltInScript => script::built_in(request),
         };
-        on_text(&answer.turn.text);
+        call.listener.draft.push(&answer.turn.text);
         Ok(answer)
     }
 }

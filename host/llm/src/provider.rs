@@ -1,7 +1,9 @@
 //! Answers the calls of `manes:llm/chat`.
 
+use crate::listener::Listener;
 use crate::model::{ModelCall, ModelSet};
-use crate::types::{Attachment, Message, Request};
+use crate::relay::{RelayArguments, RelayedAnswer};
+use crate::types::{Attachment, ChatError, Message, Request, Turn};
 use manes_engine::gate::Gate;
 use manes_engine::interface::Interface;
 use manes_engine::live_text::{DraftSource, LiveText};
@@ -13,13 +15,13 @@ use manes_engine::provider::{
 use manes_engine::spending::{CallCost, CostRange};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::DEFAULT_MODEL;
+use manes_policy::classifier::{DEFAULT_MODEL, RELAY};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
 use serde_json::{Map, Value as Json, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::future::ready;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The name of the provider in records.
 pub(crate) const NAME: &str = "llm";
@@ -69,6 +71,7 @@ impl ProviderFactory for ModelCapability {
             interfaces: self.interfaces.clone(),
             models: self.models.clone(),
             text: self.text.clone(),
+            states: Arc::default(),
             guest: guest.clone(),
         });
         Box::pin(ready(Ok(instance)))
@@ -100,13 +103,20 @@ struct ModelInstance {
     models: Arc<ModelSet>,
     text: LiveText,
     guest: GuestContext,
+    /// The states of translated turns, by the id and the tool of their first call. The guest's format has no place for them.
+    states: Arc<Mutex<HashMap<(String, String), String>>>,
 }
 
-/// The request in the arguments of `ask` or `complete`.
+/// The request in the arguments of `ask`, `complete` or `relay`.
 fn request(args: &[Value]) -> Result<Request, String> {
     let mut request: Request = match args {
         [Value::String(model), Value::String(prompt)] => {
             Request::from_prompt(model.clone(), prompt.clone())
+        }
+        [request] if request.field("body").is_some() => {
+            serde_json::from_value::<RelayArguments>(request.to_json())
+                .map_err(|error| error.to_string())?
+                .into_request()?
         }
         [request] => serde_json::from_value(request.to_json())
             .map_err(|error| format!("the request cannot be read: {error}"))?,
@@ -118,7 +128,40 @@ fn request(args: &[Value]) -> Result<Request, String> {
     Ok(request)
 }
 
+fn first_call(turn: &Turn) -> Option<(String, String)> {
+    turn.calls
+        .first()
+        .map(|call| (call.id.clone(), call.name.clone()))
+}
+
 impl ModelInstance {
+    /// Adds the parts of a conversation that the host has kept for the guest.
+    fn add_kept(&self, request: &mut Request) {
+        let states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+        for message in &mut request.messages {
+            match message {
+                Message::Tool(result) => {
+                    let pictures = self
+                        .guest
+                        .journal
+                        .subject()
+                        .pictures
+                        .in_text(&result.text)
+                        .into_iter();
+                    let attachment = |Picture { media_type, data }| Attachment { media_type, data };
+                    result.pictures.extend(pictures.map(attachment));
+                }
+                Message::Assistant(turn) if request.relayed.is_some() => {
+                    turn.state = first_call(turn)
+                        .and_then(|call| states.get(&call))
+                        .cloned()
+                        .unwrap_or_default();
+                }
+                _ => {}
+            }
+        }
+    }
+
     async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let function = self
@@ -128,17 +171,36 @@ impl ModelInstance {
         let result = function.and_then(|function| function.signature.result.as_ref());
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
         let asks = call.function.name == "ask";
-        let mut request = request(&call.args).map_err(|why| trap(&why))?;
+        let typed = |json| {
+            Value::from_json(result, &json)
+                .map(Some)
+                .map_err(|error| trap(&error.to_string()))
+        };
+        let mut request = match request(&call.args) {
+            Err(why) if call.function.name == RELAY => {
+                let outcome = typed(json!({ "err": ChatError::Invalid(why) }));
+                return Ok(ProviderAnswer {
+                    outcome,
+                    notes: None,
+                    cost: Some(CallCost::NOTHING),
+                });
+            }
+            request => request.map_err(|why| trap(&why))?,
+        };
         drop(call.args);
+        self.add_kept(&mut request);
         let journal = &self.guest.journal;
         let subject = journal.subject();
-        for message in &mut request.messages {
-            if let Message::Tool(result) = message {
-                let pictures = subject.pictures.in_text(&result.text).into_iter();
-                let attachment = |Picture { media_type, data }| Attachment { media_type, data };
-                result.pictures = pictures.map(attachment).collect();
-            }
-        }
+        let relayed = request.relayed.as_deref().map(|relayed| {
+            let id = format!("{:.32}", call.key.unwrap_or_default().to_string());
+            let time = journal.system().clock.now_ns() / 1_000_000_000;
+            Box::new(RelayedAnswer::new(
+                relayed,
+                request.schema.is_some(),
+                (id, time),
+                call.pieces,
+            ))
+        });
         let source = DraftSource {
             agent: subject.agent.clone(),
             activation: subject.activation,
@@ -157,7 +219,11 @@ impl ModelInstance {
         let mut tries = ModelCall {
             pass: call.pass,
             enter: &enter,
-            draft: &draft,
+            listener: Listener {
+                draft: &draft,
+                relayed: relayed.as_deref(),
+                takes_events: false,
+            },
             is_in_chat: subject.audience.thread.is_some() || subject.has_history,
             jitter: f64::from(random) / 255.0,
             allowance: call.allowance,
@@ -178,18 +244,25 @@ impl ModelInstance {
             if reply.usage.cache_write > 0 {
                 note("cache_write", json!(reply.usage.cache_write));
             }
+            if let (Some(asked), Some(answer)) = (&request.relayed, &relayed)
+                && !answer.is_passed_on()
+            {
+                note("translated", json!({ "left_out": asked.losses.left_out }));
+                let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+                states.extend(first_call(&reply.turn).map(|call| (call, reply.turn.state.clone())));
+            }
         }
         if !tries.failed.is_empty() {
             note("failed", json!(tries.failed));
         }
         let json = match reply {
+            Ok(reply) if let Some(answer) = &relayed => json!({ "ok": answer.body(&reply) }),
             Ok(reply) if asks => json!({ "ok": reply.turn.text }),
             Ok(reply) => json!({ "ok": reply }),
             Err(error) => json!({ "err": error }),
         };
-        let value = Value::from_json(result, &json);
         Ok(ProviderAnswer {
-            outcome: value.map(Some).map_err(|error| trap(&error.to_string())),
+            outcome: typed(json),
             notes: Some(notes.into()),
             cost: Some(tries.cost),
         })

@@ -1,7 +1,9 @@
 //! The types of `wit/llm/llm.wit`.
 
+use crate::relay::Relayed;
 use manes_engine::pictures;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The size of a text that has as many tokens as a large picture. Providers scale pictures down.
 const PICTURE_BYTES: usize = 6_400;
@@ -63,6 +65,9 @@ pub(crate) struct Request {
     pub(crate) schema: Option<String>,
     pub(crate) max_tokens: Option<u32>,
     pub(crate) temperature: Option<f32>,
+    /// Present if the guest has sent the request in the format of a provider.
+    #[serde(skip)]
+    pub(crate) relayed: Option<Arc<Relayed>>,
 }
 
 impl Request {
@@ -81,7 +86,20 @@ impl Request {
         let tools = self.tools.iter();
         let tools =
             tools.map(|tool| tool.name.len() + tool.description.len() + tool.parameters.len());
-        messages.chain(tools).sum::<usize>() as u64
+        let relayed = self.relayed.as_ref().map_or(0, |relayed| relayed.bytes);
+        messages.chain(tools).sum::<usize>().max(relayed) as u64
+    }
+
+    /// The bytes of its pictures that cost no tokens.
+    pub(crate) fn free_picture_bytes(&self) -> usize {
+        let files = self.messages.iter().flat_map(|message| match message {
+            Message::Attachment(file) if file.is_picture() => std::slice::from_ref(file),
+            Message::Tool(result) => &result.pictures,
+            _ => &[],
+        });
+        files
+            .map(|file| file.data.len().saturating_sub(PICTURE_BYTES))
+            .sum()
     }
 
     /// The earlier answers of the model.

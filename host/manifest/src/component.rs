@@ -21,6 +21,8 @@ pub struct ComponentFiles<'a> {
     pub source: Option<&'a Path>,
     /// The command that builds the component.
     pub build: Option<&'a str>,
+    /// The function in the source, if that is an existing program.
+    pub function: Option<&'a str>,
 }
 
 impl Manifest {
@@ -37,6 +39,7 @@ impl Manifest {
             ComponentFiles {
                 name,
                 is_agent: true,
+                function: section.function.as_deref(),
                 component,
                 package: package.as_deref(),
                 source: source.as_deref(),
@@ -54,6 +57,7 @@ impl Manifest {
             ComponentFiles {
                 name,
                 is_agent: false,
+                function: None,
                 component,
                 package: package.as_deref(),
                 source: source.as_deref(),

@@ -10,6 +10,7 @@ mod lock;
 mod model;
 mod native;
 mod place;
+mod program;
 mod recorded;
 mod role;
 mod schema;
@@ -27,6 +28,7 @@ pub use services::{
 
 pub use model::{ModelPrice, ModelSection};
 pub use native::NativeCapabilities;
+pub use program::MODELS_SETTING;
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection};
@@ -200,6 +202,15 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["main.py"]))]
     pub source: Option<PathBuf>,
+    /// Runs an [existing program](programs.md) in Python, JavaScript or TypeScript: this function in `source` gets the data of
+    /// each event, and its result is an event on TOPIC.done. `__main__` runs the file as a script.
+    #[serde(default)]
+    #[schemars(extend("examples" = ["answer"]))]
+    pub function: Option<String>,
+    /// The model of the manifest for each [name of a model](programs.md#names-of-models) in that program. `*` stands for all other names.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "gpt-5-mini": "default" }]))]
+    pub model_names: BTreeMap<String, String>,
     /// Command that builds the file `component`, for other languages and tools. It runs in the manifest's folder if the
     /// content of a file in that folder changed. Changes to files in other folders are not detected: build with `manes
     /// build NAME` after such a change.
@@ -267,6 +278,9 @@ pub struct AgentSection {
     #[schemars(transform = schema::limits(|_| true))]
     #[schemars(extend("examples" = [{ "memory_mib": 256, "deadline_ms": 120000 }]))]
     pub limits: Limits,
+    /// True if the manifest does not set `memory_mib`.
+    #[serde(skip)]
+    pub memory_is_default: bool,
     /// Maximum number of attempts at the same time, including those that wait. Without it, attempts that wait do not
     /// count.
     #[serde(default)]
@@ -352,6 +366,9 @@ impl AgentSection {
             package: None,
             source: None,
             build: None,
+            function: None,
+            model_names: BTreeMap::new(),
+            memory_is_default: false,
             subscribe: vec![name.parse().map_err(|error| invalid(&error))?],
             publish: vec![
                 format!("{name}.done")
@@ -486,7 +503,8 @@ impl Manifest {
         folder.clone_into(&mut manifest.folder);
         text.clone_into(&mut manifest.text);
         let added = manifest
-            .add_roles(text)
+            .add_programs(text)
+            .and_then(|()| manifest.add_roles(text))
             .and_then(|()| manifest.add_workflows());
         added.map_err(|(path, message)| {
             place::at(text, &path.each_ref().map(String::as_str), &message)
@@ -889,7 +907,14 @@ impl Manifest {
                 check_memory_rule(rule).map_err(|why| (at("memory"), why))?;
             }
             let tools = section.tools.iter().map(|rule| ("tools", rule.name()));
-            let models = section.models.iter().map(|rule| ("models", rule.name()));
+            // `MODEL/EXTRA` allows something at the provider of a model.
+            let models = section
+                .models
+                .iter()
+                .map(|rule| match rule.name().split_once('/') {
+                    Some((model, _)) if is_known(model) => ("models", model),
+                    _ => ("models", rule.name()),
+                });
             let budgets = section.budget.iter().filter_map(Budget::target);
             let names = tools
                 .chain(models)

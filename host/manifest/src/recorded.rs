@@ -6,6 +6,7 @@
 use super::{AgentSection, CapabilitySection, Manifest};
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
+use manes_format::program::component_digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
@@ -59,10 +60,7 @@ impl Manifest {
                 let own = self.agent_of(&name).filter(|own| {
                     let same = AgentSection {
                         component: section.component.clone(),
-                        package: None,
-                        source: None,
-                        build: None,
-                        ..own.clone()
+                        ..own.clone().deployed()
                     };
                     same == section && is_file(&own.component, &component)
                 });
@@ -113,7 +111,7 @@ impl Manifest {
 
 /// True if the file has the component with this digest.
 fn is_file(path: &Path, component: &Digest) -> bool {
-    std::fs::read(path).is_ok_and(|bytes| Digest::of(&bytes) == *component)
+    std::fs::read(path).is_ok_and(|bytes| component_digest(&bytes) == *component)
 }
 
 fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
@@ -123,6 +121,9 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         package: None,
         source: None,
         build: None,
+        function: None,
+        model_names: BTreeMap::new(),
+        memory_is_default: false,
         subscribe: body.subscribe,
         publish: body.grants.publish,
         http: body.grants.http,

@@ -52,10 +52,18 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     }
     let build = files.build.map(|build| line("build", &build));
     text += &build.unwrap_or_default();
+    let mut config = config.clone();
+    if let Some(function) = files.function {
+        text += &line("function", &function);
+        let names = config
+            .remove(crate::MODELS_SETTING)
+            .and_then(|names| serde_json::from_str::<Json>(&names).ok());
+        text.extend(names.map(|names| line("model_names", &names)));
+    }
     text += &list("subscribe", subscribe);
     text += &lines(grants);
     text += &list("repeats", repeats);
-    text += &unless(config.is_empty(), "config", config);
+    text += &unless(config.is_empty(), "config", &config);
     text += &unless(limits.is_empty(), "limits", &limits);
     if role == "agent" {
         text += &unless(body.waiting_is_free, "concurrency", concurrency);

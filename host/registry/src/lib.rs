@@ -28,7 +28,7 @@ const MANIFEST_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
 const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
 const LAYER_TYPE: &str = "application/wasm";
 /// The largest component that a host loads.
-const COMPONENT_BYTES_MAX: usize = 128 * 1024 * 1024;
+const COMPONENT_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The first bytes of each component.
 const COMPONENT_START: &[u8] = b"\0asm\x0d\0\x01\0";
 /// The annotation with the manifest's section.
@@ -83,7 +83,7 @@ pub enum RegistryError {
         source: std::io::Error,
     },
     /// The registry sends more than it announced, or more than a host loads.
-    #[error("{0} is larger than it may be: 128 MiB, or the size that the registry announced")]
+    #[error("{0} is larger than it may be: 256 MiB, or the size that the registry announced")]
     Size(String),
     /// The package has no component.
     #[error("{0} is not a component: the package must have one layer of the type application/wasm")]

@@ -68,15 +68,21 @@ pub fn export(
             wanted.push(entry);
         }
     })?;
-    let stored = components.iter().map(|digest| reader.artifact(digest));
-    let stored: Vec<Option<Bytes>> = stored.collect::<Result<_, _>>()?;
+    let stored = reader.artifacts_of_components(&Vec::from_iter(components))?;
+    let has_programs = stored
+        .iter()
+        .any(|artifact| manes_format::program::interpreter_of(artifact).is_some());
+    let format = if has_programs {
+        flow_file::FORMAT_WITH_PROGRAMS
+    } else {
+        flow_file::FORMAT
+    };
     Ok(FlowFile {
-        format: flow_file::FORMAT.to_owned(),
+        format: format.to_owned(),
         flow,
         records: receipts(reader, &wanted, checkpoint)?,
         components: stored
             .into_iter()
-            .flatten()
             .map(|component| Base64(component.to_vec()))
             .collect(),
     })

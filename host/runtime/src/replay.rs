@@ -117,7 +117,7 @@ impl Replayer {
             return Ok(loaded.clone());
         }
         let bytes = records
-            .artifact(&digest)?
+            .component(&digest)?
             .ok_or(ReplayError::Component(digest))?;
         let loaded = deploy::load_agent(&self.wasm, &bytes)?;
         self.compiled.insert(digest, loaded.clone());

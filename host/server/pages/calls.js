@@ -45,6 +45,7 @@ export function callSummary(call) {
     const answer = text || calls.map((tool) => `${tool.name} ${tool.arguments}`).join('  ') || call.outcome;
     return { asked: brief(last?.text ?? last, 30), answered: status === 'open' ? 'waiting…' : brief(answer, 70) };
   }
+  if (call.said) return { asked: '', answered: brief(call.said.text || call.said.tools.join('  '), 70) };
   const shown = (isTool(call) ? args.slice(1) : args ?? []).filter((arg) => isTelling(arg) && !arg['@']);
   const answered = status === 'open' ? 'running…' : isTelling(result) ? brief(result, 70) : '';
   return { asked: shown.map((arg) => brief(arg, 44)).join('  '), answered };
@@ -68,6 +69,11 @@ function message(data) {
 /** The conversation with a model, its answer first. `null` for other calls. */
 export function conversation(call) {
   const [request] = call.args ?? [];
+  if (call.said) {
+    return html`<h3>Answer</h3><ol class="talk">${said('assistant', call.said.text, call.said.tools.map((name) => ({ name, arguments: '' })))}</ol>
+      <h3>Request</h3>${value(request)}
+      <details><summary>The answer in the provider's format</summary>${value(resultOf(call))}</details>`;
+  }
   if (!isModel(call) || !Array.isArray(request?.messages)) return null;
   const { messages, ...settings } = request;
   const { turn, usage } = resultOf(call) ?? {};

@@ -240,14 +240,25 @@ impl Audit<'_> {
     }
 
     /// Checks the content of blobs that no block names, and of all artifacts. Each must match the
-    /// digest in its name.
-    fn check_unnamed_files(&self) -> Result<(), AuditFinding> {
+    /// digest in its name. The interpreter of a deployed program must exist.
+    fn check_unnamed_files(&mut self) -> Result<(), AuditFinding> {
         for digest in self.layout.blobs.difference(&self.named_blobs) {
             folder::read_named(self.root, &folder::blob(digest), digest)?;
         }
+        let mut interpreters = BTreeSet::new();
         for digest in &self.layout.artifacts {
-            folder::read_named(self.root, &folder::artifact(digest), digest)?;
+            let content = folder::read_named(self.root, &folder::artifact(digest), digest)?;
+            if self.named_artifacts.contains(digest) {
+                interpreters.extend(manes_format::program::interpreter_of(&content));
+            }
         }
+        if let Some(missing) = interpreters.difference(&self.layout.artifacts).next() {
+            return Err(AuditFinding::of(
+                folder::artifact(missing),
+                Problem::Missing,
+            ));
+        }
+        self.named_artifacts.extend(interpreters);
         Ok(())
     }
 

@@ -81,6 +81,7 @@ pub mod memory;
 pub mod models;
 pub mod peers;
 pub mod prelude;
+pub mod relay;
 pub mod schedules;
 pub mod tasks;
 #[cfg(not(target_arch = "wasm32"))]

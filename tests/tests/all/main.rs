@@ -28,6 +28,7 @@ mod memory;
 mod models;
 mod native_capability;
 mod packages;
+mod programs;
 mod quality;
 mod replay;
 mod resume;

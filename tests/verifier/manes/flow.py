@@ -2,13 +2,14 @@
 
 import hashlib
 
-from . import receipt
+from . import program, receipt
 from .envelope import DEPLOYMENT, START, Envelope
 from .errors import Refused
 from .hashing import base64_exact
 from .receipt import hex_of, list_of, members_of, parse, text_of
 
 FORMAT = "manes-flow/1"
+FORMAT_WITH_PROGRAMS = "manes-flow/2"
 
 
 def verify(data, verify_signature, ledger_id=None, held=()):
@@ -21,9 +22,15 @@ def verify(data, verify_signature, ledger_id=None, held=()):
 
 def _verify(data, verify_signature, ledger_id, held):
     file = members_of(parse(data), "the flow file", ("format", "flow", "records", "components"))
+    artifacts = []
+    for index, item in enumerate(list_of(file["components"], "components")):
+        name = "components[%d]" % index
+        artifacts.append(base64_exact(text_of(item, name), name))
+    interpreters = set(map(program.interpreter_of, artifacts)) - {None}
     # 1
-    if text_of(file["format"], "format") != FORMAT:
-        raise Refused("format is not %s" % FORMAT)
+    expected = FORMAT_WITH_PROGRAMS if interpreters else FORMAT
+    if text_of(file["format"], "format") != expected:
+        raise Refused("format is not %s" % expected)
     flow = hex_of(file["flow"], "flow", 16)
     records = list_of(file["records"], "records")
     if not records:
@@ -48,10 +55,9 @@ def _verify(data, verify_signature, ledger_id, held):
             named.add(record.component)
     # 4
     components = []
-    for index, item in enumerate(list_of(file["components"], "components")):
-        name = "components[%d]" % index
-        digest = hashlib.sha256(base64_exact(text_of(item, name), name)).digest()
-        if digest not in named:
+    for artifact in artifacts:
+        digest = hashlib.sha256(artifact).digest()
+        if digest not in named | interpreters:
             raise Refused("no deployment names the component %s" % digest.hex())
         components.append(digest.hex())
     return {

@@ -10,7 +10,7 @@ import os
 import re
 import stat
 
-from . import cbor, checkpoint, limits, segment
+from . import cbor, checkpoint, limits, program, segment
 from .block import Block
 from .envelope import DEPLOYMENT, kind_name
 from .errors import Refused, of_system, printable
@@ -108,6 +108,7 @@ class _Folder:
             raise Refused("no block in the ledger", code="chain").at(file=segments[0])
         own = self._own_checkpoint(ledger, present)
         brought = [self._held_checkpoint(ledger, number, *pair) for number, pair in enumerate(held, 1)]
+        self._check_interpreters()
         return self._report(ledger, len(segments), own, brought)
 
     def _list(self, folder, allowed):
@@ -161,6 +162,17 @@ class _Folder:
         for name in self._list("artifacts", lambda name: FILE if is_hex(name, 32) else None):
             self._check_content("artifacts/" + name, name)
             self._artifact_names.add(name)
+
+    def _check_interpreters(self):
+        digests = set()
+        for name in self._named_artifacts:
+            with self._open_blob("artifacts/" + name) as stream:
+                if stream.read(len(program.BEGINNING)) == program.BEGINNING:
+                    digests.add(program.interpreter_of(program.BEGINNING + stream.read()))
+        for name in sorted(digest.hex() for digest in digests if digest):
+            if name not in self._artifact_names:
+                raise Refused("it is missing, and a program names it", code="missing").at(file="artifacts/" + name)
+            self._named_artifacts.add(name)
 
     def _check_content(self, path, name):
         hasher = hashlib.sha256()

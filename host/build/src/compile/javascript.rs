@@ -4,9 +4,9 @@
 //! The programs in `build` of the SDK do most of the work, because they know the language.
 
 use super::{SourceBuild, run};
-use crate::world::{Imports, World};
+use crate::world::Imports;
 use anyhow::{Context as _, Result};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
 pub(super) async fn write_interfaces(build: &SourceBuild<'_>) -> Result<()> {
@@ -34,9 +34,23 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
     std::fs::read(&output).context("componentize-qjs made no component")
 }
 
+/// The command that builds an existing program.
+pub(super) fn program_command(
+    build: &SourceBuild<'_>,
+    function: &str,
+    output: &Path,
+) -> Result<Command> {
+    let mut command = program(build, "program.js");
+    command
+        .arg(build.source.strip_prefix(&build.project)?)
+        .arg(function)
+        .args([output, build.tools.folder(), &build.work]);
+    Ok(command)
+}
+
 /// Writes the world as text and as JSON, and returns the path of the JSON.
 fn write_world(build: &SourceBuild<'_>) -> Result<PathBuf> {
-    let world = World::new(build.is_agent, Imports::All, build.interfaces().as_deref())?;
+    let world = build.world(Imports::All)?;
     std::fs::write(build.work.join("world.wit"), world.text()?)?;
     let json = build.work.join("world.json");
     std::fs::write(&json, world.json()?)?;

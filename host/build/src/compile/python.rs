@@ -3,8 +3,9 @@
 //! `manes_build.py` in the SDK does most of the work, because it knows the language.
 
 use super::{SourceBuild, run};
-use crate::world::{Imports, World};
+use crate::world::Imports;
 use anyhow::{Context as _, Result};
+use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
 /// The program in the SDK that builds components.
@@ -17,18 +18,8 @@ pub(super) async fn write_interfaces(build: &SourceBuild<'_>) -> Result<()> {
 }
 
 pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
-    let mut imports = script(build);
     let source = build.source.strip_prefix(&build.project)?;
-    imports.arg("imports").arg(&build.project).arg(source);
-    let imports = String::from_utf8(run(imports).await?)?;
-    let imports: Vec<&str> = imports.lines().collect();
-    let world = World::new(
-        build.is_agent,
-        Imports::Only(&imports),
-        build.interfaces().as_deref(),
-    )?;
-    let wit = build.work.join("world.wit");
-    std::fs::write(&wit, world.text()?)?;
+    let wit = write_world(build, "imports", source).await?;
     let output = build.work.join("component.wasm");
     let mut component = script(build);
     component
@@ -44,6 +35,34 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
         .arg(&output);
     run(component).await?;
     std::fs::read(&output).context("componentize-py made no component")
+}
+
+/// The command that builds an existing program.
+pub(super) async fn program_command(
+    build: &SourceBuild<'_>,
+    function: &str,
+    output: &Path,
+) -> Result<Command> {
+    let source = build.source.strip_prefix(&build.project)?;
+    let wit = write_world(build, "program-imports", source).await?;
+    let mut command = script(build);
+    command
+        .arg("program")
+        .args([&build.project, source])
+        .arg(function)
+        .args([&wit, output]);
+    Ok(command)
+}
+
+/// Writes the world with the imports that this step of the script lists, and returns its path.
+async fn write_world(build: &SourceBuild<'_>, step: &str, source: &Path) -> Result<PathBuf> {
+    let mut imports = script(build);
+    imports.arg(step).arg(&build.project).arg(source);
+    let imports = String::from_utf8(run(imports).await?)?;
+    let imports: Vec<&str> = imports.lines().collect();
+    let wit = build.work.join("world.wit");
+    std::fs::write(&wit, build.world(Imports::Only(&imports))?.text()?)?;
+    Ok(wit)
 }
 
 fn script(build: &SourceBuild<'_>) -> Command {

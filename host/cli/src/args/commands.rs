@@ -23,6 +23,13 @@ pub(crate) struct NewArgs {
     /// approval, proof or debate
     #[arg(long, value_name = "PATTERN", conflicts_with_all = ["capability", "toolbox", "lang"])]
     pub(crate) pattern: Option<String>,
+    /// Write the manifest for an existing program in Python, JavaScript or TypeScript
+    /// into the current folder; NAME is then only the name of the agent
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["capability", "toolbox", "lang", "pattern", "list"])]
+    pub(crate) from: Option<PathBuf>,
+    /// The function in FILE that gets the events [default: the likeliest one]
+    #[arg(long, value_name = "NAME", requires = "from")]
+    pub(crate) function: Option<String>,
     /// List the languages, and the tools that are installed for them
     #[arg(long, conflicts_with_all = ["folder", "capability", "toolbox", "pattern"])]
     pub(crate) list: bool,
@@ -436,6 +443,7 @@ pub(crate) enum GrantsCommand {
     #[command(
         after_help = "Save it in the folder of the current manifest, because its paths are \
             relative. Other events may need more grants.\n\
+            Comments at its end have the lines that would allow the denied calls.\n\
             Example: manes grants suggest 4bf9 > least.toml"
     )]
     Suggest(SuggestArgs),
@@ -452,8 +460,8 @@ pub(crate) enum GrantsCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct SuggestArgs {
-    /// Id of a flow or an activation; the first digits are enough
-    pub(crate) id: String,
+    /// Id of a flow or an activation; the first digits are enough [default: the last flow]
+    pub(crate) id: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -24,6 +24,7 @@ pub(crate) mod log;
 pub(crate) mod mcp;
 pub(crate) mod memory;
 pub(crate) mod new;
+mod new_from;
 pub(crate) mod operator;
 pub(crate) mod package;
 pub(crate) mod quality;

@@ -16,6 +16,9 @@ pub(crate) async fn new(global: &Global, args: &NewArgs) -> anyhow::Result<Comma
     if args.list {
         return list(global).await;
     }
+    if let Some(file) = &args.from {
+        return super::new_from::write_manifest(global, args, file).await;
+    }
     let Some(folder) = &args.folder else {
         return Err(usage(
             "name a folder for the project, as in `manes new hello`".to_owned(),
@@ -132,8 +135,8 @@ pub(crate) async fn setup(global: &Global, args: &SetupArgs) -> anyhow::Result<C
     let home = paths::home()?;
     let toolchain = Toolchain::of(language(&args.lang)?);
     let found = match toolchain.find(&home).await {
-        Ok(found) => found,
-        Err(_) => build::install(toolchain, &home).await?,
+        Ok(found) if toolchain.is_current(&found) => found,
+        _ => build::install(toolchain, &home).await?,
     };
     if global.json {
         let installed = serde_json::json!({ "name": toolchain.name(), "tools": found.version });

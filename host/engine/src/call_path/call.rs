@@ -233,6 +233,7 @@ impl CallPath {
             CallForm::Blocking => self.block(function, incoming).await?,
             CallForm::Start(function) => boxed(|| self.start(function, incoming)).await?,
             CallForm::Finish(_) => boxed(|| self.finish(incoming)).await?,
+            CallForm::Read(_) => boxed(|| self.read(incoming)).await?,
             CallForm::Next => boxed(|| self.next(incoming)).await?,
             CallForm::Cancel => self.cancel(&incoming)?,
         };

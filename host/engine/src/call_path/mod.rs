@@ -14,6 +14,7 @@ mod handles;
 mod meter;
 mod open;
 mod perform;
+mod pieces;
 mod refuse;
 mod repeat;
 mod run;

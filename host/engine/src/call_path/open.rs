@@ -1,12 +1,13 @@
 //! The calls that a guest has started, until it takes their results.
 
+use super::pieces::Pieces;
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
 use crate::quota::QuotaShare;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::{CallFacts, Classification, Effect};
+use manes_policy::classifier::{CallFacts, Classification, Effect, RELAY};
 use manes_policy::grants::Decision;
 use std::collections::{BTreeMap, VecDeque};
 use tokio::sync::{mpsc, oneshot};
@@ -24,6 +25,7 @@ pub(super) struct OpenCall {
     pub(super) state: CallState,
     /// True if the guest does not want the result.
     pub(super) is_cancelled: bool,
+    pub(super) pieces: Pieces,
 }
 
 #[derive(Debug)]
@@ -64,11 +66,18 @@ pub(super) struct OpenCalls {
     unreported: VecDeque<(u64, u64)>,
     /// The calls that end the attempt.
     failures: BTreeMap<u64, AbortReason>,
-    ends: Option<(EndSender, mpsc::UnboundedReceiver<(u64, CallResult)>)>,
+    ends: Option<(EndSender, mpsc::UnboundedReceiver<(u64, CallNews)>)>,
 }
 
 /// Takes the results of running calls.
-pub(super) type EndSender = mpsc::UnboundedSender<(u64, CallResult)>;
+pub(super) type EndSender = mpsc::UnboundedSender<(u64, CallNews)>;
+
+/// What a running call reports.
+#[derive(Debug)]
+pub(super) enum CallNews {
+    Piece(String),
+    End(CallResult),
+}
 
 /// The server of a tool.
 fn server(facts: &CallFacts) -> Option<&str> {
@@ -81,6 +90,11 @@ fn server(facts: &CallFacts) -> Option<&str> {
 impl OpenCall {
     pub(super) const fn is_running(&self) -> bool {
         matches!(self.state, CallState::Running { .. })
+    }
+
+    /// True if `next` can return its id before its end, and several times.
+    pub(super) fn may_have_pieces(&self) -> bool {
+        self.function.id.name == RELAY
     }
 
     pub(super) const fn is_at_endpoint(&self) -> bool {
@@ -184,6 +198,18 @@ impl OpenCalls {
             .is_some()
     }
 
+    /// Notes a `read`. After a piece, `next` still has to tell the guest of an end that has already happened.
+    pub(super) fn has_read(&mut self, id: u64, is_piece: bool) {
+        self.report(id);
+        if is_piece
+            && self
+                .get(id)
+                .is_some_and(|call| matches!(call.state, CallState::Ended(..)))
+        {
+            self.unreported.push_back((u64::MAX, id));
+        }
+    }
+
     pub(super) fn fail(&mut self, id: u64, reason: AbortReason) {
         self.failures.insert(id, reason);
     }
@@ -203,20 +229,34 @@ impl OpenCalls {
     /// Takes the results that have arrived.
     pub(super) fn collect(&mut self) {
         while let Some(Ok(end)) = self.ends.as_mut().map(|(_, ends)| ends.try_recv()) {
-            self.ended(end);
+            self.take_news(end);
         }
     }
 
-    /// Waits for the next result. Without a running call, it waits forever.
+    /// Waits for the next result or piece. Without a running call, it waits forever.
     pub(super) async fn next_end(&mut self) {
         let (_, ends) = self.ends.get_or_insert_with(mpsc::unbounded_channel);
         if let Some(end) = ends.recv().await {
-            self.ended(end);
+            self.take_news(end);
         }
     }
 
-    fn ended(&mut self, (id, result): (u64, CallResult)) {
-        match (self.calls.remove(&id), result) {
+    fn take_news(&mut self, (id, news): (u64, CallNews)) {
+        match news {
+            CallNews::End(result) => self.ended(id, result),
+            CallNews::Piece(piece) => {
+                if self
+                    .get_mut(id)
+                    .is_some_and(|call| !call.is_cancelled && call.pieces.add(&piece))
+                {
+                    self.unreported.push_back((u64::MAX, id));
+                }
+            }
+        }
+    }
+
+    fn ended(&mut self, id: u64, result: CallResult) {
+        match (self.remove(id), result) {
             (Some(call), Ok((outcome, share))) => {
                 let state = CallState::Ended(outcome, share);
                 self.insert(id, OpenCall { state, ..call }, None);

@@ -144,6 +144,7 @@ impl CallPath {
             number,
             key,
             pass,
+            pieces: None,
             args,
         };
         Ok(Begun::Ready(Box::new(ReadyCall { announced, request })))

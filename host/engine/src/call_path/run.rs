@@ -3,12 +3,12 @@
 use super::approval::CallApproval;
 use super::boxed::boxed;
 use super::call::{CallPath, blame};
-use super::open::CallState;
+use super::open::{CallNews, CallState};
 use crate::abort::AbortReason;
 use crate::gate::GatePass;
 use crate::journal::{CallEnd, CallRecord, Journal};
 use crate::prior_calls::{HAS_WRITTEN, is_effect};
-use crate::provider::{Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
+use crate::provider::{PieceSender, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
 use crate::scope::CallScope;
 use crate::slots::WaitEnd;
 use crate::spending::Reservation;
@@ -33,6 +33,7 @@ pub(super) struct Request {
     pub(super) number: u64,
     pub(super) key: Option<Digest>,
     pub(super) pass: Option<GatePass>,
+    pub(super) pieces: Option<PieceSender>,
     pub(super) args: Vec<Value>,
 }
 
@@ -67,6 +68,7 @@ impl Request {
             effect: call.record.effect,
             allowance: call.reservation.allowance,
             pass: self.pass,
+            pieces: self.pieces,
             args: self.args,
         }
     }
@@ -150,7 +152,7 @@ impl CallPath {
     /// Lets a started call run beside the guest. A provider that cannot do that answers before the guest goes on.
     pub(super) async fn run_beside(
         &mut self,
-        call: ReadyCall<'_>,
+        mut call: ReadyCall<'_>,
     ) -> Result<CallState, AbortReason> {
         let record = &call.announced.record;
         let id = record.started.map_or(0, |mark| mark.id);
@@ -172,6 +174,10 @@ impl CallPath {
         // A component cannot be entered again after it was stopped.
         let may_stop =
             is_native && !is_effect(&record.function, record.effect, &call.announced.facts);
+        let news = self.open.sender();
+        call.request.pieces = Some(PieceSender::new(move |piece| {
+            drop(news.send((id, CallNews::Piece(piece))))
+        }));
         let (stop, stopped) = oneshot::channel();
         let stopped = async {
             if stopped.await.is_err() {
@@ -206,7 +212,7 @@ impl CallPath {
                 Ok((outcome, quotas.take_held(&agent, bytes)?))
             });
             // Without its instance, the attempt finds the result in its records.
-            drop(ends.send((id, result)));
+            drop(ends.send((id, CallNews::End(result))));
         });
         Ok(CallState::Running {
             stop: may_stop.then_some(stop),

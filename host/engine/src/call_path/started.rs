@@ -8,6 +8,7 @@ use super::boxed::boxed;
 use super::call::{CallPath, IncomingCall, UNKNOWN, decode};
 use super::open::{CallState, LostCall, OpenCall};
 use super::perform::Begun;
+use super::pieces::Pieces;
 use super::refuse::call_digest;
 use crate::abort::AbortReason;
 use crate::interface::{CallForm, InterfaceFunction};
@@ -51,7 +52,7 @@ impl CallPath {
     ) -> Result<(), AbortReason> {
         let id = id_in(args);
         let is_valid = match form {
-            CallForm::Finish(function) => self
+            CallForm::Finish(function) | CallForm::Read(function) => self
                 .open
                 .get(id)
                 .is_some_and(|call| call.function.id == function.id),
@@ -155,6 +156,7 @@ impl CallPath {
                 digest,
                 state,
                 is_cancelled: false,
+                pieces: Pieces::default(),
             },
             ended_at,
         );
@@ -252,7 +254,12 @@ impl CallPath {
             self.await_calls(|id, _| id == awaited).await?;
         }
         let id = match earlier {
-            Some(Some(id)) if self.open.report(id) => Some(id),
+            Some(Some(id))
+                if self.open.report(id)
+                    || self.open.get(id).is_some_and(OpenCall::may_have_pieces) =>
+            {
+                Some(id)
+            }
             Some(None) if within.is_some() => None,
             _ => {
                 if is_live {
@@ -301,6 +308,7 @@ impl CallPath {
             classification,
             digest,
             state: CallState::Ended(Some(outcome), _),
+            pieces,
             ..
         }) = self.open.remove(awaited)
         else {
@@ -310,7 +318,7 @@ impl CallPath {
         };
         self.record_step(&incoming, None)?;
         self.learn(&classification, digest, Some(&outcome));
-        Ok(Some(outcome))
+        pieces.rest(outcome).map(Some)
     }
 
     /// `cancel`: gives up a call.
@@ -324,6 +332,7 @@ impl CallPath {
     }
 
     fn give_up(&mut self, id: u64) {
+        self.open.report(id);
         let Some(call) = self.open.get_mut(id) else {
             return;
         };
@@ -339,8 +348,8 @@ impl CallPath {
         !matches!(answer, JournalAnswer::Recorded(_)) && !self.journal.is_replaying()
     }
 
-    /// Records a call of `next`, `finish` or `cancel`.
-    fn record_step(
+    /// Records a call of `next`, `read`, `finish` or `cancel`.
+    pub(super) fn record_step(
         &self,
         incoming: &IncomingCall<'_>,
         outcome: Option<&Value>,

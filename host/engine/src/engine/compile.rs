@@ -15,12 +15,14 @@ pub use process::serve;
 use super::{LoadError, WasmEngine, structure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use manes_format::ids::Digest;
 use sha2::{Digest as _, Sha256};
+use std::collections::HashMap;
 use std::fs::File;
 use std::hash::{Hash as _, Hasher};
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use wasmtime::Engine;
 use wasmtime::component::Component;
 
@@ -71,6 +73,22 @@ pub(crate) fn compile(wasm: &WasmEngine, bytes: &[u8]) -> Result<Component, Load
     // only from the cache, by the hash of the bytes.
     Component::from_binary(wasm.engine(), bytes)
         .map_err(|error| LoadError::invalid(format!("{error:#}")))
+}
+
+/// The compiled interpreters that programs use, by their digests.
+pub(super) type SharedCode = Mutex<HashMap<Digest, Weak<Component>>>;
+
+/// Compiles an interpreter, unless another program uses it already. So a host has its code only once.
+pub(crate) fn compile_shared(
+    wasm: &WasmEngine,
+    digest: Digest,
+    bytes: &[u8],
+) -> Result<Arc<Component>, LoadError> {
+    let shared = || wasm.shared.lock().unwrap_or_else(PoisonError::into_inner);
+    let known = shared().get(&digest).and_then(Weak::upgrade);
+    let component = known.map_or_else(|| compile(wasm, bytes).map(Arc::new), Ok)?;
+    shared().insert(digest, Arc::downgrade(&component));
+    Ok(component)
 }
 
 impl CompilerProcess {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use thiserror::Error;
 
 /// The maximum size of a component in bytes. The time and memory for compiling grow with the size.
-pub const COMPONENT_BYTES_MAX: usize = 128 * 1024 * 1024;
+pub const COMPONENT_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The maximum length of the name of an interface, a function or a resource, in bytes. Each record
 /// of a call repeats the name. The longest name in WASI has 60 bytes.
 pub const NAME_BYTES_MAX: usize = 256;

@@ -12,8 +12,8 @@ mod compile;
 mod load_error;
 mod structure;
 
-pub(crate) use compile::compile;
 pub use compile::{CompileLimits, Compiler, serve};
+pub(crate) use compile::{compile, compile_shared};
 pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
 
 use crate::capacity::{Capacity, WORKING_INSTANCES};
@@ -71,6 +71,7 @@ pub struct WasmEngine {
     fingerprint: Digest,
     quotas: Quotas,
     compiler: Compiler,
+    shared: Arc<compile::SharedCode>,
 }
 
 impl std::fmt::Debug for WasmEngine {
@@ -133,6 +134,7 @@ impl WasmEngine {
             fingerprint,
             quotas: Quotas::of_process(instances),
             compiler: Compiler::InProcess,
+            shared: Arc::default(),
         })
     }
 

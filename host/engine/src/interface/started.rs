@@ -3,7 +3,7 @@
 use super::wit::parse_packages;
 use super::{Interface, InterfaceFunction};
 use manes_format::value::FunctionType;
-use manes_policy::classifier::{MODELS, REQUESTS, TOOLS};
+use manes_policy::classifier::{MODELS, RELAY, REQUESTS, TOOLS};
 use manes_policy::function::FunctionId;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -12,9 +12,10 @@ use std::sync::LazyLock;
 const PACKAGE: &str = "manes:calls/";
 /// Each interface with `start`, and the function whose call it starts. The records name that function, so grants, replays
 /// and readers need not know how a call was made.
-const STARTED: [(&str, &str, &str); 3] = [
+const STARTED: [(&str, &str, &str); 4] = [
     ("manes:calls/tool-calls@0.1", TOOLS, "call"),
     ("manes:calls/model-calls@0.1", MODELS, "complete"),
+    ("manes:calls/relay-calls@0.1", MODELS, RELAY),
     ("manes:calls/http-calls@0.1", REQUESTS, "send"),
 ];
 
@@ -50,6 +51,11 @@ static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
     }
 });
 
+/// The functions whose calls can be started. Some of them are in no WIT, so their providers take the types from here.
+pub fn started_functions() -> impl Iterator<Item = &'static InterfaceFunction> {
+    CONTRACT.started.values()
+}
+
 /// The way in which an imported function takes part in a call.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum CallForm {
@@ -59,6 +65,8 @@ pub(crate) enum CallForm {
     Start(&'static InterfaceFunction),
     /// It takes the result of a call of this function.
     Finish(&'static InterfaceFunction),
+    /// It takes a piece of that result.
+    Read(&'static InterfaceFunction),
     Next,
     Cancel,
 }
@@ -72,6 +80,7 @@ impl CallForm {
         match (function.name.as_str(), started) {
             ("start", Some(started)) => Self::Start(started),
             ("finish", Some(started)) => Self::Finish(started),
+            ("read", Some(started)) => Self::Read(started),
             ("next", None) => Self::Next,
             ("cancel", None) => Self::Cancel,
             _ => Self::Blocking,

@@ -139,8 +139,30 @@ pub struct ProviderCall<'a> {
     pub allowance: Allowance,
     /// The turn of the call at its endpoint, if that has a gate.
     pub pass: Option<GatePass>,
+    /// Present if the call runs beside its guest.
+    pub pieces: Option<PieceSender>,
     /// The arguments.
     pub args: Vec<Value>,
+}
+
+/// Gives a guest the beginning of a text that its started call will return.
+pub struct PieceSender(Box<dyn Fn(String) + Send + Sync>);
+
+impl PieceSender {
+    pub(crate) fn new(send: impl Fn(String) + Send + Sync + 'static) -> Self {
+        Self(Box::new(send))
+    }
+
+    /// Sends the next piece. Each one can cost the guest two records.
+    pub fn send(&self, piece: String) {
+        (self.0)(piece);
+    }
+}
+
+impl std::fmt::Debug for PieceSender {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PieceSender").finish_non_exhaustive()
+    }
 }
 
 /// Everything that a provider has to say about one call.

@@ -270,6 +270,7 @@ impl ToolInstance {
         let listing = ProviderCall {
             function: &FunctionId::new(TOOLBOX, "list-tools"),
             pass: None,
+            pieces: None,
             args: Vec::new(),
             ..*call
         };

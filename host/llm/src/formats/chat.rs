@@ -100,16 +100,17 @@ fn user(parts: &[Part]) -> Json {
     json!({ "role": "user", "content": content })
 }
 
+pub(crate) fn call(call: &ToolCall, signature: Option<&str>) -> Json {
+    present(json!({
+        "id": call.id,
+        "type": "function",
+        "function": { "name": call.name, "arguments": call.arguments },
+        "extra_content": signature.map(|text| json!({ "google": { "thought_signature": text } })),
+    }))
+}
+
 fn assistant(turn: &SentTurn) -> Json {
-    let call = |call: &ToolCall| {
-        let signature = turn.state.signature_of(call);
-        present(json!({
-            "id": call.id,
-            "type": "function",
-            "function": { "name": call.name, "arguments": call.arguments },
-            "extra_content": signature.map(|text| json!({ "google": { "thought_signature": text } })),
-        }))
-    };
+    let call = |each| call(each, turn.state.signature_of(each));
     present(json!({
         "role": "assistant",
         "content": turn.text,

@@ -9,6 +9,8 @@ mod gemini;
 mod ollama;
 mod responses;
 
+pub(crate) use chat::call as chat_call;
+
 use crate::dialect::Format;
 use crate::error::EndpointError;
 use crate::prompt::Prompt;
@@ -24,6 +26,8 @@ pub(crate) struct WireRequest {
     /// The header that has the credential, and the text before the credential.
     pub(crate) credential: (&'static str, &'static str),
     pub(crate) header: Option<(&'static str, &'static str)>,
+    /// The value of the header `anthropic-beta`, or empty.
+    pub(crate) betas: String,
     pub(crate) body: Json,
     pub(crate) read: Reader,
 }
@@ -39,6 +43,7 @@ impl WireRequest {
             query: None,
             credential: ("authorization", "Bearer "),
             header: None,
+            betas: String::new(),
             body: present(body),
             read,
         }
@@ -58,7 +63,7 @@ impl WireRequest {
 }
 
 /// An object without its fields that are null or an empty list.
-fn present(mut object: Json) -> Json {
+pub(crate) fn present(mut object: Json) -> Json {
     if let Some(fields) = object.as_object_mut() {
         fields.retain(|_, value| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty));
     }
@@ -66,28 +71,28 @@ fn present(mut object: Json) -> Json {
 }
 
 /// The text at a JSON pointer. Empty if there is none.
-fn text<'a>(json: &'a Json, path: &str) -> &'a str {
+pub(crate) fn text<'a>(json: &'a Json, path: &str) -> &'a str {
     json.pointer(path)
         .and_then(Json::as_str)
         .unwrap_or_default()
 }
 
 /// The count at a JSON pointer. Zero if there is none.
-fn count(json: &Json, path: &str) -> u64 {
+pub(crate) fn count(json: &Json, path: &str) -> u64 {
     json.pointer(path)
         .and_then(Json::as_u64)
         .unwrap_or_default()
 }
 
 /// The list at a JSON pointer. Empty if there is none.
-fn list<'a>(json: &'a Json, path: &str) -> &'a [Json] {
+pub(crate) fn list<'a>(json: &'a Json, path: &str) -> &'a [Json] {
     json.pointer(path)
         .and_then(Json::as_array)
         .map_or(&[], Vec::as_slice)
 }
 
 /// Appends a text to a field of a block.
-fn append(block: &mut Json, field: &str, more: &str) {
+pub(crate) fn append(block: &mut Json, field: &str, more: &str) {
     if let Some(fields) = block.as_object_mut() {
         match fields.get_mut(field) {
             Some(Json::String(text)) => text.push_str(more),

@@ -12,7 +12,7 @@ pub const REQUESTS: &str = "manes:calls/http-calls";
 /// Classifies a call; `None` if the function has no entry.
 pub(super) fn classify(call: &ClassifiedCall<'_>) -> Option<Classification> {
     match (call.interface, call.name) {
-        ("calls", "next" | "cancel") | (_, "finish") => Some(Classification::local()),
+        ("calls", "next" | "cancel") | (_, "finish" | "read") => Some(Classification::local()),
         ("http-calls", "send") => Some(send(call.args.first())),
         _ => None,
     }

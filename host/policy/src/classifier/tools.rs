@@ -7,6 +7,8 @@ use serde_json::Value as Json;
 
 /// The interface for language models.
 pub const MODELS: &str = "manes:llm/chat";
+/// The function of [`MODELS`] whose calls `manes:calls/relay-calls` starts.
+pub const RELAY: &str = "relay";
 /// The interface for tools.
 pub const TOOLS: &str = "manes:tools/tools";
 /// The model that an agent gets if it names none.
@@ -25,6 +27,13 @@ pub(super) fn classify(function: &FunctionId, args: &[Value]) -> Option<Classifi
             let settings = fields.iter().filter(|(name, _)| name != "messages");
             let settings = settings.map(|(name, value)| (name.clone(), value.to_json()));
             model(args.first()?.field("model")?.as_str()?, settings.collect())
+        }
+        (MODELS, RELAY) => {
+            let field = |name| args.first()?.field(name)?.as_str();
+            model(
+                field("model")?,
+                super::relay::arguments(field("model")?, field("body")?),
+            )
         }
         // The answer has only granted tools.
         (TOOLS, "available") => {

@@ -88,7 +88,11 @@ impl MinimalGrants {
                     self.publish.insert(narrow.to_string(), narrow);
                 }
             }
-            CallFacts::Model { name, .. } => add_rule(&mut self.models, name, &granted.models),
+            CallFacts::Model { name, arguments } => {
+                for name in crate::classifier::extras(name, arguments).chain([name.clone()]) {
+                    add_rule(&mut self.models, &name, &granted.models);
+                }
+            }
             CallFacts::Tool { name, .. } => add_rule(&mut self.tools, name, &granted.tools),
             CallFacts::Memory { key, .. } => add_memory(&mut self.memory, key, &granted.memory),
             CallFacts::Many(all) => all.iter().for_each(|facts| self.add_call(facts, granted)),

@@ -7,7 +7,8 @@ use super::conditional::{self, ConditionalGrant, covering};
 use super::conditions::{ConditionError, Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::Evidence;
-use crate::classifier::CallFacts;
+use crate::classifier::excerpt;
+use crate::classifier::{CallFacts, extras};
 use crate::toml::quoted;
 use crate::wildcard::matches_text;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -122,6 +123,30 @@ pub(super) fn decide(
     let covering = covering(rules, |rule| rule.matches(name));
     conditional::decide(key, covering, facts, arguments, evidence).unwrap_or_else(|| {
         Decision::missing(facts.to_string(), format!("{key} = [{}]", quoted(name)))
+    })
+}
+
+/// Decides about a request to a model, and about each of its extras. `*` allows all models, and none of their extras.
+pub(super) fn decide_model(
+    rules: &[Rule],
+    facts: &CallFacts,
+    name: &str,
+    arguments: &Json,
+    evidence: &Evidence,
+) -> Decision {
+    let model = decide(rules, "models", facts, name, arguments, evidence);
+    extras(name, arguments).fold(model, |so_far, extra| {
+        let covering = covering(rules, |rule| {
+            rule.name.contains('/') && rule.matches(&extra)
+        });
+        let decision = conditional::decide("models", covering, facts, arguments, evidence);
+        so_far.and(decision.unwrap_or_else(|| {
+            let extra = excerpt(&extra);
+            Decision::missing(
+                format!("{extra} at the provider of {facts}"),
+                format!("models = [{}]", quoted(&extra)),
+            )
+        }))
     })
 }
 

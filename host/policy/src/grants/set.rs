@@ -332,7 +332,7 @@ impl Grants {
                 }
             }
             CallFacts::Model { name, arguments } => {
-                rule::decide(&self.models, "models", facts, name, arguments, evidence)
+                rule::decide_model(&self.models, facts, name, arguments, evidence)
             }
             CallFacts::Tool { name, arguments } => {
                 let decision = rule::decide(&self.tools, "tools", facts, name, arguments, evidence);

@@ -6,10 +6,11 @@ use crate::query;
 use manes_api::SuggestedGrants;
 use manes_engine::deploy::{AGENT, DeploymentBody};
 use manes_format::ids::Digest;
+use manes_format::program::component_digest;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_policy::classifier::DEFAULT_MODEL;
-use manes_policy::grants::{Grants, MinimalGrants, Rule};
+use manes_policy::grants::{Decision, Grants, MinimalGrants, Rule};
 use manes_policy::topic::Pattern;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -20,6 +21,17 @@ struct AgentNeeds {
     least: MinimalGrants,
     /// The last deployment that it used, if the record is complete.
     body: Option<DeploymentBody>,
+    /// The grants that would allow its denied calls, by their key in the manifest.
+    denied: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl AgentNeeds {
+    fn denied_lines(&self) -> Vec<String> {
+        let line = |(key, grants): (&String, &BTreeSet<String>)| {
+            format!("{key} = [{}]", Vec::from_iter(grants.clone()).join(", "))
+        };
+        self.denied.iter().map(line).collect()
+    }
 }
 
 /// Creates the minimal manifest for the flow or activation `subject`. The ledger has the components, but not
@@ -46,6 +58,22 @@ pub fn suggest(
         // A denied call needs no grant: the flow ran without it.
         let allowed = calls.iter().filter(|call| call.decision.is_allowed());
         allowed.for_each(|call| agent.least.add_call(&call.classification.facts, granted));
+        for call in &calls {
+            if let Decision::Deny {
+                allow_with: Some(line),
+                ..
+            } = &call.decision
+                && let Some((key, grant)) = line
+                    .strip_suffix(']')
+                    .and_then(|line| line.split_once(" = ["))
+            {
+                agent
+                    .denied
+                    .entry(key.to_owned())
+                    .or_default()
+                    .insert(grant.to_owned());
+            }
+        }
         // A component reads all variables at once, so it is unknown which ones it needs.
         if calls
             .iter()
@@ -65,7 +93,17 @@ pub fn suggest(
         "\n# Some calls could not be replayed, so grants may be missing."
     };
     let about = format!("# Minimal grants for {subject}.{warning}\n");
-    let text = manifest_text(&about, &agents, &capabilities, manifest);
+    let mut text = manifest_text(&about, &agents, &capabilities, manifest);
+    let denied = agents.iter().filter(|(_, agent)| !agent.denied.is_empty());
+    let denied: BTreeMap<_, _> = denied
+        .map(|(name, agent)| (name.clone(), agent.denied_lines()))
+        .collect();
+    for (name, lines) in &denied {
+        text += &format!(
+            "\n# Some calls of {name} were denied. If you want to allow them, add these grants to its section:\n"
+        );
+        text.extend(lines.iter().map(|line| format!("# {line}\n")));
+    }
     let lines = |agent: &AgentNeeds| {
         let text = text::lines(&agent.least.grants());
         text.lines().map(str::to_owned).collect()
@@ -77,6 +115,7 @@ pub fn suggest(
             .map(|(name, agent)| (name.clone(), lines(agent)))
             .collect(),
         complete,
+        denied,
     })
 }
 
@@ -93,7 +132,7 @@ fn capabilities(
     agents: &BTreeMap<String, AgentNeeds>,
 ) -> Result<Vec<DeploymentBody>, LedgerError> {
     let mut pending: Vec<Digest> = Vec::new();
-    for AgentNeeds { least, body } in agents.values() {
+    for AgentNeeds { least, body, .. } in agents.values() {
         let grants = least.grants();
         let providers = body.iter().flat_map(|body| &body.providers);
         pending.extend(
@@ -153,7 +192,7 @@ fn manifest_text(
     for (name, group) in people.collect::<BTreeMap<_, _>>() {
         text += &format!("\n{}", text::table(&format!("people.{name}"), group));
     }
-    for (name, AgentNeeds { least, body }) in agents {
+    for (name, AgentNeeds { least, body, .. }) in agents {
         text += "\n";
         text += &match body {
             Some(body) => {
@@ -188,7 +227,10 @@ fn services(
     let models = agents
         .values()
         .flat_map(|agent| agent.least.grants().models);
-    let models: BTreeSet<String> = models.map(|rule| rule.name().to_owned()).collect();
+    let models: BTreeSet<String> = models
+        .map(|rule| rule.name().to_owned())
+        .filter(|name| !name.contains('/'))
+        .collect();
     let is_capability = |name: &String| capabilities.iter().any(|body| body.name == *name);
     let mut servers = tool_servers(agents);
     servers.retain(|name| !is_capability(name));
@@ -253,7 +295,7 @@ fn section(body: &DeploymentBody, mut grants: Grants, manifest: Option<&Manifest
     let (files, note) = match (files, manifest) {
         (Some(files), Some(manifest)) => {
             let note = match std::fs::read(manifest.resolve(files.component)) {
-                Ok(bytes) if Digest::of(&bytes) == digest => String::new(),
+                Ok(bytes) if component_digest(&bytes) == digest => String::new(),
                 Ok(_) => {
                     format!("# The flow ran component {digest}; this file has changed since.\n")
                 }
@@ -269,6 +311,7 @@ fn section(body: &DeploymentBody, mut grants: Grants, manifest: Option<&Manifest
                 package: None,
                 source: None,
                 build: None,
+                function: None,
             };
             let note =
                 format!("# The flow ran component {digest}; correct the path of its file.\n");

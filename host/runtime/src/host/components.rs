@@ -5,6 +5,7 @@ use super::prepared::{ComponentSource, ComponentWithBytes, PreparedManifest};
 use super::{Host, HostError};
 use manes_engine::component::CompiledComponent;
 use manes_format::ids::Digest;
+use manes_format::program::{self, component_digest};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -52,7 +53,7 @@ impl Host {
         source: ComponentSource<'_>,
     ) -> Result<Arc<CompiledComponent>, HostError> {
         let bytes = source.read()?;
-        if let Some(loaded) = self.cache.get(&Digest::of(&bytes)) {
+        if let Some(loaded) = self.cache.get(&component_digest(&bytes)) {
             source.fits(&loaded)?;
             return Ok(loaded);
         }
@@ -89,7 +90,9 @@ impl Host {
                     .map(|fresh| fresh.bytes.clone())
             });
             let Some(bytes) = fresh else { continue };
-            self.context.ledger.put_artifact(&bytes)?;
+            for artifact in program::artifacts(&bytes) {
+                self.context.ledger.put_artifact(&artifact)?;
+            }
             self.cache.with(|contents| {
                 contents.fresh.remove(&loaded.digest);
                 contents.kept.insert(loaded.digest, loaded.clone());

@@ -412,7 +412,8 @@ impl Host {
             return;
         };
         let capabilities = Self::providers(plan, name);
-        let settings = DeploymentSettings::of_agent(section, &manifest);
+        let limits = section.limits_for(loaded.bytes);
+        let settings = DeploymentSettings::of_agent(section, limits.clone(), &manifest);
         let body = body(
             AGENT,
             name,
@@ -439,7 +440,7 @@ impl Host {
             grants: Arc::new(grants),
             active_grants: None,
             folders: plan.components.folders_of(name),
-            limits: section.limits.clone(),
+            limits,
             config: section.config.clone(),
             providers,
             capabilities,

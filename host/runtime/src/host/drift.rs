@@ -4,6 +4,7 @@
 use super::Host;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest, ManifestError};
 use manes_format::ids::Digest;
+use manes_format::program::component_digest;
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -50,7 +51,7 @@ impl FileDigests {
         {
             return Some(then.digest);
         }
-        let digest = Digest::of(&std::fs::read(path).ok()?);
+        let digest = component_digest(&std::fs::read(path).ok()?);
         known.insert(
             path.to_owned(),
             FileDigest {
@@ -169,14 +170,7 @@ fn component(manifest: &Manifest, name: &str) -> Option<PathBuf> {
 
 /// True if two manifests differ in the section `name`. How the component is built does not count.
 fn differ(ours: &Manifest, theirs: &Manifest, name: &str) -> bool {
-    let agent = |manifest: &Manifest| {
-        manifest.agent_of(name).map(|section| AgentSection {
-            package: None,
-            source: None,
-            build: None,
-            ..section
-        })
-    };
+    let agent = |manifest: &Manifest| manifest.agent_of(name).map(AgentSection::deployed);
     let capability = |manifest: &Manifest| {
         manifest
             .capability_of(name)

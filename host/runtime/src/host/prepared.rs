@@ -13,6 +13,7 @@ use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::HostProviders;
 use manes_engine::script::StubScript;
 use manes_format::ids::Digest;
+use manes_format::program::{self, component_digest};
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -90,9 +91,17 @@ impl ComponentSource<'_> {
         }
     }
 
-    /// Reads the file.
+    /// Reads the file. A host that takes over reads the artifacts of its ledger, where a program lies beside its interpreter.
     pub(super) fn read(&self) -> Result<Vec<u8>, HostError> {
-        std::fs::read(self.path).map_err(|source| self.unread(source))
+        let read = |path: &Path| std::fs::read(path).map_err(|source| self.unread(source));
+        let bytes = read(self.path)?;
+        Ok(match program::interpreter_of(&bytes) {
+            Some(digest) => program::join(
+                &read(&self.path.with_file_name(digest.to_string()))?,
+                &bytes,
+            ),
+            None => bytes,
+        })
     }
 
     /// Compiles the component in `bytes`. Does not check its role.
@@ -250,7 +259,7 @@ impl PreparedManifest {
                 path: &path,
             };
             let bytes = source.read()?;
-            let digest = Digest::of(&bytes);
+            let digest = component_digest(&bytes);
             let loaded = match prepared.compiled.get(&digest) {
                 Some(compiled) => compiled.loaded.clone(),
                 None => source.compile(wasm, &bytes)?,

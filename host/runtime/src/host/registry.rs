@@ -115,10 +115,14 @@ pub(super) struct DeploymentSettings {
 }
 
 impl DeploymentSettings {
-    pub(super) fn of_agent(section: &AgentSection, manifest: &Manifest) -> Self {
+    pub(super) fn of_agent(
+        section: &AgentSection,
+        limits: manes_engine::limits::Limits,
+        manifest: &Manifest,
+    ) -> Self {
         Self {
             subscribe: section.subscribe.clone(),
-            limits: section.limits.clone(),
+            limits,
             config: (*section.config).clone(),
             concurrency: section.concurrency,
             attempts: section.attempts,

@@ -10,6 +10,7 @@ use manes_engine::deploy::{self, AGENT, Deployment, DeploymentBody};
 use manes_engine::provider::Capabilities;
 use manes_format::ids::Digest;
 use manes_ledger::RecordQuery;
+use manes_ledger::records::Records as _;
 use manes_policy::grants::{DirectoryGrant, FlowRules, Grants};
 use manes_policy::topic::Pattern;
 use std::collections::BTreeSet;
@@ -77,7 +78,7 @@ impl Host {
         let bytes = self
             .context
             .ledger
-            .artifact(&digest)
+            .component(&digest)
             .unwrap_or_else(|error| {
                 tracing::warn!(%error, "cannot read the component of an open attempt");
                 None

@@ -3,6 +3,7 @@
 //! Arguments often repeat those of earlier calls, for example all earlier messages of a conversation. A
 //! view of the flow has each item once. A short text takes the place of the repeated ones.
 
+use super::relayed::is_relayed;
 use manes_engine::bodies::CallBody;
 use manes_format::cbor::{CborError, CborReader, Item};
 use manes_format::history::{CallHistory, RepeatedArgs};
@@ -13,6 +14,8 @@ use std::ops::Range;
 
 /// Smallest item that is left out. The text in its place is not shorter than smaller items.
 const LEFT_OUT_BYTES_MIN: usize = 64;
+/// Smallest part of a relayed request that is left out.
+const LEFT_OUT_TEXT_BYTES_MIN: usize = 4096;
 
 /// Reads the arguments of the calls of one attempt, in order.
 #[derive(Debug, Default)]
@@ -46,7 +49,13 @@ impl ArgumentReader {
                 .ok()
                 .and_then(|expanded| {
                     self.history.add_args(function, &expanded.args);
-                    without_repeated(&expanded).ok()
+                    let mut json = without_repeated(&expanded).ok()?;
+                    if is_relayed(function)
+                        && let Some(Json::String(body)) = json.pointer_mut("/0/body")
+                    {
+                        shorten(body, &expanded);
+                    }
+                    Some(json)
                 }),
             None => {
                 if let Some(args) = body.args.as_ref().filter(|_| is_first) {
@@ -65,6 +74,23 @@ impl ArgumentReader {
 fn without_repeated(expanded: &RepeatedArgs) -> Result<Json, CborError> {
     let mut r = CborReader::new(&expanded.args);
     json(&mut r, &expanded.repeated)
+}
+
+/// Leaves the long repeated parts out of a text that has a whole conversation.
+fn shorten(text: &mut String, RepeatedArgs { args, repeated }: &RepeatedArgs) {
+    let Some(begin) = args
+        .windows(text.len().max(1))
+        .position(|part| part == text.as_bytes())
+    else {
+        return;
+    };
+    for range in repeated.iter().rev() {
+        let [start, end] =
+            [range.start, range.end].map(|at| text.floor_char_boundary(at.saturating_sub(begin)));
+        if end - start >= LEFT_OUT_TEXT_BYTES_MIN {
+            text.replace_range(start..end, &format!("({} bytes as before)", end - start));
+        }
+    }
 }
 
 fn json(r: &mut CborReader<'_>, repeated: &[Range<usize>]) -> Result<Json, CborError> {

@@ -7,6 +7,7 @@ mod gather;
 mod open_work;
 mod progress;
 mod questions;
+mod relayed;
 mod scores;
 mod select;
 mod subscriptions;

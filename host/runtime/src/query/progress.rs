@@ -292,6 +292,12 @@ impl FlowProgress {
         let has_schema = args
             .and_then(|args| args.pointer("/0/schema"))
             .is_some_and(|schema| !schema.is_null());
+        let body = args.and_then(|args| args.pointer("/0/body")?.as_str());
+        // In a message, these quotes would be escaped.
+        let has_schema = has_schema
+            || body.is_some_and(|body| {
+                body.contains("\"json_schema\"") || body.contains("\"json_object\"")
+            });
         let is_reply = self.first == Some(activation)
             && self.reply.is_none()
             && !has_schema
@@ -313,12 +319,21 @@ impl FlowProgress {
         let text = answer
             .and_then(|answer| answer.pointer("/turn/text").unwrap_or(answer).as_str())
             .unwrap_or_default();
+        let said =
+            outcome.and_then(|outcome| super::relayed::said(record.function.as_deref()?, outcome));
+        let (text, has_calls) = match &said {
+            Some(said) => (&*said.text, !said.tools.is_empty()),
+            None => (
+                text,
+                answer.is_some_and(|answer| answer.pointer("/turn/calls/0").is_some()),
+            ),
+        };
         self.show(id, text, None);
         let is_reply = self.messages.remove(&id)?.is_reply;
         if text.is_empty() {
             return None;
         }
-        if is_reply && answer?.pointer("/turn/calls/0").is_none() {
+        if is_reply && !has_calls {
             self.reply = Some((id, text.to_owned()));
         }
         self.attempts.get_mut(&activation)?.messages.push(id);

@@ -442,6 +442,9 @@ fn call(entry: &Entry, body: CallBody, args: Option<Json>, begin: u64) -> CallVi
         denial: body.denied,
         bytes: envelope.body.map(|body| body.length).unwrap_or_default(),
         args,
+        said: outcome
+            .as_ref()
+            .and_then(|outcome| super::relayed::said(envelope.function.as_deref()?, outcome)),
         outcome,
         ended: body.ended,
         notes: body.notes.map(|notes| without_content(notes.to_json())),

@@ -13,6 +13,7 @@ use manes_engine::flow_events::FlowEvents;
 use manes_engine::journal::SharedState;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind};
+use manes_ledger::records::Records as _;
 use manes_ledger::{Appended, Ledger, LedgerError};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -275,7 +276,7 @@ impl Connection {
             if !self.components.insert(digest) {
                 continue;
             }
-            let component = self.ledger.artifact(&digest);
+            let component = self.ledger.component(&digest);
             let component = component.map_err(|error| error.to_string())?;
             let component = component.ok_or("its component is missing in the ledger")?;
             components.push(component.to_vec());

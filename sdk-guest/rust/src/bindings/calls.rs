@@ -788,6 +788,256 @@ pub mod manes {
 
     }
 
+    /// Requests to models in the format of a provider, as its SDK sends them. They need the same grants as `manes:llm/chat`.
+    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+    pub mod relay_calls {
+      #[used]
+      #[doc(hidden)]
+      static __FORCE_SECTION_REF: fn() =
+      super::super::super::__link_custom_section_describing_imports;
+      
+      use super::super::super::_rt;
+      pub type Error = super::super::super::__with_name2::Error;
+      /// The format of a request and of its answer.
+      #[repr(u8)]
+      #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+      pub enum Format {
+        /// OpenAI's Chat Completions.
+        Chat,
+        /// OpenAI's Responses.
+        Responses,
+        /// Anthropic's Messages.
+        Messages,
+      }
+      impl ::core::fmt::Debug for Format {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          match self {
+            Format::Chat => {
+              f.debug_tuple("Format::Chat").finish()
+            }
+            Format::Responses => {
+              f.debug_tuple("Format::Responses").finish()
+            }
+            Format::Messages => {
+              f.debug_tuple("Format::Messages").finish()
+            }
+          }
+        }
+      }
+
+      impl Format{
+        #[doc(hidden)]
+        pub unsafe fn _lift(val: u8) -> Format{
+          if !cfg!(debug_assertions) {
+            return unsafe { ::core::mem::transmute(val) };
+          }
+
+          match val {
+            0 => Format::Chat,
+            1 => Format::Responses,
+            2 => Format::Messages,
+
+            _ => panic!("invalid enum discriminant"),
+          }
+        }
+      }
+
+      /// A request.
+      #[derive(Clone, PartialEq)]
+      pub struct Request {
+        /// Name of a model in the manifest. Empty for `default`. It replaces the model in the body.
+        pub model: _rt::String,
+        pub format: Format,
+        /// The value of the header `anthropic-beta`. It may be empty.
+        pub betas: _rt::String,
+        /// A JSON object.
+        pub body: _rt::String,
+      }
+      impl ::core::fmt::Debug for Request {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Request").field("model", &self.model).field("format", &self.format).field("betas", &self.betas).field("body", &self.body).finish()
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Starts a request. The host translates it if the model's provider has another format.
+      #[allow(async_fn_in_trait)]
+      pub fn start(request: &Request,) -> u64{
+        unsafe {
+          let Request{ model:model0, format:format0, betas:betas0, body:body0, } = request;
+          let vec1 = model0;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let vec2 = betas0;
+          let ptr2 = vec2.as_ptr().cast::<u8>();
+          let len2 = vec2.len();
+          let vec3 = body0;
+          let ptr3 = vec3.as_ptr().cast::<u8>();
+          let len3 = vec3.len();
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "manes:calls/relay-calls@0.1.0")]
+          unsafe extern "C" {
+            #[link_name = "start"]
+            fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) -> i64;
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) -> i64 { unreachable!() }
+          let ret = wit_import4(ptr1.cast_mut(), len1, format0.clone() as i32, ptr2.cast_mut(), len2, ptr3.cast_mut(), len3);
+          ret as u64
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Waits for the next piece of a streamed answer: whole server-sent events. Returns none if only `finish` is left.
+      /// `next` returns the id of a streamed call whenever `read` would not wait, and so more than once.
+      #[allow(async_fn_in_trait)]
+      pub fn read(id: u64,) -> Option<_rt::String>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 3*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 3*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "manes:calls/relay-calls@0.1.0")]
+          unsafe extern "C" {
+            #[link_name = "read"]
+            fn wit_import1(_: i64, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: i64, _: *mut u8, ) { unreachable!() }
+          wit_import1(_rt::as_i64(&id), ptr0);
+          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+          let result6 = match l2 {
+            0 => None,
+            1 => {
+              let e = {
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len5 = l4;
+                let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+
+                _rt::string_lift(bytes5)
+              };
+              Some(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result6
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Waits for the body of the answer, without the pieces that `read` has returned. The body is JSON, or server-sent
+      /// events if the request has `"stream": true`.
+      #[allow(async_fn_in_trait)]
+      pub fn finish(id: u64,) -> Result<_rt::String,Error>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 4*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 4*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "manes:calls/relay-calls@0.1.0")]
+          unsafe extern "C" {
+            #[link_name = "finish"]
+            fn wit_import1(_: i64, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: i64, _: *mut u8, ) { unreachable!() }
+          wit_import1(_rt::as_i64(&id), ptr0);
+          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+          let result23 = match l2 {
+            0 => {
+              let e = {
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len5 = l4;
+                let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+
+                _rt::string_lift(bytes5)
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l6 = i32::from(*ptr0.add(::core::mem::size_of::<*const u8>()).cast::<u8>());
+                use super::super::super::__with_name2::Error as V22;
+                let v22 = match l6 {
+                  0 => {
+                    let e22 = {
+                      let l7 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l8 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len9 = l8;
+                      let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+
+                      _rt::string_lift(bytes9)
+                    };
+                    V22::Denied(e22)
+                  }
+                  1 => {
+                    let e22 = {
+                      let l10 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l11 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len12 = l11;
+                      let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+
+                      _rt::string_lift(bytes12)
+                    };
+                    V22::Budget(e22)
+                  }
+                  2 => {
+                    let e22 = {
+                      let l13 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l14 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len15 = l14;
+                      let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+
+                      _rt::string_lift(bytes15)
+                    };
+                    V22::Invalid(e22)
+                  }
+                  3 => {
+                    let e22 = {
+                      let l16 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l17 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len18 = l17;
+                      let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                      _rt::string_lift(bytes18)
+                    };
+                    V22::Malformed(e22)
+                  }
+                  n => {
+                    debug_assert_eq!(n, 4, "invalid enum discriminant");
+                    let e22 = {
+                      let l19 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l20 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len21 = l20;
+                      let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+
+                      _rt::string_lift(bytes21)
+                    };
+                    V22::Unavailable(e22)
+                  }
+                };
+
+                v22
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result23
+        }
+      }
+
+    }
+
   }
 }
 mod _rt {
@@ -936,17 +1186,17 @@ mod _rt {
       alloc::dealloc(ptr, layout);
     }
   }
-  extern crate alloc as alloc_crate;
   pub use alloc_crate::string::String;
+  extern crate alloc as alloc_crate;
 }
 
 #[cfg(target_arch = "wasm32")]
 #[unsafe(link_section = "component-type:wit-bindgen:0.60.0:manes:calls@0.1.0:calls-user:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1780] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf3\x0c\x01A\x02\x01\
-A\x16\x01B\x05\x01kw\x01@\x01\x09within-ms\0\0\0\x04\0\x04next\x01\x01\x01@\x01\x02\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1987] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc2\x0e\x01A\x02\x01\
+A\x18\x01B\x05\x01kw\x01@\x01\x09within-ms\0\0\0\x04\0\x04next\x01\x01\x01@\x01\x02\
 idw\x01\0\x04\0\x06cancel\x01\x02\x03\0\x17manes:calls/calls@0.1.0\x05\0\x01B\x07\
 \x01r\x03\x04names\x0bdescriptions\x0aparameterss\x04\0\x04tool\x03\0\0\x01ks\x01\
 r\x02\x04texts\x04data\x02\x04\0\x06output\x03\0\x03\x01q\x05\x06failed\x01s\0\x07\
@@ -985,9 +1235,14 @@ quest\x03\0\x03\x01r\x03\x06status{\x07headers\x01\x04body\x02\x04\0\x08response
 \x03\0\x05\x01q\x03\x06denied\x01s\0\x07invalid\x01s\0\x0bunavailable\x01s\0\x04\
 \0\x05error\x03\0\x07\x01@\x01\x07request\x04\0w\x04\0\x05start\x01\x09\x01j\x01\
 \x06\x01\x08\x01@\x01\x02idw\0\x0a\x04\0\x06finish\x01\x0b\x03\0\x1cmanes:calls/\
-http-calls@0.1.0\x05\x0e\x04\0\x1cmanes:calls/calls-user@0.1.0\x04\0\x0b\x10\x01\
-\0\x0acalls-user\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-componen\
-t\x070.254.2\x10wit-bindgen-rust\x060.60.0";
+http-calls@0.1.0\x05\x0e\x01B\x0e\x02\x03\x02\x01\x0c\x04\0\x05error\x03\0\0\x01\
+m\x03\x04chat\x09responses\x08messages\x04\0\x06format\x03\0\x02\x01r\x04\x05mod\
+els\x06format\x03\x05betass\x04bodys\x04\0\x07request\x03\0\x04\x01@\x01\x07requ\
+est\x05\0w\x04\0\x05start\x01\x06\x01ks\x01@\x01\x02idw\0\x07\x04\0\x04read\x01\x08\
+\x01j\x01s\x01\x01\x01@\x01\x02idw\0\x09\x04\0\x06finish\x01\x0a\x03\0\x1dmanes:\
+calls/relay-calls@0.1.0\x05\x0f\x04\0\x1cmanes:calls/calls-user@0.1.0\x04\0\x0b\x10\
+\x01\0\x0acalls-user\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-comp\
+onent\x070.254.2\x10wit-bindgen-rust\x060.60.0";
 
 #[inline(never)]
 #[doc(hidden)]

@@ -25,7 +25,7 @@ mod manifest;
 mod patterns;
 mod private;
 mod project;
-mod proofs;
+pub(crate) mod proofs;
 mod replay;
 mod run;
 mod show;

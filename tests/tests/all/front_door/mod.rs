@@ -35,7 +35,7 @@ fn client(desk: &Desk, up: &Up, options: &str) -> DoorClient {
 }
 
 /// Starts a host, and returns it with a client that may use all topics.
-fn start(desk: &Desk) -> (Up, DoorClient) {
+pub(crate) fn start(desk: &Desk) -> (Up, DoorClient) {
     let up = desk.up_with(&LISTEN);
     let app = client(desk, &up, "app --topics >");
     (up, app)
@@ -91,7 +91,7 @@ impl Refunds {
 }
 
 /// The text of each message that counts after these events, as a client puts it together.
-fn texts(events: &[Value]) -> Vec<String> {
+pub(crate) fn texts(events: &[Value]) -> Vec<String> {
     let mut messages = std::collections::BTreeMap::<u64, String>::new();
     for event in events {
         if let Some(text) = event["text"].as_str().filter(|_| event["type"] == "text") {
@@ -121,7 +121,7 @@ fn types(events: &[Value]) -> String {
 
 /// Reads the events up to the first one of this type.
 #[track_caller]
-fn until_type(stream: &mut impl Iterator<Item = Value>, wanted: &str) -> Vec<Value> {
+pub(crate) fn until_type(stream: &mut impl Iterator<Item = Value>, wanted: &str) -> Vec<Value> {
     let mut events = Vec::new();
     for event in stream {
         events.push(event);

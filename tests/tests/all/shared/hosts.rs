@@ -4,6 +4,7 @@ use super::server::NatsServer;
 use super::{manes, manifest, run, two_machines};
 use crate::cli::cmd::{Cmd, Running, until};
 use crate::cli::desk::{Desk, Up};
+use crate::programs::builds;
 use manes_format::ids::{PublicKey, unhex};
 use manes_runtime::proof::SignedProof;
 use manes_tests::door::DoorClient;
@@ -412,4 +413,27 @@ fn tokens_and_users_are_the_same_on_the_next_leader() {
     post(&revoked).json(401);
     assert_eq!(post(&kept).last().expect("an end")["text"], "hello");
     assert_eq!(turns(&second), 2);
+}
+
+#[test]
+fn a_program_reaches_the_next_leader_with_its_interpreter() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, "");
+    if !crate::languages::tools::install(&first) {
+        return;
+    }
+    first.write_manifest(builds::SECTION);
+    builds::write_program(&first, "green");
+    manes(&first, &ledger).arg("build").ok();
+    manes(&first, &ledger).arg("apply").ok();
+    let _standby = manes(&second, &ledger).args(["up", "--json"]).start();
+    until("the standby", || {
+        let hosts = manes(&first, &ledger).arg("hosts").json();
+        (hosts.as_array()?.len() == 2).then_some(())
+    });
+    leader.terminate();
+    let ran = manes(&second, &ledger).args(["run", "echo", "tea"]).json();
+    assert_eq!(ran["results"][0]["data"], "green tea", "{ran}");
+    manes(&second, &ledger).arg("verify").ok();
 }

@@ -42,7 +42,7 @@ impl Counter {
 }
 
 /// A desk with the agent `juggler` on the topic `go`. `sections` continues its section.
-fn juggler(sections: &[&str]) -> Desk {
+pub(crate) fn juggler(sections: &[&str]) -> Desk {
     let component = component("juggler");
     Desk::new(&format!(
         "results = [\"juggled\"]\n[agent.juggler]\ncomponent = {component:?}\nsubscribe = [\"go\"]\n\

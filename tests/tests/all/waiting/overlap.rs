@@ -15,12 +15,12 @@ fn echo() -> Mock {
     Mock::new(|request| Reply::say(prompt(request)))
 }
 
-fn run(desk: &Desk, steps: &Value) -> Cmd {
+pub(crate) fn run(desk: &Desk, steps: &Value) -> Cmd {
     Cmd::manes(desk).args(["run", "go", &steps.to_string()])
 }
 
 /// Checks the replay of a flow that has ended. Returns the results of the agent.
-fn results(desk: &Desk, ran: &Value) -> Vec<String> {
+pub(crate) fn results(desk: &Desk, ran: &Value) -> Vec<String> {
     replays(desk, ran["flow"].as_str().unwrap());
     Cmd::reading(desk).args(["verify"]).ok();
     serde_json::from_str(

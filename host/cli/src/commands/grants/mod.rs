@@ -47,11 +47,19 @@ fn print_missing(replayed: &ReplayedFlow<'_>) {
 /// Prints the minimal manifest under which a flow would have run as it did.
 async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandExit> {
     let reader = context::reader(global)?;
-    let record = replay::gather(&reader, &args.id)?;
+    let id = match &args.id {
+        Some(id) => id.clone(),
+        None => manes_runtime::query::flows(&reader)?
+            .last()
+            .ok_or_else(|| usage("the ledger has no flow yet; start one with `manes run`"))?
+            .flow
+            .to_string(),
+    };
+    let record = replay::gather(&reader, &id)?;
     let replayed = replay_flow(&reader, &record).await?;
     print_missing(&replayed);
     let manifest = Manifest::read(&global.manifest).ok();
-    let subject = replay::subject(&reader, &args.id)?;
+    let subject = replay::subject(&reader, &id)?;
     let suggested = grants::suggest(replayed, &reader, manifest.as_ref(), &subject)?;
     if global.json {
         print_line!("{}", serde_json::to_string(&suggested)?);

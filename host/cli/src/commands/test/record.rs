@@ -18,6 +18,7 @@ use manes_engine::script::{is_ambient, text};
 use manes_format::ids::Digest;
 use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::{Handle, Origin, Value};
+use manes_ledger::records::Records as _;
 use manes_ledger::{Entry, LedgerReader};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_runtime::attempt_record::AttemptRecord;
@@ -292,7 +293,7 @@ impl RecordedComponents<'_> {
         }
         let bytes = self
             .reader
-            .artifact(&body.component)?
+            .component(&body.component)?
             .context("a component is missing in the ledger")?;
         let loaded = CompiledComponent::new(self.wasm, &bytes)?;
         self.loaded.insert(body.component, loaded.clone());

@@ -4,7 +4,8 @@ const OPEN: &str = "<think>";
 const CLOSE: &str = "</think>";
 
 /// A whole text without its reasoning.
-pub(crate) fn without_thoughts(text: &str) -> &str {
+#[must_use]
+pub fn without_thoughts(text: &str) -> &str {
     let Some(thoughts) = text.trim_start().strip_prefix(OPEN) else {
         return text;
     };
@@ -14,7 +15,7 @@ pub(crate) fn without_thoughts(text: &str) -> &str {
 
 /// Reads a text while it grows, and passes on only what [`without_thoughts`] will keep.
 #[derive(Debug, Default)]
-pub(crate) struct ThoughtFilter {
+pub struct ThoughtFilter {
     stage: Stage,
     /// The number of bytes that need no second look.
     read: usize,
@@ -31,7 +32,7 @@ enum Stage {
 
 impl ThoughtFilter {
     /// The new part of the answer. `text` begins with the text of the last call.
-    pub(crate) fn next<'a>(&mut self, text: &'a str) -> &'a str {
+    pub fn next<'a>(&mut self, text: &'a str) -> &'a str {
         loop {
             let new = text.get(self.read..).unwrap_or_default();
             let visible = new.trim_start();

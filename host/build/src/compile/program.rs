@@ -1,0 +1,53 @@
+//! Existing programs, which need not know Manes. The SDK of the language builds an interpreter with their libraries, unless
+//! the last one still fits, and packs the author's own files into one text.
+
+use super::{SourceBuild, javascript, python};
+use crate::encode;
+use crate::language::Language;
+use anyhow::{Context as _, Result, bail, ensure};
+use std::os::fd::AsFd as _;
+use std::path::Path;
+use std::process::Stdio;
+
+pub(super) async fn build(
+    build: &SourceBuild<'_>,
+    language: Language,
+    function: &str,
+    home: &Path,
+) -> Result<Vec<u8>> {
+    let output = build.work.join("interpreter.wasm");
+    let mut command = match language {
+        Language::Python => python::program_command(build, function, &output).await?,
+        Language::JavaScript | Language::TypeScript => {
+            javascript::program_command(build, function, &output)?
+        }
+        _ => bail!(
+            "`function` is for programs in Python, JavaScript and TypeScript; an agent in {} uses the SDK",
+            language.title()
+        ),
+    };
+    // Native extensions take minutes, so the progress appears at once. Standard output is for results.
+    let progress = std::io::stderr().as_fd().try_clone_to_owned()?;
+    command
+        .env("MANES_HOME", std::path::absolute(home)?)
+        .env("MANES_BINARY", std::env::current_exe()?)
+        .stdin(Stdio::null())
+        .stdout(progress)
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
+    let running = command
+        .spawn()
+        .with_context(|| format!("cannot run the tools for {}", language.title()))?;
+    let ended = running.wait_with_output().await?;
+    ensure!(
+        ended.status.success(),
+        "{}",
+        String::from_utf8_lossy(&ended.stderr).trim()
+    );
+    let interpreter = std::fs::read(&output).context("the build made no component")?;
+    let text = std::fs::read_to_string(output.with_extension("program"))
+        .context("the build made no program")?;
+    let mut component = encode::link_http(interpreter)?;
+    manes_format::program::append(&mut component, &text);
+    Ok(component)
+}
