@@ -66,12 +66,12 @@ def approved(host: Host, library: str) -> None:
     expect_equal("calls of the tool", scene.tool_calls, [{"city": "Bergen"}])
 
 
-def interrupt(host: Host, answer: list[str], expected: str, denials: int) -> None:
+def interrupt(host: Host, answer: list[str], expected: str) -> None:
     scene, asked = prepare(host), event("interrupt")
     question = question_of(host, asked)
     expect_equal("question", question["question"]["arguments"]["question"], "Which colour?")
     answer_in_new_host(host, question, *answer)
-    expect_equal("answer", host.checked(host.run(asked), denials), expected)
+    expect_equal("answer", host.checked(host.run(asked)), expected)
     expect_equal("requests", len(scene.exchanges), 1)
 
 
@@ -113,8 +113,8 @@ def hosted(language: Language) -> dict[str, Check]:
             for library in [*with_memory, "pydantic_ai" if language is PYTHON else "ai"]
             for check in (allowed, denied, approved)
         },
-        "interrupt/answered": partial(interrupt, answer=change, expected="blue", denials=0),
-        "interrupt/declined": partial(interrupt, answer=["no"], expected="false", denials=1),
+        "interrupt/answered": partial(interrupt, answer=change, expected="blue"),
+        "interrupt/declined": partial(interrupt, answer=["no"], expected="false"),
         **{f"remember/{library}": partial(remember, library=library) for library in with_memory},
         **{f"remember-much/{library}": partial(remember_much, library=library) for library in with_memory},
     }

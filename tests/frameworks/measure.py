@@ -73,8 +73,9 @@ def activations(host: Host, case: str) -> dict[str, str]:
     before = processor_seconds(host)
     elapsed = median_seconds(host, [event(case) for _ in range(ROUNDS)])
     used = (processor_seconds(host) - before) / ROUNDS
-    peak_kib = int(about_process(host, "status").partition("VmHWM:")[2].split()[0])
-    cells = {"activation": f"{elapsed * 1000:.0f} ms", "host memory": f"{peak_kib / 1024:.0f} MiB"}
+    status = about_process(host, "status")
+    resident, peak = (int(status.partition(name)[2].split()[0]) // 1024 for name in ("VmRSS:", "VmHWM:"))
+    cells = {"activation": f"{elapsed * 1000:.0f} ms", "host memory": f"{resident} MiB (peak {peak})"}
     cells["processor time"] = f"{used * 1000:.0f} ms"
     if str(project.sample) == "python/langgraph":
         arguments = [str(project.source), f"{project.mock.origin}/v1", str(ROUNDS)]

@@ -1,6 +1,7 @@
 """Runs programs on common libraries as agents, against a mock model. The exit code is 1 if a check fails."""
 
 import argparse
+import fcntl
 import os
 import secrets
 import shutil
@@ -135,7 +136,10 @@ def main() -> None:
     elif PYTHON in languages and not arguments.check and subprocess.call([NATIVE_PYTHON, HERE / "test_mock.py", "-q"]):
         failed.append("test_mock.py")
     for sample, checks in plan.items():
-        failed += run_sample(sample, checks, arguments)
+        # Another run may be using the folder of the project.
+        with (WORK / f"{sample}.lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            failed += run_sample(sample, checks, arguments)
     if failed:
         sys.exit(f"failed: {', '.join(failed)}")
     report(f"{sum(map(len, plan.values()))} passed")
