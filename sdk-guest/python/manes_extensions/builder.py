@@ -29,6 +29,7 @@ ADVICE = {
     r"requires rustc|feature `edition\d+` is required": "it needs a newer Rust; run `rustup update`",
     r"linker `cc` not found": "Rust needs a linker; on Debian and Ubuntu run `sudo apt install gcc`",
     r"newer than PyO3's maximum": f"this version does not support Python {PYTHON}; install a newer one",
+    r"could not compile `mac_address`": "this version does not support WebAssembly; install a newer one",
     r"No space left": "the disk is full; make room, or set TMPDIR to another disk",
 }
 OTHER_FAILURE = "the build failed; install a version that docs/languages/python-extensions.md lists"

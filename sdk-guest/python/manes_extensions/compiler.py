@@ -27,7 +27,20 @@ suppress_build_script_link_lines=true
 PROFILE = {"OPT_LEVEL": "s", "LTO": "false", "CODEGEN_UNITS": "4", "DEBUG": "false", "STRIP": "false"}
 C_OPTIONS = ["-target", "wasm32-wasi", "-fPIC", "-Os", "-g0", "-DNDEBUG"]
 #: Older versions of the crate libc refer to clocks that the libc of componentize-py does not have.
-MIN_LIBC_PATCH = 180
+MIN_LIBC = (0, 2, 180)
+#: Older versions of PyO3 convert paths with a part of std that is unstable on this target.
+STABLE_PYO3 = (0, 27, 0)
+RUSTC_FOR_OLD_PYO3 = """\
+case "$CARGO_CRATE_NAME" in
+pyo3) RUSTC_BOOTSTRAP=1 exec "$@" '-Zcrate-attr=feature(wasip2)' ;;
+*) exec "$@" ;;
+esac"""
+
+
+def is_older(lock: str, crate: str, version: tuple[int, int, int]) -> bool:
+    """Whether the text of a Cargo.lock has a crate in a version before this one."""
+    found = re.findall(rf'name = "{crate}"\nversion = "(\d+)\.(\d+)\.(\d+)', lock)
+    return any(tuple(map(int, numbers)) < version for numbers in found)
 
 
 def complete_signatures(code: str) -> str:
@@ -52,8 +65,7 @@ class Compiler:
             # Build scripts split the variable CC at spaces, so each tool gets a script.
             zig = str(find_zig(home))
             for tool, options in {"cc": C_OPTIONS, "ar": []}.items():
-                (work / tool).write_text(f'#!/bin/sh\nexec {shlex.join([zig, tool, *options])} "$@"\n')
-                (work / tool).chmod(0o755)
+                self._script(tool, f'exec {shlex.join([zig, tool, *options])} "$@"')
 
     def compile(self, recipe: Rust | C, source: Path, library: Path) -> list[Path]:
         """Writes the library, and returns the folders of the crates in it."""
@@ -63,6 +75,12 @@ class Compiler:
         options += ["--no-export-dynamic", f"--export=PyInit_{recipe.module.rpartition('.')[2]}"]
         run([self._rust.linker, "-flavor", "wasm", *options, "--strip-debug", *inputs, "-o", library])
         return crates
+
+    def _script(self, name: str, body: str) -> Path:
+        file = self._work / name
+        file.write_text(f"#!/bin/sh\n{body}\n")
+        file.chmod(0o755)
+        return file
 
     def _c(self, recipe: C, source: Path) -> list[Path]:
         options = ["-fvisibility=default", f"-I{Path(__file__).resolve().parent / 'include'}"]
@@ -76,9 +94,12 @@ class Compiler:
 
     def _cargo(self, recipe: Rust, source: Path) -> tuple[list[Path], list[Path]]:
         manifest = f"--manifest-path={source / recipe.manifest}"
-        libc = re.search(r'name = "libc"\nversion = "0\.2\.(\d+)"', (source / "Cargo.lock").read_text("utf-8"))
-        if libc and int(libc[1]) < MIN_LIBC_PATCH:
-            run(["cargo", "update", manifest, "--package=libc", f"--precise=0.2.{MIN_LIBC_PATCH}"])
+        lock = (source / "Cargo.lock").read_text("utf-8")
+        variables = self._variables()
+        if is_older(lock, "libc", MIN_LIBC):
+            run(["cargo", "update", manifest, "--package=libc", f"--precise={'.'.join(map(str, MIN_LIBC))}"])
+        if is_older(lock, "pyo3", STABLE_PYO3):
+            variables["RUSTC_WRAPPER"] = str(self._script("rustc-wrapper", RUSTC_FOR_OLD_PYO3))
         files: list[Path] = []
         crates: list[Path] = []
 
@@ -95,7 +116,7 @@ class Compiler:
         # cargo drops those, and keeps the other versions and their hashes.
         command = ["cargo", "rustc", manifest, "--release", "--lib", "--crate-type=staticlib", "--color=never"]
         command += [f"--target={RUST_TARGET}", "--quiet", "--message-format=json-render-diagnostics"]
-        run(command, on_line, **self._variables())
+        run(command, on_line, **variables)
         return files, crates
 
     def _variables(self) -> dict[str, str]:

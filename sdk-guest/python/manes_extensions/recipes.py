@@ -41,6 +41,8 @@ RECIPES: dict[str, Rust | C] = {
     "uuid-utils": Rust("uuid_utils._uuid_utils"),
     "xxhash": C("xxhash._xxhash", ("src/_xxhash.c", "deps/xxhash/xxhash.c"), "deps/xxhash"),
 }
+#: Earlier versions compile, but do not link: they declare a function of Python with the wrong parameters.
+OLDEST = {"ormsgpack": "1.13"}
 
 
 @dataclass(frozen=True)
@@ -55,6 +57,8 @@ class Release:
         # The version comes from the project, and becomes part of a path and of a requirement.
         if not re.fullmatch(r"[0-9][0-9A-Za-z.!+]*", self.version):
             raise Unavailable(f"{self.name} has the invalid version {self.version!r}; install it again")
+        if (oldest := OLDEST.get(self.name)) and _numbers(self.version) < _numbers(oldest):
+            raise Unavailable(f"{self} does not work in WebAssembly; install '{self.name}>={oldest}'")
 
     def __str__(self) -> str:
         return f"{self.name} {self.version}"
@@ -67,6 +71,10 @@ class Release:
     def path(self) -> str:
         """Where Python looks for the extension, relative to site-packages."""
         return f"{self.recipe.module.replace('.', '/')}.{ABI}.so"
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(number) for number in re.findall(r"\d+", version)]
 
 
 def normalise(name: str) -> str:

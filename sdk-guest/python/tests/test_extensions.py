@@ -109,9 +109,14 @@ def test_unknown_and_absent_packages_are_left_out() -> None:
 
 
 @pytest.mark.parametrize(
-    ("folder", "message"), [("rpds_py-2.0", "rpds-py 1.0 and 2.0"), ("jiter-1 @ x", "jiter has the invalid version")]
+    ("folder", "message"),
+    [
+        ("rpds_py-2.0", "rpds-py 1.0 and 2.0"),
+        ("jiter-1 @ x", "jiter has the invalid version"),
+        ("ormsgpack-1.9.1", "install 'ormsgpack>=1.13'"),
+    ],
 )
-def test_a_damaged_environment_is_refused(folder: str, message: str) -> None:
+def test_unusable_versions_are_refused(folder: str, message: str) -> None:
     write(SITE / f"{folder}.dist-info/METADATA")
     with pytest.raises(Unavailable, match=message):
         provide(SITE, KNOWN)
@@ -166,6 +171,14 @@ def test_a_failed_build_is_explained_and_not_cached(output: str, advice: str) ->
     assert not store.cache(store.manes_home()).has(RPDS)
     script("rust/bin/cargo", "")
     assert provide(SITE, KNOWN)[RPDS_PATH].is_file()
+
+
+@pytest.mark.usefixtures("downloaded")
+@pytest.mark.parametrize(("version", "calls"), [("0.2.99", ["update", "rustc"]), ("0.2.180", ["rustc"])])
+def test_only_an_old_libc_is_updated(version: str, calls: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(SOURCE, "top/Cargo.lock", f'name = "libc"\nversion = "{version}"')
+    provide(SITE, KNOWN)
+    assert Path("cargo-calls").read_text().split() == calls
 
 
 def test_an_unusable_home_is_explained() -> None:
