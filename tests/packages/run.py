@@ -166,6 +166,13 @@ class Arm(PackageTests, unittest.TestCase):
     rust, debian, npm = "aarch64", "arm64", "arm64"
 
 
+class PythonExtensions(unittest.TestCase):
+    def test_extensions_work_without_rust(self) -> None:
+        """This test needs the network, for the Python packages and componentize-py."""
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        run("sh", HERE / "extensions.sh", PACKAGES, folder)
+
+
 class Checksums(unittest.TestCase):
     def test_checksums(self):
         run("env", f"--chdir={PACKAGES}", "sha256sum", "--check", "--strict", "SHA256SUMS")

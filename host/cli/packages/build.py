@@ -1,6 +1,7 @@
 """Writes the packages of a release into target/packages: archives, wheels, npm packages, Debian packages, images.
 
     python3 host/cli/packages/build.py [x86_64 | aarch64]...
+    python3 host/cli/packages/build.py extensions      # only the wheel with Python extensions
 
 All packages of a processor have the same two programs. They are linked statically, so they run on every
 Linux distribution. The same programs give the same packages, byte for byte: owners, times and the order
@@ -23,6 +24,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+import extensions
 from notices import notices
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -76,12 +78,15 @@ class Folder:
     owner: int = 0
 
 
-def compile_programs(processor):
-    """Compiles the programs for a processor. Zig links them, because it has the C library of every target."""
+def install_tools() -> None:
     if not (TOOLS / "bin/cargo-zigbuild").exists():
         subprocess.run([sys.executable, "-m", "venv", TOOLS], check=True)
         packages = ["--requirement", HERE / "requirements.txt"]
         subprocess.run([TOOLS / "bin/pip", "install", "--quiet", *packages], check=True)
+
+
+def compile_programs(processor):
+    """Compiles the programs for a processor. Zig links them, because it has the C library of every target."""
     subprocess.run(["rustup", "target", "add", processor.target], check=True)
     registry = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo")) / "registry/src"
     environment = os.environ | {
@@ -178,6 +183,20 @@ def wheel(processor, programs):
         File(f"{name}.dist-info/WHEEL", ("\n".join(about) + "\n").encode()),
         *licences(f"{name}.dist-info/licenses/"),
     ]
+    write_wheel(name, tags, files)
+
+
+def compile_extensions() -> list[File]:
+    """The files of the wheel with Python extensions for WASI, which is the same for all processors."""
+    subprocess.run(["rustup", "target", "add", "wasm32-wasip2"], check=True)
+    [zig] = TOOLS.glob("lib/*/site-packages/ziglang")
+    os.environ["PATH"] += f":{zig}"
+    files = extensions.files(VERSION, extensions.pinned(), ROOT / "target/languages")
+    return [File(path, content) for path, content in files.items()]
+
+
+def write_wheel(name: str, tags: list[str], files: list[File]) -> None:
+    """Adds the list of files, and writes the wheel."""
     record = f"{name}.dist-info/RECORD"
     lines = [
         f"{file.path},sha256={urlsafe_b64encode(hashlib.sha256(file.content).digest()).decode().rstrip('=')},{len(file.content)}\n"
@@ -340,23 +359,27 @@ def write(name, content):
 
 
 def main(names):
-    unknown = set(names) - {processor.rust for processor in PROCESSORS}
+    unknown = set(names) - {processor.rust for processor in PROCESSORS} - {"extensions"}
     if unknown:
-        sys.exit(f"unknown processor {', '.join(sorted(unknown))}: use x86_64 or aarch64")
+        sys.exit(f"unknown processor {', '.join(sorted(unknown))}: use x86_64, aarch64 or extensions")
     chosen = [processor for processor in PROCESSORS if not names or processor.rust in names]
+    install_tools()
     compiled = {processor: compile_programs(processor) for processor in chosen}
+    libraries = compile_extensions()
     DIST.mkdir(parents=True, exist_ok=True)
-    for old in DIST.iterdir():
-        old.unlink()
-    shared = completions(ROOT / "target/release/manes")
-    for processor, programs in compiled.items():
-        archive(processor, programs, shared)
-        wheel(processor, programs)
-        npm(processor, programs)
-        debian(processor, programs, shared)
-        image(processor, programs)
-    npm_launcher()
-    packages = sorted(DIST.iterdir())
+    if compiled:
+        for old in DIST.iterdir():
+            old.unlink()
+        shared = completions(ROOT / "target/release/manes")
+        for processor, programs in compiled.items():
+            archive(processor, programs, shared)
+            wheel(processor, programs)
+            npm(processor, programs)
+            debian(processor, programs, shared)
+            image(processor, programs)
+        npm_launcher()
+    write_wheel(extensions.wheel_name(VERSION), ["any"], libraries)
+    packages = sorted(set(DIST.iterdir()) - {DIST / "SHA256SUMS"})
     sums = [f"{hashlib.sha256(package.read_bytes()).hexdigest()}  {package.name}\n" for package in packages]
     write("SHA256SUMS", "".join(sums).encode())
 
