@@ -30,7 +30,15 @@ export interface Options {
 export function send<Answer = any>(format: Format, body: Body, options?: Options): Answer;
 
 /** Starts `send`. Other calls and timers run until the promise has the answer. */
-export function sendAsync<Answer = any>(format: Format, body: Body, options?: Options): Promise<Answer>;
+export function sendAsync<Answer = any>(
+  format: Format,
+  body: Body,
+  options?: Options,
+): Promise<Answer>;
 
 /** Yields the events of the answer while they arrive. Leaving the loop early cancels the request. */
-export function stream<Event = any>(format: Format, body: Body, options?: Options): Generator<Event, void>;
+export function stream<Event = any>(
+  format: Format,
+  body: Body,
+  options?: Options,
+): Generator<Event, void>;

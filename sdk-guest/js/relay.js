@@ -12,7 +12,8 @@ import { resultOf } from './started.js';
 export const send = (...given) => JSON.parse(call(host.finish, start(false, ...given)));
 
 /** @param {Given} given */
-export const sendAsync = async (...given) => JSON.parse(await resultOf(start(false, ...given), host.finish));
+export const sendAsync = async (...given) =>
+  JSON.parse(await resultOf(start(false, ...given), host.finish));
 
 /** @param {Given} given */
 export function* stream(...given) {
@@ -31,7 +32,8 @@ function start(isStreamed, format, body, { betas = [] } = {}) {
   if (typeof body !== 'object' || !body || Array.isArray(body)) {
     throw new TypeError(`the body must be an object, not ${brief(body)}`);
   }
-  if (body.stream && !isStreamed) throw new TypeError('for a streamed answer, call `stream` of manes/relay');
+  if (body.stream && !isStreamed)
+    throw new TypeError('for a streamed answer, call `stream` of manes/relay');
   const model = body.model ?? 'default';
   const text = JSON.stringify({ ...body, model, stream: isStreamed || undefined });
   return host.start({ model, format, betas: betas.join(','), body: text });

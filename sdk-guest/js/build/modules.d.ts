@@ -18,9 +18,20 @@ declare module 'esbuild' {
     namespace?: string;
   }
   export interface PluginBuild {
-    onResolve(filter: Filter, call: (wanted: { path: string; kind: string; resolveDir: string; pluginData: unknown }) => unknown): void;
+    onResolve(
+      filter: Filter,
+      call: (wanted: {
+        path: string;
+        kind: string;
+        resolveDir: string;
+        pluginData: unknown;
+      }) => unknown,
+    ): void;
     onLoad(filter: Filter, call: (wanted: { path: string }) => unknown): void;
-    resolve(path: string, options: object): Promise<{ path: string; namespace: string; errors: unknown[] }>;
+    resolve(
+      path: string,
+      options: object,
+    ): Promise<{ path: string; namespace: string; errors: unknown[] }>;
   }
   export interface Plugin {
     name: string;
@@ -42,12 +53,18 @@ declare module '@openai/agents' {
 
 declare module '@langchain/core/tools' {
   export type DynamicStructuredTool = object;
-  export function tool(call: (given: object) => Promise<string>, options: object): DynamicStructuredTool;
+  export function tool(
+    call: (given: object) => Promise<string>,
+    options: object,
+  ): DynamicStructuredTool;
 }
 
 declare module '@langchain/langgraph' {
   export class MemorySaver {
-    storage: Record<string, Record<string, Record<string, [Uint8Array, Uint8Array, string | undefined]>>>;
+    storage: Record<
+      string,
+      Record<string, Record<string, [Uint8Array, Uint8Array, string | undefined]>>
+    >;
     writes: Record<string, Record<string, unknown[]>>;
     getTuple(config: object): Promise<unknown>;
     list(config: object, options?: object): AsyncGenerator<unknown>;

@@ -22,7 +22,9 @@ const tools = openToolchain(resolve(toolchain));
 try {
   const main = realpathSync(source);
   const { libraries, ...own } = await bundleOwnCode(tools, main, name);
-  const files = libraries.some(({ path }) => /^node:fs\b/.test(path)) ? dataFiles('.', own.sources) : {};
+  const files = libraries.some(({ path }) => /^node:fs\b/.test(path))
+    ? dataFiles('.', own.sources)
+    : {};
   for (const file of Object.keys(files)) console.log(`including ${file}`);
   const text = JSON.stringify({ source: relative('', main), name, ...own, files });
   if (Buffer.byteLength(text) > PROGRAM_MIB_MAX * 2 ** 20) {
@@ -34,7 +36,10 @@ try {
   await buildComponent(tools, libraries, folder, out);
   writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
 } catch (/** @type {any} */ error) {
-  const messages = error.errors ? await tools.esbuild.formatMessages(error.errors, { kind: 'error' }) : [error.message];
+  const errors = error.errors?.map((/** @type {object} */ found) => ({ ...found, pluginName: '' }));
+  const messages = errors
+    ? await tools.esbuild.formatMessages(errors, { kind: 'error' })
+    : [error.message];
   console.error(messages.join('').trim());
   process.exitCode = 1;
 }

@@ -6,7 +6,9 @@ export function replaceGateway(openai) {
   /** @param {string} name */
   function languageModel(name) {
     if (openai) return openai.chat(name);
-    throw new Error(`the model "${name}" needs a provider to reach the host; run: npm install @ai-sdk/openai`);
+    throw new Error(
+      `the model "${name}" needs a provider to reach the host; run: npm install @ai-sdk/openai`,
+    );
   }
   Object.assign(globalThis, { AI_SDK_DEFAULT_PROVIDER: { ...openai, languageModel } });
 }

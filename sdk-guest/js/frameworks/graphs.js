@@ -15,7 +15,9 @@ function people() {
 /** @type {(group: string, question: unknown) => unknown} */
 function ask(group, question) {
   try {
-    return /** @type {{ answer: unknown }} */ (call(group, { question: question ?? null, answer: true }).data).answer;
+    return /** @type {{ answer: unknown }} */ (
+      call(group, { question: question ?? null, answer: true }).data
+    ).answer;
   } catch (error) {
     if (error instanceof CallError && error.code === 'denied') return false;
     throw error;
@@ -34,7 +36,8 @@ export function adaptGraphs({ prototype }, Command, MemorySaver) {
   /** @type {(graph: any, group: string, input: unknown, options: any) => AsyncGenerator<unknown>} */
   async function* answering(graph, group, input, options) {
     const modes = [options.streamMode ?? graph.streamMode].flat();
-    const namesMode = Array.isArray(options.streamMode) || (options.encoding && !('version' in options));
+    const namesMode =
+      Array.isArray(options.streamMode) || (options.encoding && !('version' in options));
     const streamMode = [...new Set([...modes, 'updates'])];
     /** @type {Map<string, unknown>} */
     const questions = new Map();
@@ -47,9 +50,15 @@ export function adaptGraphs({ prototype }, Command, MemorySaver) {
       else yield options.subgraphs ? [chunk[0], payload] : payload;
     }
     if (questions.size === 0) return;
-    const resume = Object.fromEntries([...questions].map(([id, question]) => [id, ask(group, question)]));
+    const resume = Object.fromEntries(
+      [...questions].map(([id, question]) => [id, ask(group, question)]),
+    );
     const { checkpoint_id: _, ...configurable } = options.configurable ?? {};
-    yield* answering(graph, group, new Command({ resume }), { ...options, configurable, runId: undefined });
+    yield* answering(graph, group, new Command({ resume }), {
+      ...options,
+      configurable,
+      runId: undefined,
+    });
   }
 
   /** @type {(this: any, input: unknown, options: any) => AsyncGenerator<unknown>} */

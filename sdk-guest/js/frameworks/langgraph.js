@@ -4,4 +4,6 @@ import { toolsForModels } from './tools.js';
 export { ThreadSaver } from './saver.js';
 
 export const hostTools = () =>
-  toolsForModels().map(({ execute, parameters, ...rest }) => tool(execute, { ...rest, schema: parameters }));
+  toolsForModels().map(({ execute, parameters, ...rest }) =>
+    tool(execute, { ...rest, schema: parameters }),
+  );

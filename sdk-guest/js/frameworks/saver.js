@@ -103,11 +103,20 @@ export class ThreadSaver extends MemorySaver {
       // A delta channel is rebuilt from the steps since its last snapshot.
       /** @type {Record<string, [updates: number, steps: number]>} */
       const counters = JSON.parse(asText(checkpoints[id][1])).counters_since_delta_snapshot ?? {};
-      for (let open = Object.keys(counters); checkpoints[id]; ) {
+      for (let open = Object.keys(counters); checkpoints[id];) {
         const [checkpoint, metadata, parent] = checkpoints[id].map(asText);
         const writes = Object.entries(this.writes[JSON.stringify([thread, namespace, id])] ?? {});
-        yield { namespace, id, checkpoint, metadata, parent, writes: writes.map(([key, write]) => [key, write.map(asText)]) };
-        open = open.filter((channel) => JSON.parse(checkpoint).channel_values[channel] === undefined);
+        yield {
+          namespace,
+          id,
+          checkpoint,
+          metadata,
+          parent,
+          writes: writes.map(([key, write]) => [key, write.map(asText)]),
+        };
+        open = open.filter(
+          (channel) => JSON.parse(checkpoint).channel_values[channel] === undefined,
+        );
         if (open.length === 0) break;
         id = parent;
       }

@@ -34,12 +34,14 @@ export function store(prefix, value) {
   const before = seen.get(prefix) ?? look(prefix);
   const text = JSON.stringify(value) ?? '';
   const parts = [];
-  for (let start = 0; start < text.length; start += PART) parts.push(text.slice(start, start + PART));
+  for (let start = 0; start < text.length; start += PART)
+    parts.push(text.slice(start, start + PART));
   for (let index = 0; index < Math.max(parts.length, before.parts.length); index += 1) {
     // The version of the first entry guards all of them, so that two attempts never mix their parts.
     const expected = index === 0 ? before.version : undefined;
     if (index >= parts.length) remove(keyOf(prefix, index), expected);
-    else if (expected !== undefined || parts[index] !== before.parts[index]) put(keyOf(prefix, index), parts[index], expected);
+    else if (expected !== undefined || parts[index] !== before.parts[index])
+      put(keyOf(prefix, index), parts[index], expected);
   }
   seen.set(prefix, { parts });
 }
@@ -47,5 +49,7 @@ export function store(prefix, value) {
 /** @param {string} prefix Returns it after a check. */
 export function checkedPrefix(prefix) {
   if (typeof prefix === 'string' && prefix.endsWith('/')) return prefix;
-  throw new TypeError(`the prefix must end with a slash, as in 'thread/chat/', but it is ${JSON.stringify(prefix)}`);
+  throw new TypeError(
+    `the prefix must end with a slash, as in 'thread/chat/', but it is ${JSON.stringify(prefix)}`,
+  );
 }

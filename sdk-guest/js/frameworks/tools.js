@@ -12,7 +12,8 @@ export function toolsForModels() {
   return available().map((tool) => {
     const safe = tool.name.replace(/[^\w-]/g, '_').slice(0, NAME_MAX);
     let name = safe;
-    for (let count = 2; taken.has(name); count += 1) name = `${safe.slice(0, NAME_MAX - `_${count}`.length)}_${count}`;
+    for (let count = 2; taken.has(name); count += 1)
+      name = `${safe.slice(0, NAME_MAX - `_${count}`.length)}_${count}`;
     taken.add(name);
     return {
       name,

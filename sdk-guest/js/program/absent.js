@@ -11,7 +11,9 @@ export function completed(name, own, functions) {
   const exports = own.default ?? (typeof own === 'function' ? own : { ...own });
   for (const key of functions) {
     exports[key] ??= function absent() {
-      throw Object.assign(new Error(`the sandbox does not have ${key} of node:${name}`), { code: 'ENOSYS' });
+      throw Object.assign(new Error(`the sandbox does not have ${key} of node:${name}`), {
+        code: 'ENOSYS',
+      });
     };
   }
   return exports;

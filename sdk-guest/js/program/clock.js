@@ -34,7 +34,8 @@ export function now() {
 
 export const Date = new Proxy(EngineDate, {
   apply: () => new EngineDate(now()).toString(),
-  construct: (type, given, target) => Reflect.construct(type, given.length > 0 ? given : [now()], target),
+  construct: (type, given, target) =>
+    Reflect.construct(type, given.length > 0 ? given : [now()], target),
   get: (type, key) => (key === 'now' ? now : Reflect.get(type, key)),
 });
 

@@ -30,6 +30,22 @@ async function fromAsync(items, change = (item) => item) {
   return array;
 }
 
+// The engine would ignore a time zone, and so tell the wrong time.
+for (const name of /** @type {const} */ ([
+  'toLocaleString',
+  'toLocaleDateString',
+  'toLocaleTimeString',
+])) {
+  const format = Date.prototype[name];
+  /** @type {(this: Date, locale: unknown, options?: { timeZone?: string }) => string} */
+  const inUtc = function (_locale, { timeZone = 'UTC' } = {}) {
+    if (timeZone !== 'UTC')
+      throw new RangeError(`the sandbox has no time zone ${timeZone}; use UTC`);
+    return format.call(this);
+  };
+  install(Date.prototype, { [name]: inUtc });
+}
+
 install(Array, { fromAsync });
 install(Date.prototype, { constructor: Date });
 install(Math, { random });

@@ -19,7 +19,8 @@ const variables = {
 };
 
 /** A library may read these in the build: they are for debugging, or the host decides in their place. */
-const WITHOUT_EFFECT = /^(NODE_|DOTENV_|DEBUG$|(OPENAI|ANTHROPIC)_BASE_URL$|OPENAI_AGENTS_DISABLE_TRACING$)/;
+const WITHOUT_EFFECT =
+  /^(NODE_|DOTENV_|DEBUG$|(OPENAI|ANTHROPIC)_BASE_URL$|OPENAI_AGENTS_DISABLE_TRACING$)/;
 
 let isRead = false;
 
@@ -27,7 +28,8 @@ let isRead = false;
 function current(name) {
   if (isBuilding()) {
     if (name === undefined) noteUse('the environment');
-    else if (typeof name === 'string' && !WITHOUT_EFFECT.test(name)) noteUse(`the variable ${name}`);
+    else if (typeof name === 'string' && !WITHOUT_EFFECT.test(name))
+      noteUse(`the variable ${name}`);
   } else if (!isRead) {
     isRead = true;
     Object.assign(variables, Object.fromEntries(getEnvironment()));

@@ -9,7 +9,11 @@ const USER_CODE = '<input>';
 
 /** @type {(error: Error, sites: NodeJS.CallSite[]) => string} */
 export function prepareStackTrace(error, sites) {
-  const frames = sites.flatMap((site) => {
+  // Unlike Node, the engine also lists the constructors of the exception's classes.
+  const own = sites.findIndex((site) => site.getFunctionName() === error.constructor?.name);
+  // Only the event loop comes after the user's last frame.
+  const end = sites.findLastIndex((site) => site.getFileName() === USER_CODE) + 1 || undefined;
+  const frames = sites.slice(own + 1, end).flatMap((site) => {
     const place = site.getFileName() === USER_CODE ? placeAt(site.getLineNumber() ?? 0) : undefined;
     const name = site.getFunctionName();
     return place || name ? `    at ${name || '<anonymous>'} (${place ?? 'library'})` : [];
@@ -48,5 +52,7 @@ function causes(error) {
 function outageOf(error) {
   if (error instanceof CallError) return error.code === 'unavailable' ? error : undefined;
   const text = String(error.message);
-  return outages.find(({ message }) => text.includes(message) || text.includes(JSON.stringify(message)));
+  return outages.find(
+    ({ message }) => text.includes(message) || text.includes(JSON.stringify(message)),
+  );
 }

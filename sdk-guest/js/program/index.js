@@ -65,7 +65,7 @@ function handle(libraries, event) {
  * @param {Event} event
  */
 async function start(libraries, event) {
-  const data = dataOf(event, undefined);
+  const data = inputOf(event);
   if (isScript()) {
     stdin.data = typeof data === 'string' ? data : event.data;
     process.argv = ['node', `${ROOT}/${program.source}`, Buffer.from(stdin.data).toString()];
@@ -77,7 +77,18 @@ async function start(libraries, event) {
   // `frameworks/graphs.js` adds this method. An agent of LangChain wraps its graph.
   const graph = entry?.handleManesEvent ? entry : entry?.graph;
   if (graph?.handleManesEvent) return graph.handleManesEvent(entry, data, event.thread ?? event.id);
-  throw new Reject(`${program.name} in ${program.source} is neither a function nor a compiled graph`);
+  throw new Reject(
+    `${program.name} in ${program.source} is neither a function nor a compiled graph`,
+  );
+}
+
+/** @param {Event} event The command line also calls plain text JSON. */
+function inputOf(event) {
+  try {
+    return dataOf(event, undefined);
+  } catch {
+    return event.data;
+  }
 }
 
 /**
@@ -104,8 +115,9 @@ function run(started) {
   } catch (error) {
     if (!exited) throw error;
   }
-  if (exited?.code) throw new Reject(`${program.source} ended with the exit code ${exited.code}; its output is in the log`);
-  return exited?.output;
+  if (!exited?.code) return exited?.output;
+  const reason = exited.output && `: ${exited.output}`;
+  throw new Reject(`${program.source} ended with the exit code ${exited.code}${reason}`);
 }
 
 /** As in Node, a rejection without a handler is an uncaught exception. */

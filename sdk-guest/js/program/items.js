@@ -13,7 +13,8 @@ const unread = [];
 export function rememberAnswer(text, isStreamed) {
   if (!isStreamed) return void unread.push(text);
   for (const line of text.split('\n')) {
-    if (line.startsWith('data:') && line.includes('"response.output_item.done"')) unread.push(line.slice(5));
+    if (line.startsWith('data:') && line.includes('"response.output_item.done"'))
+      unread.push(line.slice(5));
   }
 }
 
@@ -33,5 +34,8 @@ export function withoutReferences(json, text) {
     const { item, output } = JSON.parse(answer);
     for (const found of item ? [item] : (output ?? [])) items.set(found.id, found);
   }
-  return JSON.stringify({ ...json, input: input.map((item) => (isReference(item) && items.get(item.id)) || item) });
+  return JSON.stringify({
+    ...json,
+    input: input.map((item) => (isReference(item) && items.get(item.id)) || item),
+  });
 }

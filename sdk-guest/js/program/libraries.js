@@ -32,7 +32,8 @@ export function loadEarly(libraries) {
     runJobs();
     const uses = takeUse() ?? (error || loaded.has(key) ? undefined : 'a timer');
     // A library that misses a variable now may have it in an activation.
-    if (error && (!uses || error.code === 'MODULE_NOT_FOUND')) problems.push({ key, error: error.message ?? error });
+    if (error && (!uses || error.code === 'MODULE_NOT_FOUND'))
+      problems.push({ key, error: error.message ?? error });
     else if (uses) problems.push({ key, uses });
     if (error) break;
   }

@@ -44,7 +44,8 @@ export const whenEnded = (id) =>
   });
 
 /** Returns whether Node would keep the process alive. */
-export const hasWork = () => watched.size > 0 || [...timers.values()].some((timer) => timer.hasRef());
+export const hasWork = () =>
+  watched.size > 0 || [...timers.values()].some((timer) => timer.hasRef());
 
 /** Waits for a timer or a call, and handles it. Returns false if there is neither. */
 export function step() {

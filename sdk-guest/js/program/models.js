@@ -10,7 +10,11 @@ import { Response } from './web/messages.js';
 /** @typedef {import('./web/messages.js').Request} Request */
 /** @typedef {{ model: string, format: string, betas: string, body: string, isStreamed: boolean }} ModelRequest */
 
-const FORMATS = Object.entries({ chat: '/chat/completions', responses: '/responses', messages: '/v1/messages' });
+const FORMATS = Object.entries({
+  chat: '/chat/completions',
+  responses: '/responses',
+  messages: '/v1/messages',
+});
 
 /** @type {Record<string, number>} */
 const STATUS = { invalid: 400, budget: 402, denied: 403, malformed: 502, unavailable: 503 };
@@ -80,7 +84,10 @@ export const askModel = ({ isStreamed, ...request }, signal) =>
       if (request.format === 'responses') rememberAnswer(text, isStreamed);
       if (!isStreamed) return resolve(answer(text, 'application/json'));
       if (!stream) {
-        const body = new ReadableStream({ start: (controller) => void (stream = controller), cancel: release });
+        const body = new ReadableStream({
+          start: (controller) => void (stream = controller),
+          cancel: release,
+        });
         resolve(answer(body, 'text/event-stream'));
       }
       if (text) stream?.enqueue(new TextEncoder().encode(text));
@@ -107,7 +114,8 @@ export const askModel = ({ isStreamed, ...request }, signal) =>
   });
 
 /** @type {(body: string | ReadableStream, type: string) => Response} */
-const answer = (body, type) => new Response(body, { statusText: 'OK', headers: { 'content-type': type } });
+const answer = (body, type) =>
+  new Response(body, { statusText: 'OK', headers: { 'content-type': type } });
 
 /** @type {(error: CallError) => Response} */
 const refusal = ({ code, message }) =>

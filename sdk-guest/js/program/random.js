@@ -24,7 +24,8 @@ export function getRandomValues(view) {
     return view;
   }
   while (rest.length > 0) {
-    if (pool.length === 0) pool = getRandomBytes(Math.min(Math.max(rest.length, PORTION), PORTION_MAX));
+    if (pool.length === 0)
+      pool = getRandomBytes(Math.min(Math.max(rest.length, PORTION), PORTION_MAX));
     const part = pool.subarray(0, rest.length);
     rest.set(part);
     rest = rest.subarray(part.length);

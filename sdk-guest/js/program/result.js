@@ -3,7 +3,8 @@
 import { emit } from '../index.js';
 
 /** @type {(value: any) => boolean} */
-const isMessage = (value) => Array.isArray(value?.lc_namespace) && typeof value.toDict === 'function';
+const isMessage = (value) =>
+  Array.isArray(value?.lc_namespace) && typeof value.toDict === 'function';
 
 /**
  * Returns the joined text of a generator or a stream, and any other value as it is.
@@ -16,7 +17,9 @@ export async function collected(value) {
   let text = '';
   for await (const piece of value) {
     if (typeof piece !== 'string' && !isMessage(piece)) {
-      throw new TypeError(`the function yielded a value of the type ${typeof piece}; yield only texts`);
+      throw new TypeError(
+        `the function yielded a value of the type ${typeof piece}; yield only texts`,
+      );
     }
     text += piece.text ?? piece;
   }
@@ -31,7 +34,8 @@ export function draftOf(topic, value) {
   if (typeof value === 'string') return emit(topic, value, { contentType: 'text/plain' });
   if (value instanceof Uint8Array) return emit(topic, new Uint8Array(value));
   const data = JSON.stringify(value ?? null, plain);
-  if (data === undefined) throw new TypeError(`the function returned a ${typeof value}, which has no JSON form`);
+  if (data === undefined)
+    throw new TypeError(`the function returned a ${typeof value}, which has no JSON form`);
   return { ...emit(topic, null), data };
 }
 

@@ -37,7 +37,8 @@ const awaited = new Proxy(
     set(_, line, value) {
       if (!(value instanceof Promise)) return true;
       value.then(undefined, (error) => {
-        if (error instanceof Error && !arrivals.has(error)) arrivals.set(error, placeAt(Number(line)));
+        if (error instanceof Error && !arrivals.has(error))
+          arrivals.set(error, placeAt(Number(line)));
       });
       return true;
     },
@@ -48,7 +49,12 @@ const awaited = new Proxy(
 function meta(path) {
   const filename = `${ROOT}/${path}`;
   const main = isScript() && path === program.source;
-  return { filename, dirname: filename.replace(/\/[^/]*$/, ''), url: `file://${encodeURI(filename)}`, main };
+  return {
+    filename,
+    dirname: filename.replace(/\/[^/]*$/, ''),
+    url: `file://${encodeURI(filename)}`,
+    main,
+  };
 }
 
 /** Runs the top level of the user's modules. `entry` of the result is what the manifest names. */

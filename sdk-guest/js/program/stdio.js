@@ -9,6 +9,8 @@ import { isScript } from './source.js';
 class Output extends EventEmitter {
   /** The text that has not gone to the log. */
   text = '';
+  /** The last text that has gone to the log. */
+  logged = '';
   isTTY = false;
   writable = true;
   #decoder = new TextDecoder();
@@ -41,7 +43,9 @@ class Output extends EventEmitter {
 
   flush() {
     const text = this.take();
-    if (text) log[this.fd === 1 ? 'info' : 'warn'](text);
+    if (!text) return;
+    this.logged = text;
+    log[this.fd === 1 ? 'info' : 'warn'](text);
   }
 }
 

@@ -15,14 +15,22 @@ const thread = { configurable: { thread_id: '1' } };
 
 const tools = {
   async langgraph() {
-    const { messages } = await createReactAgent({ llm, tools: graphTools() }).invoke({ messages: [QUESTION] });
+    const { messages } = await createReactAgent({ llm, tools: graphTools() }).invoke({
+      messages: [QUESTION],
+    });
     return messages.at(-1)?.text;
   },
   async agents() {
-    return (await run(new Agent({ name: 'forecaster', model, tools: agentTools() }), QUESTION)).finalOutput;
+    return (await run(new Agent({ name: 'forecaster', model, tools: agentTools() }), QUESTION))
+      .finalOutput;
   },
   async ai() {
-    const request = { model: openai(model), prompt: QUESTION, tools: aiTools(), stopWhen: stepCountIs(5) };
+    const request = {
+      model: openai(model),
+      prompt: QUESTION,
+      tools: aiTools(),
+      stopWhen: stepCountIs(5),
+    };
     return (await generateText(request)).text;
   },
 };
@@ -33,12 +41,16 @@ const remember = {
     return (await graph.invoke({ messages: [text] }, thread)).messages.at(-1)?.text;
   },
   async agents(text: string) {
-    return (await run(new Agent({ name: 'assistant', model }), text, { session: new ThreadSession() })).finalOutput;
+    return (
+      await run(new Agent({ name: 'assistant', model }), text, { session: new ThreadSession() })
+    ).finalOutput;
   },
 };
 
 async function askPerson() {
-  const graph = new StateGraph(Annotation.Root({ advice: Annotation<string>, colour: Annotation<unknown> }))
+  const graph = new StateGraph(
+    Annotation.Root({ advice: Annotation<string>, colour: Annotation<unknown> }),
+  )
     .addNode('model', async () => ({ advice: (await llm.invoke('Suggest a colour.')).text }))
     .addNode('person', () => ({ colour: interrupt('Which colour?') }))
     .addEdge(START, 'model')

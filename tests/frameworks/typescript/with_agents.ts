@@ -14,7 +14,12 @@ const weather = tool({
   parameters: Place,
   execute: ({ city }) => `sunny in ${city}`,
 });
-const forecaster = new Agent({ name: 'forecaster', instructions: 'Answer briefly.', model, tools: [weather] });
+const forecaster = new Agent({
+  name: 'forecaster',
+  instructions: 'Answer briefly.',
+  model,
+  tools: [weather],
+});
 
 async function ask(prompt: string) {
   return (await run(new Agent({ name: 'assistant', model }), prompt)).finalOutput;
@@ -34,10 +39,12 @@ const cases = {
   },
 
   async structured() {
-    return (await run(new Agent({ name: 'reporter', model, outputType: Report }), QUESTION)).finalOutput;
+    return (await run(new Agent({ name: 'reporter', model, outputType: Report }), QUESTION))
+      .finalOutput;
   },
 
-  concurrent: (count: number) => Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
+  concurrent: (count: number) =>
+    Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
 
   async fresh() {
     const session = await new MemorySession().getSessionId();

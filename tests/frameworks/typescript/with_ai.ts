@@ -31,10 +31,13 @@ const cases = {
   },
 
   async structured() {
-    return (await generateText({ model, prompt: QUESTION, output: Output.object({ schema: Report }) })).output;
+    return (
+      await generateText({ model, prompt: QUESTION, output: Output.object({ schema: Report }) })
+    ).output;
   },
 
-  concurrent: (count: number) => Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
+  concurrent: (count: number) =>
+    Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
 
   async fresh() {
     return { ...atStart, id: generateId() };

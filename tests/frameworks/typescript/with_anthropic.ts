@@ -31,12 +31,20 @@ async function ask(prompt: string) {
 
 const cases = {
   async tools() {
-    return textOf(await client.beta.messages.toolRunner({ ...request(QUESTION), tools: [weather] }).runUntilDone());
+    return textOf(
+      await client.beta.messages
+        .toolRunner({ ...request(QUESTION), tools: [weather] })
+        .runUntilDone(),
+    );
   },
 
   async stream() {
     const pieces: string[] = [];
-    for await (const turn of client.beta.messages.toolRunner({ ...request(QUESTION), tools: [weather], stream: true })) {
+    for await (const turn of client.beta.messages.toolRunner({
+      ...request(QUESTION),
+      tools: [weather],
+      stream: true,
+    })) {
       await turn.on('text', (text) => pieces.push(text)).done();
     }
     return { text: pieces.join(''), pieces: pieces.filter(Boolean).length };
@@ -44,10 +52,12 @@ const cases = {
 
   async structured() {
     const format = zodOutputFormat(Report);
-    return (await client.messages.parse({ ...request(QUESTION), output_config: { format } })).parsed_output;
+    return (await client.messages.parse({ ...request(QUESTION), output_config: { format } }))
+      .parsed_output;
   },
 
-  concurrent: (count: number) => Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
+  concurrent: (count: number) =>
+    Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
 
   async fresh() {
     const file = await toFile(Buffer.from('text'), 'note.txt');

@@ -47,7 +47,8 @@ const cases = {
     return await model.withStructuredOutput(Report).invoke(QUESTION);
   },
 
-  concurrent: (count: number) => Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
+  concurrent: (count: number) =>
+    Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
 
   async fresh() {
     const idle = new StateGraph(MessagesAnnotation)
@@ -57,7 +58,12 @@ const cases = {
     const thread = { configurable: { thread_id: '1' } };
     const { messages } = await idle.invoke(input, thread);
     const { config, createdAt } = await idle.getState(thread);
-    return { ...atStart, message: messages[0].id, checkpoint: config.configurable?.checkpoint_id, createdAt };
+    return {
+      ...atStart,
+      message: messages[0].id,
+      checkpoint: config.configurable?.checkpoint_id,
+      createdAt,
+    };
   },
 
   async refused() {

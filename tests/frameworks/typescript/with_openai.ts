@@ -15,10 +15,17 @@ const weather = zodFunction({
   parameters: Place,
   function: ({ city }) => `sunny in ${city}`,
 });
-const request = { model, tools: [weather], messages: [{ role: 'user' as const, content: QUESTION }] };
+const request = {
+  model,
+  tools: [weather],
+  messages: [{ role: 'user' as const, content: QUESTION }],
+};
 
 async function ask(prompt: string) {
-  const { choices } = await client.chat.completions.create({ model, messages: [{ role: 'user', content: prompt }] });
+  const { choices } = await client.chat.completions.create({
+    model,
+    messages: [{ role: 'user', content: prompt }],
+  });
   return choices[0].message.content;
 }
 
@@ -40,7 +47,8 @@ const cases = {
     return (await client.responses.parse({ model, input: QUESTION, text })).output_parsed;
   },
 
-  concurrent: (count: number) => Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
+  concurrent: (count: number) =>
+    Promise.all(Array.from({ length: count }, (_, index) => ask(`Question ${index}`))),
 
   async fresh() {
     const file = await toFile(Buffer.from('text'), 'note.txt');

@@ -1,37 +1,94 @@
-// Connects frameworks with the host, by adding a few lines to the end of one of their modules.
+// Connects frameworks with the host where they have no setting for it, by changing a few lines of their
+// modules in the bundle. The installed files stay as they are.
 
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { folderOf } from './packages.js';
 import { SDK } from './toolchain.js';
 
+/** @typedef {(code: string, path: string) => string} Adapter */
+
 /** @type {(name: string) => string} */
-const adapter = (name) => JSON.stringify(join(SDK, 'frameworks', name));
+const ours = (name) => `require(${JSON.stringify(join(SDK, 'frameworks', name))})`;
 
-/** @type {(path: string, lines: string) => { contents: string }} */
-const extended = (path, lines) => ({ contents: `${readFileSync(path, 'utf8')}\n${lines}` });
-
-/** @type {(path: string, name: string, from: string) => string} Imports `name` as `manesNAME`, as the file would. */
+/** @type {(path: string, name: string, from: string) => string} Imports a module as the file would. */
 const importing = (path, name, from) =>
   path.endsWith('.cjs')
-    ? `const manes${name} = require('${from.replace(/\.js$/, '.cjs')}').${name};`
-    : `import { ${name} as manes${name} } from '${from}';`;
+    ? `const ${name} = require('${from.replace(/\.js$/, '.cjs')}');`
+    : `import * as ${name} from '${from}';`;
+
+/** @type {Adapter} */
+const graphs = (code, path) => `${code}
+  ${importing(path, 'manesConstants', '../constants.js')}
+  ${importing(path, 'manesSavers', '@langchain/langgraph-checkpoint')}
+  ${ours('graphs.js')}.adaptGraphs(Pregel, manesConstants.Command, manesSavers.MemorySaver);`;
+
+/**
+ * For a model such as "openai:gpt-5", LangChain imports a package by a name that the bundler cannot see. The
+ * two usual packages are in the snapshot, and the others are loaded when they are needed.
+ *
+ * @type {Adapter}
+ */
+function modelPackages(code, path) {
+  const names = [...new Set(code.match(/(?<=package: ")[^"]+/g))];
+  const usual = names.filter(
+    (name) => /\/(openai|anthropic)$/.test(name) && folderOf(name, dirname(path)),
+  );
+  const load = path.endsWith('.cjs') ? 'require' : 'import';
+  const table = `({ ${names.map((name) => `'${name}': () => ${load}('${name}')`).join(', ')} })`;
+  return `${code.replace('import(config.package)', `${table}[config.package]()`)}
+    ${usual.map((name, index) => importing(path, `manesModels${index}`, name)).join('\n')}`;
+}
+
+/** @type {Adapter} LangChain would repeat for over a minute what the host has denied or has given up on. */
+const retries = (code) =>
+  code.replace(
+    /const defaultFailedAttemptHandler = \(error\) => \{/,
+    `$& if (${ours('retries.js')}.isFinal(error)) throw error;`,
+  );
+
+/** @type {Adapter} LangChain would download megabytes to count tokens. Without them, it estimates. */
+const tokenTables = (code) =>
+  code.replace(
+    /\w+\s*\.fetch\(`https:\/\/tiktoken\.pages\.dev[^`]*`\)/,
+    "Promise.reject(new Error('the sandbox has no tables of tiktoken'))",
+  );
+
+/** @type {Adapter} */
+function gateway(code, path) {
+  const provider = folderOf('@ai-sdk/openai', dirname(path))
+    ? "require('@ai-sdk/openai').openai"
+    : '';
+  return `${code}\n${ours('gateway.js')}.replaceGateway(${provider});`;
+}
+
+/**
+ * The tool runner would keep the conversation at Anthropic, where the host can neither record nor translate it.
+ *
+ * @type {Adapter}
+ */
+const messageThreads = (code) =>
+  code.replace('_supportsMessageThreads = true', '_supportsMessageThreads = false');
+
+/** The adapters by the paths of their modules, without the ending. */
+const ADAPTERS = {
+  '@anthropic-ai/sdk/client': messageThreads,
+  '@langchain/core/dist/utils/async_caller': retries,
+  '@langchain/core/dist/utils/tiktoken': tokenTables,
+  '@langchain/langgraph/dist/pregel/index': graphs,
+  'ai/dist/index': gateway,
+  'langchain/dist/chat_models/universal': modelPackages,
+};
 
 /** @type {import('esbuild').Plugin} */
 export const adapters = {
   name: 'manes',
   setup(build) {
-    build.onLoad({ filter: /\/@langchain\/langgraph\/dist\/pregel\/index\.c?js$/ }, ({ path }) =>
-      extended(
-        path,
-        `${importing(path, 'Command', '../constants.js')}
-        ${importing(path, 'MemorySaver', '@langchain/langgraph-checkpoint')}
-        require(${adapter('graphs.js')}).adaptGraphs(Pregel, manesCommand, manesMemorySaver);`,
-      ),
-    );
-    build.onLoad({ filter: /\/node_modules\/ai\/dist\/index\.m?js$/ }, ({ path }) => {
-      const provider = folderOf('@ai-sdk/openai', dirname(path)) ? "require('@ai-sdk/openai').openai" : '';
-      return extended(path, `require(${adapter('gateway.js')}).replaceGateway(${provider});`);
-    });
+    for (const [module, adapt] of Object.entries(ADAPTERS)) {
+      const filter = new RegExp(`/node_modules/${module}\\.[cm]?js$`);
+      build.onLoad({ filter }, ({ path }) => ({
+        contents: adapt(readFileSync(path, 'utf8'), path),
+      }));
+    }
   },
 };

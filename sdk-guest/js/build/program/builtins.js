@@ -33,6 +33,8 @@ export function builtinText(name) {
 
 /** @param {string} name */
 function functionsOf(name) {
-  const properties = Object.getOwnPropertyDescriptors(createRequire(import.meta.url)(`node:${name}`));
+  const properties = Object.getOwnPropertyDescriptors(
+    createRequire(import.meta.url)(`node:${name}`),
+  );
   return Object.keys(properties).filter((key) => typeof properties[key].value === 'function');
 }

@@ -30,7 +30,13 @@ export async function buildComponent(tools, libraries, folder, out) {
 
   const { code, imports, inputs } = await bundleLibraries(tools, libraries);
   const world = join(folder, 'world.wit');
-  const files = [world, join(SDK, 'DIGEST'), join(tools.folder, 'package-lock.json'), ...LOCK_FILES, ...inputs];
+  const files = [
+    world,
+    join(SDK, 'DIGEST'),
+    join(tools.folder, 'package-lock.json'),
+    ...LOCK_FILES,
+    ...inputs,
+  ];
   const digest = digestOf(libraries, files);
   const witPath = join(folder, 'used.wit');
   writeFileSync(witPath, usedWorld(readFileSync(world, 'utf8'), imports));
@@ -43,7 +49,8 @@ export async function buildComponent(tools, libraries, folder, out) {
 /** @type {(libraries: Library[], files: string[]) => string} */
 function digestOf(libraries, files) {
   const hash = createHash('sha256').update(JSON.stringify(libraries.map(({ key }) => key)));
-  for (const file of files) hash.update(`\0${file}\0`).update(existsSync(file) ? readFileSync(file) : '');
+  for (const file of files)
+    hash.update(`\0${file}\0`).update(existsSync(file) ? readFileSync(file) : '');
   return hash.digest('hex');
 }
 
@@ -62,7 +69,8 @@ async function snapshot(tools, libraries, code, witPath) {
   for (;;) {
     const jsSource = `globalThis.manesLate = ${JSON.stringify(late)};\n${code}`;
     try {
-      return (await tools.componentize({ witPath, world: 'component', jsSource, sync: true })).component;
+      return (await tools.componentize({ witPath, world: 'component', jsSource, sync: true }))
+        .component;
     } catch (failure) {
       const [, problems] = String(failure).match(/<problems>(.*?)<\/problems>/) ?? [];
       if (!problems) throw failure;

@@ -23,7 +23,9 @@ export function dataFiles(project, sources) {
     ...sources.flatMap((source) => dirname(source).split(sep)),
   ]);
   // A template such as `prompts/${name}.md` names all files of a folder with this ending.
-  const patterns = all(/[^'"`/\n]+\/\$\{[^}]+\}\.\w+(?=`)/g).map((text) => text.split(/\/\$\{[^}]+\}/));
+  const patterns = all(/[^'"`/\n]+\/\$\{[^}]+\}\.\w+(?=`)/g).map((text) =>
+    text.split(/\/\$\{[^}]+\}/),
+  );
 
   /** @type {(folder: string) => string[]} */
   const search = (folder) =>
@@ -31,8 +33,14 @@ export function dataFiles(project, sources) {
       const { name } = entry;
       if (PRIVATE.test(name)) return [];
       if (entry.isDirectory()) return named.has(name) ? search(join(folder, name)) : [];
-      const fits = patterns.some(([parent, ending]) => folder.split(sep).at(-1) === parent && name.endsWith(ending));
-      return entry.isFile() && TEXT.test(name) && (named.has(name) || fits) ? [join(folder, name)] : [];
+      const fits = patterns.some(
+        ([parent, ending]) => folder.split(sep).at(-1) === parent && name.endsWith(ending),
+      );
+      return entry.isFile() && TEXT.test(name) && (named.has(name) || fits)
+        ? [join(folder, name)]
+        : [];
     });
-  return Object.fromEntries(search('').map((path) => [path, readFileSync(join(project, path), 'utf8')]));
+  return Object.fromEntries(
+    search('').map((path) => [path, readFileSync(join(project, path), 'utf8')]),
+  );
 }

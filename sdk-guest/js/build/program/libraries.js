@@ -32,8 +32,16 @@ export async function bundleLibraries({ esbuild, folder }, libraries) {
     plugins: [modules(folder), adapters],
   });
   // The engine keeps the text of each function.
-  const shorter = { format: 'esm', minifyWhitespace: true, minifyIdentifiers: true, lineLimit: 500 };
-  const { code } = await esbuild.transform(withEngineGenerators(outputFiles[0].text), { ...LOWERING, ...shorter });
+  const shorter = {
+    format: 'esm',
+    minifyWhitespace: true,
+    minifyIdentifiers: true,
+    lineLimit: 500,
+  };
+  const { code } = await esbuild.transform(withEngineGenerators(outputFiles[0].text), {
+    ...LOWERING,
+    ...shorter,
+  });
   /** @type {Array<{ imports: Array<{ path: string }> }>} */
   const [{ imports }] = Object.values(metafile.outputs);
   return { code, imports: imports.map(({ path }) => path), inputs: Object.keys(metafile.inputs) };
@@ -67,19 +75,31 @@ function entryText(libraries) {
 const modules = (toolchain) => ({
   name: 'manes',
   setup(build) {
-    build.onResolve({ filter: /^(manes|wasi):/ }, ({ path }) => ({ path, external: true, sideEffects: false }));
+    build.onResolve({ filter: /^(manes|wasi):/ }, ({ path }) => ({
+      path,
+      external: true,
+      sideEffects: false,
+    }));
     // readable-stream would bring its own `process`.
     build.onResolve({ filter: /^process\/$/ }, () => ({ path: 'process', namespace: 'node' }));
     build.onResolve({ filter: /^[@\w]/ }, async ({ path, kind, resolveDir, pluginData }) => {
       if (pluginData === PLAIN) return undefined;
       if (isBuiltin(path)) return { path: path.replace(/^node:/, ''), namespace: 'node' };
       const isPolyfill = (resolveDir + sep).startsWith(RUNTIME + sep);
-      const { file, problem } = await findModule(build, { path, kind, resolveDir: isPolyfill ? toolchain : resolveDir });
-      if (problem && isPolyfill) return { errors: [{ text: `the toolchain lacks ${path}; remove ${toolchain}` }] };
+      const { file, problem } = await findModule(build, {
+        path,
+        kind,
+        resolveDir: isPolyfill ? toolchain : resolveDir,
+      });
+      if (problem && isPolyfill)
+        return { errors: [{ text: `the toolchain lacks ${path}; remove ${toolchain}` }] };
       if (problem) return { path: problem, namespace: 'impossible' };
       return file ? { path: file } : undefined;
     });
-    build.onLoad({ filter: /^/, namespace: 'node' }, ({ path }) => ({ contents: builtinText(path), resolveDir: RUNTIME }));
+    build.onLoad({ filter: /^/, namespace: 'node' }, ({ path }) => ({
+      contents: builtinText(path),
+      resolveDir: RUNTIME,
+    }));
     build.onLoad({ filter: /^/, namespace: 'impossible' }, ({ path }) => throwing(path));
     build.onLoad({ filter: /\.(node|wasm)$/ }, ({ path }) =>
       throwing(`the sandbox cannot run ${basename(path)}. Use a package in plain JavaScript`),

@@ -25,7 +25,9 @@ export function withLines(code, payload) {
   // The map has an entry for the keyword, but not for the same word inside of a text.
   const marked = rows.map((row, line) =>
     row.replace(/(?<=[ ([{])yield (?![:=}])/g, (word, column) =>
-      entryAt(line, column).generatedColumn === column ? `yield __manes.awaited[${line + 1}] = ` : word,
+      entryAt(line, column).generatedColumn === column
+        ? `yield __manes.awaited[${line + 1}] = `
+        : word,
     ),
   );
   return { code: marked.join('\n'), sources: sources.map(decodeURIComponent), lines };

@@ -40,7 +40,10 @@ export async function bundleOwnCode(tools, main, name) {
     sourcesContent: false,
     plugins: [linkLibraries(libraries), ownFiles(main, ending)],
   });
-  const { code, map } = await tools.esbuild.transform(outputFiles[0].text, { ...LOWERING, sourcemap: true });
+  const { code, map } = await tools.esbuild.transform(outputFiles[0].text, {
+    ...LOWERING,
+    sourcemap: true,
+  });
   const sorted = [...libraries.values()].sort((one, other) => (one.key < other.key ? -1 : 1));
   return { ...withLines(code, JSON.parse(map)), libraries: sorted };
 }
@@ -55,21 +58,34 @@ export async function bundleOwnCode(tools, main, name) {
 async function accessTo({ esbuild }, main, name) {
   const run = `import ${quote(main)};`;
   if (name === '__main__') return { entry: run, ending: '' };
-  const imported = { entry: `import { ${name} as entry } from ${quote(main)}; __manes.entry = entry;`, ending: '' };
-  const { metafile } = await esbuild.build({ ...BUNDLING, entryPoints: [main], packages: 'external' });
+  const imported = {
+    entry: `import { ${name} as entry } from ${quote(main)}; __manes.entry = entry;`,
+    ending: '',
+  };
+  const { metafile } = await esbuild.build({
+    ...BUNDLING,
+    entryPoints: [main],
+    packages: 'external',
+  });
   const [{ exports, entryPoint }] = Object.values(metafile.outputs);
   if (exports.includes(name)) return imported;
 
   const isCommonJs = metafile.inputs[entryPoint].format === 'cjs';
   if (/^[\p{ID_Continue}$]+$/u.test(name)) {
     // Only a name that is declared at the top level can be exported.
-    const { code } = await esbuild.transform(readFileSync(main), { loader: 'default', sourcefile: main });
+    const { code } = await esbuild.transform(readFileSync(main), {
+      loader: 'default',
+      sourcefile: main,
+    });
     const isDeclared = await esbuild.transform(`${code}export { ${name} };`).catch(() => false);
     if (isDeclared) return { entry: run, ending: `\n;__manes.entry = ${name};` };
     // The exports of CommonJS are known only when it runs.
     if (isCommonJs && code.includes(name)) return imported;
   }
-  const choice = exports.length > 0 && !isCommonJs ? `one of its exports (${exports.join(', ')})` : 'one of its functions';
+  const choice =
+    exports.length > 0 && !isCommonJs
+      ? `one of its exports (${exports.join(', ')})`
+      : 'one of its functions';
   throw new Error(
     `${relative('', main)} has no function \`${name}\`; set \`function\` to ${choice}, or to "__main__" for a script`,
   );
@@ -86,7 +102,8 @@ const ownFiles = (main, ending) => ({
       if (/import\.meta|__dirname|__filename|require\.main/.test(text)) {
         start = `var __manesMeta = __manes.meta(${quote(relative('', path))});`;
       }
-      if (text.includes('require.main')) start += 'var __manesMain = __manesMeta.main ? module : undefined;';
+      if (text.includes('require.main'))
+        start += 'var __manesMain = __manesMeta.main ? module : undefined;';
       return { contents: start + text + (path === main ? ending : ''), loader: 'default' };
     });
   },
@@ -96,7 +113,10 @@ const ownFiles = (main, ending) => ({
 const linkLibraries = (libraries) => ({
   name: 'manes',
   setup(build) {
-    build.onResolve({ filter: /^/, namespace: 'imported' }, ({ path }) => ({ path, namespace: 'required' }));
+    build.onResolve({ filter: /^/, namespace: 'imported' }, ({ path }) => ({
+      path,
+      namespace: 'required',
+    }));
     build.onResolve({ filter: /^[@#\w]/ }, async (wanted) => {
       if (wanted.pluginData === PLAIN) return undefined;
       const { file, problem, isMissing } = isBuiltin(wanted.path)
@@ -125,7 +145,8 @@ const linkLibraries = (libraries) => ({
 });
 
 /** @type {(file: string) => boolean} */
-const isLibrary = (file) => isBuiltin(file) || file.startsWith(SDK + sep) || file.split(sep).includes('node_modules');
+const isLibrary = (file) =>
+  isBuiltin(file) || file.startsWith(SDK + sep) || file.split(sep).includes('node_modules');
 
 /** @type {(specifier: string) => Awaited<ReturnType<typeof findModule>>} */
 function findBuiltin(specifier) {

@@ -4,23 +4,29 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { SDK } from './toolchain.js';
 
-const SOCKETS = 'it opens sockets. Use an HTTP API with fetch, manes/memory, or the tools of an MCP server';
-const SERVER = 'it is for servers. Let `function` name the code behind your route, and the host serves it';
-const PROCESSES = 'it starts processes or threads. Move this work into an MCP server, and grant its tools';
-const NATIVE = 'it has native code. Use a package in plain JavaScript, or move this work into an MCP server';
+const SOCKETS =
+  'it opens sockets. Use an HTTP API with fetch, manes/memory, or the tools of an MCP server';
+const SERVER =
+  'it is for servers. Let `function` name the code behind your route, and the host serves it';
+const PROCESSES =
+  'it starts processes or threads. Move this work into an MCP server, and grant its tools';
+const NATIVE =
+  'it has native code. Use a package in plain JavaScript, or move this work into an MCP server';
 
 const REASONS = Object.entries({
   [SOCKETS]:
     'node:net node:tls node:dgram node:dns node:http2 @grpc/grpc-js amqplib ioredis kafkajs mongodb mongoose mysql ' +
     'mysql2 nodemailer pg postgres redis',
   [SERVER]: '@hono/node-server express fastify koa',
-  [PROCESSES]: 'node:child_process node:cluster node:worker_threads execa playwright playwright-core puppeteer',
+  [PROCESSES]:
+    'node:child_process node:cluster node:worker_threads execa playwright playwright-core puppeteer',
   [NATIVE]: 'onnxruntime-node sharp',
   'it opens sockets. Send requests with fetch': 'node:http node:https got undici',
 });
 
 /** @type {(name: string) => string | undefined} */
-export const knownReason = (name) => REASONS.find(([, names]) => names.split(' ').includes(name))?.[0];
+export const knownReason = (name) =>
+  REASONS.find(([, names]) => names.split(' ').includes(name))?.[0];
 
 /** @type {(specifier: string) => string} */
 const packageOf = (specifier) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
@@ -54,9 +60,15 @@ export async function findModule(build, { path, kind, resolveDir }) {
   const reason = folder && (knownReason(name) ?? (isNative(folder) && NATIVE));
   if (reason) return { problem: `${name} cannot work in the sandbox, because ${reason}` };
 
-  const found = await build.resolve(path, { kind, resolveDir: name === 'manes' ? SDK : resolveDir, pluginData: PLAIN });
+  const found = await build.resolve(path, {
+    kind,
+    resolveDir: name === 'manes' ? SDK : resolveDir,
+    pluginData: PLAIN,
+  });
   if (found.errors.length > 0) {
-    return folder ? {} : { problem: `${name} is not installed; run: npm install ${name}`, isMissing: true };
+    return folder
+      ? {}
+      : { problem: `${name} is not installed; run: npm install ${name}`, isMissing: true };
   }
   if (found.namespace !== 'file') return {};
   // The entries of LangChain for browsers lack AsyncLocalStorage, which `interrupt` needs.

@@ -49,6 +49,11 @@ export const BUNDLING = {
  */
 export const LOWERING = {
   target: 'es2023',
-  supported: { 'async-await': false, 'async-generator': false, 'for-await': false, 'dynamic-import': false },
+  supported: {
+    'async-await': false,
+    'async-generator': false,
+    'for-await': false,
+    'dynamic-import': false,
+  },
   logLevel: 'silent',
 };

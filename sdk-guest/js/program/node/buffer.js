@@ -10,7 +10,8 @@ const { from } = Buffer;
 const { toString } = Buffer.prototype;
 
 /** @type {(value: unknown, encoding?: unknown, length?: number) => Uint8Array} */
-Buffer.from = (value, encoding, length) => from(value, encoding === 'base64url' ? 'base64' : encoding, length);
+Buffer.from = (value, encoding, length) =>
+  from(value, encoding === 'base64url' ? 'base64' : encoding, length);
 
 Buffer.prototype.toString = function (encoding = 'utf8', /** @type {number[]} */ ...range) {
   if (encoding !== 'base64url') return toString.call(this, encoding, ...range);

@@ -23,7 +23,8 @@ function group(...title) {
   indent += '  ';
 }
 
-const timeLog = (label = 'default') => log(`${label}: ${Date.now() - (starts.get(label) ?? NaN)}ms`);
+const timeLog = (label = 'default') =>
+  log(`${label}: ${Date.now() - (starts.get(label) ?? NaN)}ms`);
 
 export default {
   log,
@@ -42,7 +43,8 @@ export default {
   },
   /** Node clears only a terminal. */
   clear() {},
-  count: (label = 'default') => log(`${label}: ${counts.set(label, (counts.get(label) ?? 0) + 1).get(label)}`),
+  count: (label = 'default') =>
+    log(`${label}: ${counts.set(label, (counts.get(label) ?? 0) + 1).get(label)}`),
   countReset: (label = 'default') => void counts.delete(label),
   group,
   groupCollapsed: group,

@@ -12,7 +12,8 @@ import { fileURLToPath } from './url.js';
 export const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4 };
 
 /** @type {(path: Path) => string} */
-const keyOf = (path) => relative(ROOT, resolve(ROOT, path instanceof URL ? fileURLToPath(path) : String(path)));
+const keyOf = (path) =>
+  relative(ROOT, resolve(ROOT, path instanceof URL ? fileURLToPath(path) : String(path)));
 
 /** @type {(path: Path) => boolean} */
 export const existsSync = (path) => Object.hasOwn(program.files, keyOf(path));
@@ -23,7 +24,10 @@ export function accessSync(path) {
   const reason = isBuilding()
     ? 'a package cannot read its own files in the sandbox'
     : 'a program has only the text files of its project that its code names, and none with secrets';
-  throw Object.assign(new Error(`ENOENT: no such file, open '${path}'; ${reason}`), { code: 'ENOENT', path });
+  throw Object.assign(new Error(`ENOENT: no such file, open '${path}'; ${reason}`), {
+    code: 'ENOENT',
+    path,
+  });
 }
 
 /** @param {Path | 0} path */

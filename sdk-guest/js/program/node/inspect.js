@@ -2,5 +2,10 @@
 // engine has no such object.
 
 Object.assign(globalThis, { Atomics: {} });
-export const { format, formatWithOptions, inspect, stripVTControlCharacters } = require('node-inspect-extracted');
+export const {
+  format,
+  formatWithOptions,
+  inspect,
+  stripVTControlCharacters,
+} = require('node-inspect-extracted');
 Reflect.deleteProperty(globalThis, 'Atomics');

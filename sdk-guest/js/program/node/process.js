@@ -4,7 +4,7 @@ import { stopJobs } from '../jobs.js';
 import { isScript, ROOT } from '../source.js';
 import { stderr, stdin, stdout } from '../stdio.js';
 
-/** @type {{ code: number, output?: string } | undefined} The first call of `exit`. */
+/** @type {{ code: number, output?: string } | undefined} The first `exit`, with the result or the last error. */
 export let exited;
 
 /**
@@ -17,7 +17,8 @@ function exit(code = process.exitCode ?? 0) {
   if (!exited) {
     exited = { code: Number(code) };
     process.emit('exit', code);
-    if (isScript() && exited.code === 0) exited.output = stdout.take();
+    if (exited.code !== 0) [exited.output] = stderr.logged.split('\n');
+    else if (isScript()) exited.output = stdout.take();
   }
   stopJobs();
   throw new Error(`process.exit(${code}) was called`);

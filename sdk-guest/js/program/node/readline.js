@@ -8,7 +8,11 @@ import { stdin } from '../stdio.js';
 let lines;
 
 function nextLine() {
-  lines ??= stdin.read()?.toString().replace(/\r?\n$/, '').split(/\r?\n/);
+  lines ??= stdin
+    .read()
+    ?.toString()
+    .replace(/\r?\n$/, '')
+    .split(/\r?\n/);
   return lines?.shift();
 }
 
@@ -39,7 +43,8 @@ export class Interface extends EventEmitter {
     return new Promise((resolve) => {
       setImmediate(() => {
         const line = nextLine();
-        if (line !== undefined) return typeof callback === 'function' ? callback(line) : resolve(line);
+        if (line !== undefined)
+          return typeof callback === 'function' ? callback(line) : resolve(line);
         this.close();
         process.exit();
       });
@@ -57,13 +62,14 @@ export class Interface extends EventEmitter {
   }
 
   async *[Symbol.asyncIterator]() {
-    for (let line; !this.closed && (line = nextLine()) !== undefined; ) yield line;
+    for (let line; !this.closed && (line = nextLine()) !== undefined;) yield line;
     this.close();
   }
 }
 
 /** @param {{ input?: unknown }} options */
 export function createInterface(options) {
-  if ((options.input ?? options) !== stdin) throw new TypeError('readline reads only process.stdin in the sandbox');
+  if ((options.input ?? options) !== stdin)
+    throw new TypeError('readline reads only process.stdin in the sandbox');
   return new Interface();
 }

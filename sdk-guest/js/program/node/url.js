@@ -10,4 +10,5 @@ export function fileURLToPath(url) {
 }
 
 /** @param {string} path */
-export const pathToFileURL = (path) => new URL(`file://${resolve(path).replace(/[%?#]/g, encodeURIComponent)}`);
+export const pathToFileURL = (path) =>
+  new URL(`file://${resolve(path).replace(/[%?#]/g, encodeURIComponent)}`);

@@ -25,7 +25,8 @@ export class AbortSignal extends EventTarget {
   /** @param {number} ms */
   static timeout(ms) {
     const signal = new AbortSignal();
-    const expire = () => abort(signal, new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
+    const expire = () =>
+      abort(signal, new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
     setTimeout(expire, ms).unref();
     return signal;
   }
@@ -54,7 +55,8 @@ export class AbortController {
 function abort(signal, reason) {
   if (signal.aborted) return;
   signal.aborted = true;
-  signal.reason = reason === undefined ? new DOMException('This operation was aborted', 'AbortError') : reason;
+  signal.reason =
+    reason === undefined ? new DOMException('This operation was aborted', 'AbortError') : reason;
   signal.addEventListener('abort', signal.onabort);
   signal.dispatchEvent(new Event('abort'));
 }

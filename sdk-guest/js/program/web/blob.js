@@ -8,7 +8,8 @@ const contents = new WeakMap();
  * @returns {Uint8Array}
  */
 export function bytesOf(part) {
-  if (ArrayBuffer.isView(part)) return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
+  if (ArrayBuffer.isView(part))
+    return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
   if (part instanceof ArrayBuffer) return new Uint8Array(part);
   return contents.get(part) ?? new TextEncoder().encode(String(part));
 }

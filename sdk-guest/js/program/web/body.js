@@ -12,7 +12,8 @@ function extract(body) {
   if (body == null || body instanceof ReadableStream) return [body ?? null];
   if (body instanceof FormData) return extract(multipart(body));
   if (body instanceof Blob) return [bytesOf(body), body.type];
-  if (body instanceof URLSearchParams) return [String(body), 'application/x-www-form-urlencoded;charset=UTF-8'];
+  if (body instanceof URLSearchParams)
+    return [String(body), 'application/x-www-form-urlencoded;charset=UTF-8'];
   if (body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return [bytesOf(body).slice()];
   if (body[Symbol.asyncIterator]) return [/** @type {any} */ (ReadableStream).from(body)];
   return [String(body).toWellFormed(), 'text/plain;charset=UTF-8'];

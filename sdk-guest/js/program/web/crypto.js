@@ -11,7 +11,10 @@ const hashes = new Map(Object.entries({ md5, sha1, sha256, sha384, sha512 }));
 export function hashOf(name) {
   const hash = hashes.get(name.toLowerCase().replace('-', ''));
   if (hash) return hash;
-  throw new DOMException(`the sandbox has no hash ${name}; use ${[...hashes.keys()].join(', ')}`, 'NotSupportedError');
+  throw new DOMException(
+    `the sandbox has no hash ${name}; use ${[...hashes.keys()].join(', ')}`,
+    'NotSupportedError',
+  );
 }
 
 export const crypto = {

@@ -46,7 +46,8 @@ export class CustomEvent extends Event {
 }
 
 /** @type {(options?: Options | boolean) => Options} */
-const optionsOf = (options) => (typeof options === 'boolean' ? { capture: options } : (options ?? {}));
+const optionsOf = (options) =>
+  typeof options === 'boolean' ? { capture: options } : (options ?? {});
 
 export class EventTarget {
   /** @type {Array<Options & { type: string, listener: Listener }>} */

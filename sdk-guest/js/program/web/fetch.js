@@ -11,7 +11,14 @@ import { REDIRECTS, Request, Response, WITHOUT_BODY } from './messages.js';
 
 const REDIRECTS_MAX = 20;
 /** The host owns the connection, and nothing here could read a compressed answer. */
-const HOST_HEADERS = ['accept-encoding', 'connection', 'content-length', 'host', 'keep-alive', 'transfer-encoding'];
+const HOST_HEADERS = [
+  'accept-encoding',
+  'connection',
+  'content-length',
+  'host',
+  'keep-alive',
+  'transfer-encoding',
+];
 const BODY_HEADERS = ['content-encoding', 'content-language', 'content-location', 'content-type'];
 const CREDENTIALS = ['authorization', 'cookie', 'proxy-authorization'];
 
@@ -44,13 +51,26 @@ export async function fetch(...given) {
 async function follow({ method, url, headers, redirect, signal }, content) {
   if (!headers.has('accept')) headers.set('accept', '*/*');
   if (!headers.has('user-agent')) headers.set('user-agent', 'manes');
-  let outgoing = { method, url: url.split('#')[0], headers: without([...headers], HOST_HEADERS), body: content };
+  let outgoing = {
+    method,
+    url: url.split('#')[0],
+    headers: without([...headers], HOST_HEADERS),
+    body: content,
+  };
   for (let count = 0; count <= REDIRECTS_MAX; count += 1) {
     const { status, body, ...rest } = await send(outgoing, signal);
-    const response = new Response(WITHOUT_BODY.includes(status) || method === 'HEAD' ? null : body, rest);
+    const response = new Response(
+      WITHOUT_BODY.includes(status) || method === 'HEAD' ? null : body,
+      rest,
+    );
     const location = REDIRECTS.includes(status) && response.headers.get('location');
     if (!location || redirect === 'manual') {
-      return Object.assign(response, { status, type: 'basic', url: outgoing.url, redirected: count > 0 });
+      return Object.assign(response, {
+        status,
+        type: 'basic',
+        url: outgoing.url,
+        redirected: count > 0,
+      });
     }
     if (redirect === 'error') throw new TypeError(`fetch failed: ${url} redirects to ${location}`);
     outgoing = redirected(outgoing, status, new URL(location, outgoing.url));
@@ -63,7 +83,9 @@ function redirected({ method, url, headers, body }, status, target) {
   const kept = target.origin === new URL(url).origin ? headers : without(headers, CREDENTIALS);
   const next = { method, url: target.href.split('#')[0], headers: kept, body };
   const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST';
-  return becomesGet ? { ...next, method: 'GET', headers: without(kept, BODY_HEADERS), body: new Uint8Array() } : next;
+  return becomesGet
+    ? { ...next, method: 'GET', headers: without(kept, BODY_HEADERS), body: new Uint8Array() }
+    : next;
 }
 
 /**
@@ -91,7 +113,10 @@ const send = (request, signal) =>
 /** @param {string} url */
 function dataResponse(url) {
   const [, type, base64, data] = url.match(/^data:([^,]*?)(;base64)?,([^#]*)/i) ?? [];
-  if (data === undefined) throw new TypeError('fetch failed: a data URL needs a comma before its data');
+  if (data === undefined)
+    throw new TypeError('fetch failed: a data URL needs a comma before its data');
   const bytes = Buffer.from(unescape(data), base64 ? 'base64' : 'latin1');
-  return new Response(bytes, { headers: { 'content-type': type || 'text/plain;charset=US-ASCII' } });
+  return new Response(bytes, {
+    headers: { 'content-type': type || 'text/plain;charset=US-ASCII' },
+  });
 }

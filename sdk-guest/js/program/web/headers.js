@@ -4,14 +4,16 @@ import { Pairs } from './pairs.js';
 
 /** @param {string} name */
 function nameOf(name) {
-  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name)) throw new TypeError(`"${name}" is not a valid name of a header`);
+  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name))
+    throw new TypeError(`"${name}" is not a valid name of a header`);
   return String(name).toLowerCase();
 }
 
 /** @type {(name: string, value: unknown) => string} */
 function valueOf(name, value) {
   const text = String(value).trim();
-  if (/[\r\n]/.test(text) || text.includes('\0')) throw new TypeError(`the header ${name} has an invalid value`);
+  if (/[\r\n]/.test(text) || text.includes('\0'))
+    throw new TypeError(`the header ${name} has an invalid value`);
   return text;
 }
 
@@ -34,7 +36,8 @@ export class Headers extends Pairs {
     const pairs = [];
     for (const name of [...this.#values.keys()].sort()) {
       const values = this.#values.get(name) ?? [];
-      for (const value of name === 'set-cookie' ? values : [values.join(', ')]) pairs.push([name, value]);
+      for (const value of name === 'set-cookie' ? values : [values.join(', ')])
+        pairs.push([name, value]);
     }
     return pairs;
   }

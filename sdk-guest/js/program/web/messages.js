@@ -28,7 +28,9 @@ export class Request extends Body {
     super(body, init?.headers ?? base?.headers);
     const method = init?.method ?? base?.method ?? 'GET';
     /** @type {string} */
-    this.method = /^(delete|get|head|options|post|put)$/i.test(method) ? method.toUpperCase() : method;
+    this.method = /^(delete|get|head|options|post|put)$/i.test(method)
+      ? method.toUpperCase()
+      : method;
     /** @type {string} */
     this.url = base?.url ?? absolute(String(input));
     /** @type {string} */
@@ -69,7 +71,8 @@ export class Response extends Body {
    */
   constructor(body, { status = 200, statusText = '', headers } = {}) {
     super(body, headers);
-    if (!(status >= 200 && status <= 599)) throw new RangeError(`the status must be from 200 to 599, not ${status}`);
+    if (!(status >= 200 && status <= 599))
+      throw new RangeError(`the status must be from 200 to 599, not ${status}`);
     if (body != null && WITHOUT_BODY.includes(status)) {
       throw new TypeError(`a response with the status ${status} cannot have a body`);
     }
@@ -83,7 +86,12 @@ export class Response extends Body {
 
   clone() {
     const { headers, redirected, status, statusText, type, url } = this;
-    return Object.assign(new Response(Body.copy(this), { headers, statusText }), { redirected, status, type, url });
+    return Object.assign(new Response(Body.copy(this), { headers, statusText }), {
+      redirected,
+      status,
+      type,
+      url,
+    });
   }
 
   get [Symbol.toStringTag]() {
@@ -104,7 +112,8 @@ export class Response extends Body {
 
   /** @param {string | URL} url */
   static redirect(url, status = 302) {
-    if (!REDIRECTS.includes(status)) throw new RangeError(`${status} is not the status of a redirect`);
+    if (!REDIRECTS.includes(status))
+      throw new RangeError(`${status} is not the status of a redirect`);
     return new Response(null, { status, headers: { location: absolute(String(url)) } });
   }
 

@@ -31,6 +31,10 @@ export class Pairs {
     for (const [name, value] of this.#list()) visit.call(receiver, value, name, this);
   }
 
+  [Symbol.for('nodejs.util.inspect.custom')]() {
+    return Object.fromEntries(this.#list());
+  }
+
   [Symbol.iterator]() {
     return this.entries();
   }

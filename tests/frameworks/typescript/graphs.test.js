@@ -1,0 +1,99 @@
+// The rarer forms of LangGraph's interrupts and checkpoints.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ask, manes, output, program } from './project.js';
+
+const PEOPLE = 'tools = ["people/desk"]\n[people.desk]';
+const MEMORY = 'memory = ["thread/*"]';
+
+// All programs have the same libraries, so they share one component.
+const graph = (code, options) =>
+  program(
+    `import { Annotation, Command, DeltaChannel, interrupt, MemorySaver, MessagesAnnotation, START, StateGraph }
+      from '@langchain/langgraph';
+    import { ThreadSaver } from 'manes/langgraph';
+    const Notes = Annotation.Root({ notes: Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }) });
+    const single = (node, state = Notes) => new StateGraph(state).addNode('only', node).addEdge(START, 'only');
+    const thread = { configurable: { thread_id: 'a/b' } };
+    ${code}`,
+    { source: 'agent.js', ...options },
+  );
+
+/** Runs the agent, gives the answers in this order, and returns the result. Undefined refuses. */
+function answered(...answers) {
+  let last = manes('run', 'ask', '{}');
+  for (const answer of answers) {
+    const text = last.stdout + last.stderr;
+    const [, id] = text.match(/manes answer (\w+)/) ?? assert.fail(text);
+    last = manes(
+      'answer',
+      id,
+      ...(answer === undefined ? ['no'] : ['yes', '--change', JSON.stringify({ answer })]),
+    );
+  }
+  assert.equal(last.status, 0, last.stderr);
+  return JSON.parse(last.stdout);
+}
+
+test('a graph takes a text or a state', () => {
+  graph(`const echo = ({ messages }) => ({ messages: [{ role: 'assistant', content: messages[0].text + '!' }] });
+    export const answer = single(echo, MessagesAnnotation).compile();`);
+  assert.equal(ask('Hi'), 'Hi!');
+  const { messages } = JSON.parse(ask({ messages: ['Hi'] }));
+  assert.deepEqual(
+    messages.map(({ type, content }) => `${type} ${content}`),
+    ['human Hi', 'ai Hi!'],
+  );
+});
+
+test('people answer repeated, parallel and nested interrupts', () => {
+  const code = `export const answer = single(() => ({ notes: [interrupt('first'), interrupt('third')] }))
+    .addNode('sub', single(async () => ({ notes: [interrupt(await 'second')] })).compile()).addEdge(START, 'sub').compile();`;
+  graph(code, { grants: PEOPLE });
+  assert.deepEqual(answered('a', 'b', undefined), { notes: ['a', false, 'b'] });
+});
+
+test('a stream goes on after an answer', () => {
+  const code = `const graph = single((_, { writer }) => writer(interrupt('?'))).compile({ checkpointer: new MemorySaver() });
+    const all = async (options) => Array.fromAsync(await graph.stream({}, { ...thread, ...options }));
+    export const answer = async () => [await all({ streamMode: 'custom' }), await all({ streamMode: ['custom'] })];`;
+  graph(code, { grants: PEOPLE });
+  assert.deepEqual(answered('a', 'b'), [['a'], [['custom', 'b']]]);
+});
+
+test('without people, a later event of the thread resumes a subgraph', () => {
+  const code = `const inner = single(() => ({ notes: [Math.random()] }))
+      .addNode('ask', ({ notes }) => ({ notes: [interrupt(notes[0])] })).addEdge('only', 'ask').compile();
+    const graph = single(inner).compile({ checkpointer: new ThreadSaver() });
+    export const answer = (data) => graph.invoke(data.resume ? new Command(data) : {}, thread);`;
+  graph(code, { grants: MEMORY });
+  const [{ value }] = JSON.parse(ask({}, '--thread', 'one')).__interrupt__;
+  assert.deepEqual(JSON.parse(ask({ resume: 'b' }, '--thread', 'one')), { notes: [value, 'b'] });
+});
+
+test('delta channels survive, savers see each other, and a thread can be deleted', () => {
+  const code = `const notes = () => new DeltaChannel((all, writes) => all.concat(...writes), { snapshotFrequency: 5 });
+    const add = (note) => single(() => ({}), Annotation.Root({ notes }))
+      .compile({ checkpointer: new ThreadSaver('thread/delta/') }).invoke({ notes: [note] }, thread);
+    export const answer = async (n) => n ? (await add(n), add(-n)) : new ThreadSaver('thread/delta/').deleteThread('a/b');`;
+  graph(code, { grants: MEMORY });
+  const states = [1, 2, 3, 4].map((n) => JSON.parse(ask(n, '--thread', 'two')));
+  assert.deepEqual(states.at(-1), { notes: [1, -1, 2, -2, 3, -3, 4, -4] });
+  assert.match(output('memory'), /two\/delta/);
+  ask(0, '--thread', 'two');
+  assert.doesNotMatch(output('memory'), /two\/delta/);
+});
+
+test('LangChain downloads no tables, and does not repeat a denied request', () => {
+  program(`import { ChatOpenAI, OpenAIEmbeddings } from '@langchain/openai';
+    const urls = [];
+    const original = fetch;
+    globalThis.fetch = (url, init) => (urls.push(String(url)), original(url, init));
+    const embeddings = new OpenAIEmbeddings({ configuration: { baseURL: 'https://models.test' } });
+    export async function answer() {
+      await embeddings.embedQuery('text').catch(String);
+      return [await new ChatOpenAI({ model: 'gpt-4o' }).getNumTokens('12345678'), urls];
+    }`);
+  assert.deepEqual(JSON.parse(ask()), [2, ['https://models.test/embeddings']]);
+});

@@ -1,0 +1,173 @@
+// The build and the runtime of programs, apart from any framework.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { ask, failure, folder, manes, output, program, write } from './project.js';
+
+const script = (code, source = 'agent.js') => program(code, { source, name: '__main__' });
+const rejection = () => failure('run', 'ask', '{}');
+
+function install(name, code, fields = {}) {
+  write({
+    [`node_modules/${name}/package.json`]: JSON.stringify({ name, ...fields }),
+    [`node_modules/${name}/index.js`]: code,
+  });
+}
+
+test('the function can have any usual form', () => {
+  for (const [code, options] of [
+    ['const two = await Promise.resolve(2); export const answer = (n: number) => n * two;'],
+    ['#!/usr/bin/env node\nfunction answer(n: number) { return n * 2; }'],
+    ['export default async (n) => n * 2;', { source: 'agent.mjs', name: 'default' }],
+    [
+      'exports.answer = (n) => n * 2; if (require.main === module) throw 1;',
+      { source: 'agent.js', type: 'commonjs' },
+    ],
+    ['export async function* answer() { yield "4"; yield await "2"; }'],
+  ]) {
+    program(code, options);
+    assert.equal(ask(21), '42', code);
+  }
+});
+
+test('a program sees only granted variables', () => {
+  program(
+    'const { GRANTED, HIDDEN } = process.env; export const answer = () => ({ GRANTED, HIDDEN });',
+  );
+  assert.equal(ask(), '{"GRANTED":"yes"}');
+});
+
+test('a script runs until nothing is left to do, or until it exits', () => {
+  script(
+    'setTimeout(() => console.log(process.argv[2]), 5); setInterval(() => {}, 50).unref(); console.error("log");',
+  );
+  assert.equal(output('run', 'ask', 'late'), 'late');
+  script(
+    'setInterval(() => {}, 50); (async () => { console.log(1); process.exit(0); })().catch(console.log);',
+  );
+  assert.equal(ask(), '1');
+  script(
+    'Promise.reject(new Error("no luck")).catch((error) => { console.error(error); process.exit(3); });',
+  );
+  assert.match(rejection(), /exit code 3: Error: no luck/);
+});
+
+test('a failure names its type and its line', () => {
+  write({
+    'lib/deep.ts':
+      'type A = 1;\nclass Lost extends Error {}\nexport function fail() {\n  throw new Lost("gone");\n}',
+  });
+  program('import { fail } from "./lib/deep.js"; export const answer = fail;');
+  assert.match(rejection(), /Lost: gone \(lib\/deep\.ts:4\)/);
+  script('async function main() {\n  await 1;\n  await fetch("nowhere");\n}\nmain();');
+  assert.match(rejection(), /TypeError: "nowhere" is not a whole URL.*\(agent\.js:3\)/);
+  script('new Date().toLocaleString("en", { timeZone: "Asia/Tokyo" });');
+  assert.match(rejection(), /no time zone Asia\/Tokyo/);
+  script('await new Promise(() => {});');
+  assert.match(rejection(), /a promise that nothing can resolve/);
+});
+
+test('a script prints the same as in Node', () => {
+  write({ 'prompts/system.md': 'Be brief, blåbær.' });
+  script(`
+    import assert from 'node:assert/strict';
+    import { AsyncLocalStorage } from 'node:async_hooks';
+    import { createHash, createHmac, randomInt } from 'node:crypto';
+    import EventEmitter, { once } from 'events';
+    import fs from 'node:fs';
+    import { readFile } from 'node:fs/promises';
+    import path from 'node:path';
+    import { createInterface } from 'node:readline';
+    import { Readable } from 'node:stream';
+    import { pipeline } from 'node:stream/promises';
+    import { setTimeout as sleep } from 'node:timers/promises';
+    import { fileURLToPath } from 'node:url';
+    import { promisify } from 'node:util';
+    const { log } = console;
+    const file = fileURLToPath(import.meta.url);
+    log(file === process.argv[1], fs.readFileSync(path.join(path.dirname(file), 'prompts', 'system.md'), 'utf8'));
+    log((await readFile(new URL('prompts/system.md', import.meta.url))).toString('base64url'), fs.existsSync('no.md'));
+    for await (const line of createInterface({ input: process.stdin })) log('line', line);
+    log(createHash('sha256').update('å').digest('hex'), createHmac('sha1', 'k').update('å').digest('base64'));
+    log(new Uint8Array(await crypto.subtle.digest('SHA-1', Buffer.from('a'))), randomInt(4, 5), Buffer.from('å'));
+    const store = new AsyncLocalStorage();
+    log(await Promise.all([9, 1].map((ms) => store.run(ms, async () => (await sleep(ms), store.getStore())))));
+    const emitter = new EventEmitter();
+    setImmediate(() => emitter.emit('ready', new Map([[1, new Set([2n])]]), new Date(0), new (class Point { x = 1 })()));
+    log('%d items', 3, await once(emitter, 'ready'), await promisify((n, done) => done(null, n))(7));
+    await pipeline(Readable.fromWeb(new Response('piped\\n').body), process.stdout, { end: false });
+    log(await sleep(9000, 0, { signal: AbortSignal.timeout(1) }).catch((error) => error.cause.name));
+    log(new URL('../ø?a=b c', 'https://bücher.example/x/y').href, structuredClone({ a: [1] }, {}), 'to yield or not');
+    log(await (await fetch('data:,a%20b')).text(), { yield: 1 }.yield + 1, [...(function* () { yield; yield* [1]; yield 2; })()]);
+    const depth = (n) => (n ? depth(n - 1) + 1 : 0);
+    assert.equal(depth(500), 500);
+    try { assert(false, 'wrong'); } catch ({ name, code, message }) { log(name, code, message); }
+    for (const end = Date.now() + 3; Date.now() < end; );`);
+  const native = execFileSync(process.execPath, ['agent.js'], {
+    cwd: folder,
+    input: 'one\ntwo',
+    encoding: 'utf8',
+  });
+  assert.equal(ask('one\ntwo'), native.trimEnd());
+});
+
+test('a package keeps no random number, time or variable of the build', () => {
+  install('dice', 'module.exports = Math.random();');
+  install('game', 'module.exports = require("dice");');
+  install('watch', 'export default Date.now();');
+  install(
+    'setting',
+    'if (!process.env.GRANTED) throw new Error("unset"); export default process.env.GRANTED;',
+  );
+  program(`import a from 'dice'; import b from 'game'; import c from 'watch'; import d from 'setting';
+    export const answer = () => [a, b, c, d];`);
+  const [first, second] = [ask(), ask()].map((text) => JSON.parse(text));
+  for (const index of [0, 1, 2]) assert.notEqual(first[index], second[index]);
+  assert.equal(first[3], 'yes');
+});
+
+test('the libraries are built again after they have changed, and only then', () => {
+  install('version', 'try { require("optional"); } catch {} exports.version = 1;');
+  program('import { version } from "version"; export const answer = () => version;');
+  assert.match(manes('build').stderr, /preparing version/);
+  program('import { version } from "version"; export const answer = () => version * 10;');
+  assert.doesNotMatch(manes('build').stderr, /preparing/);
+  install('version', 'exports.version = 2;');
+  output('build');
+  assert.equal(ask(), '20');
+});
+
+test('what cannot work fails in the build', () => {
+  install('addon', '', { gypfile: true });
+  install('pg', '');
+  install('store', 'import { Pool } from "pg"; export default Pool;');
+  for (const [code, message] of [
+    ['const = 1;', /agent\.ts:1/],
+    [
+      'export const reply = 1; const inner = (answer) => answer;',
+      /no function `answer`.*\(reply\)/,
+    ],
+    ['export { answer } from "@no/such/file";', /run: npm install @no\/such\n/],
+    ['export { answer } from "addon";', /addon cannot work.*native code/],
+    [
+      'export { default as answer } from "store";',
+      /store cannot be loaded: pg cannot work.*sockets/,
+    ],
+    ['export { exec as answer } from "child_process";', /node:child_process.*MCP server/],
+  ]) {
+    program(code);
+    assert.match(failure('build'), message);
+  }
+});
+
+test('manes/relay reaches the model of the host', () => {
+  program(`import { send, sendAsync, stream } from 'manes/relay';
+    const body = { messages: [{ role: 'user', content: 'Weather?' }], max_tokens: 99 };
+    export const answer = async () => [
+      send('chat', body).choices[0].message.content,
+      (await sendAsync('messages', body)).content[0].text,
+      [...stream('chat', body)].map(({ choices }) => choices[0]?.delta.content).join(''),
+    ];`);
+  assert.deepEqual(JSON.parse(ask()), ['Sunny.', 'Sunny.', 'Sunny.']);
+});
