@@ -22,6 +22,7 @@ pub mod interpose;
 pub mod introspection;
 pub mod journal;
 pub mod json_text;
+pub mod kept;
 pub mod limits;
 pub mod live_text;
 pub mod memory_keys;

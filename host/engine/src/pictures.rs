@@ -4,9 +4,7 @@
 //! notes of the call. If the agent passes the text to a model, the host adds the picture. So agents need no code for
 //! pictures, and their memory and their limits do not have to hold them.
 
-use crate::bodies::CallBody;
 use manes_format::ids::Digest;
-use manes_ledger::Entry;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
@@ -44,19 +42,6 @@ impl Picture {
 pub struct Pictures(Arc<Mutex<HashMap<String, Picture>>>);
 
 impl Pictures {
-    /// The pictures in recorded calls, for an attempt that gets the results of these calls from the record.
-    pub fn recorded<'a>(records: impl IntoIterator<Item = &'a Entry>) -> Self {
-        let pictures = Self::default();
-        let of_tools = |entry: &&Entry| entry.envelope.target.is_some();
-        for entry in records.into_iter().filter(of_tools) {
-            let body = entry.body.as_deref().map(CallBody::decode);
-            if let Some(notes) = body.and_then(|body| body.ok()?.notes) {
-                pictures.add(&notes.to_json());
-            }
-        }
-        pictures
-    }
-
     /// Adds the pictures in the notes of a call.
     pub(crate) fn add(&self, notes: &Json) {
         let listed = notes.get(PICTURES).map(Vec::<Picture>::deserialize);

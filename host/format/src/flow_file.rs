@@ -130,17 +130,13 @@ impl FlowFile {
     /// # Errors
     /// The first check that fails.
     pub fn verify(&self) -> Result<ProvenFlow, FlowFileError> {
-        let has_programs = self.interpreters().next().is_some();
-        if self.format
-            != if has_programs {
-                FORMAT_WITH_PROGRAMS
-            } else {
-                FORMAT
-            }
-        {
+        if ![FORMAT, FORMAT_WITH_PROGRAMS].contains(&&*self.format) {
             return Err(FlowFileError::Format {
                 found: self.format.clone(),
             });
+        }
+        if self.interpreters().next().is_some() != (self.format == FORMAT_WITH_PROGRAMS) {
+            return Err(FlowFileError::NotCanonical);
         }
         let first = self.records.first().ok_or(FlowFileError::Empty)?;
         let mut records: Vec<Proven> = Vec::with_capacity(self.records.len());

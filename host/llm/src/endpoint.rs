@@ -69,8 +69,9 @@ pub(crate) struct Endpoint {
     service: Service,
     secrets: Vec<SecretValue>,
     dialect: Mutex<Dialect>,
-    /// True for OpenAI's own address, which has both Chat Completions and Responses.
-    is_openai: bool,
+    /// OpenAI's own address has both Chat Completions and Responses. This is the format that the host itself does not begin with,
+    /// and the variant for the guests that use it.
+    second: Option<(Format, Mutex<Dialect>)>,
 }
 
 impl Endpoint {
@@ -114,8 +115,15 @@ impl Endpoint {
         }
         let is_openai =
             service.kind == AdapterKind::OpenAI && base.domain() == Some("api.openai.com");
+        let dialect = Dialect::guess(service.format(), &service.model, is_openai);
+        let format = if dialect.format == Format::Chat {
+            Format::Responses
+        } else {
+            Format::Chat
+        };
         Ok(Self {
-            dialect: Mutex::new(Dialect::guess(service.format(), &service.model, is_openai)),
+            dialect: Mutex::new(dialect),
+            second: is_openai.then(|| (format, Mutex::new(Dialect { format, ..dialect }))),
             connection: Connection {
                 http,
                 has_proxy: credentials.proxy.is_some(),
@@ -126,7 +134,6 @@ impl Endpoint {
                 stall: Duration::from_secs(section.stall_s()),
             },
             service,
-            is_openai,
             secrets: credentials.secrets,
         })
     }
@@ -138,16 +145,14 @@ impl Endpoint {
         settings: &RequestSettings,
         listener: Listener<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
-        let known = *self.dialect.lock().unwrap_or_else(PoisonError::into_inner);
         let relayed = request.relayed.as_deref();
         let guests = relayed.map(|relayed| Format::from(relayed.format));
-        let first = match guests {
-            Some(format @ (Format::Chat | Format::Responses)) if self.is_openai => {
-                Dialect { format, ..known }
-            }
-            _ => known,
+        let remembered = match &self.second {
+            Some((format, second)) if guests == Some(*format) => second,
+            _ => &self.dialect,
         };
-        let mut dialect = first;
+        let known = *remembered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut dialect = known;
         loop {
             let listener = Listener {
                 takes_events: guests == Some(dialect.format),
@@ -171,8 +176,8 @@ impl Endpoint {
             let has_begun = answer.bytes() > 0;
             let error = match sent.and_then(|()| answer.finish(&prompt)) {
                 Ok(answer) => {
-                    if dialect != known && first == known {
-                        *self.dialect.lock().unwrap_or_else(PoisonError::into_inner) =
+                    if dialect != known {
+                        *remembered.lock().unwrap_or_else(PoisonError::into_inner) =
                             dialect.lasting(known);
                     }
                     return Ok(answer);

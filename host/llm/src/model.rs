@@ -179,7 +179,11 @@ impl ModelSet {
                 "the manifest has no model {name:?}; it has: {known}"
             )));
         }
-        let schema = request.schema.as_deref().map(answer::schema).transpose();
+        let schema = request.schema.as_deref().map(answer::schema);
+        // The provider of a relayed request may know a schema that the host cannot check, and the guest's library checks too.
+        let schema = schema
+            .filter(|read| read.is_ok() || request.relayed.is_none())
+            .transpose();
         let schema = schema.map_err(|why| ChatError::Invalid(format!("invalid schema: {why}")))?;
         let (mut reasons, mut may_pass) = (Vec::new(), false);
         for (place, model) in chain.iter().enumerate() {
@@ -238,11 +242,10 @@ impl Model {
             usage.cost = self.cost(&usage).money;
             let relayed = call.listener.relayed;
             let is_passed_on = relayed.is_some_and(RelayedAnswer::is_passed_on);
+            let is_final = is_passed_on || relayed.is_some_and(RelayedAnswer::has_begun);
             let stop = match &answer.ending {
-                Ending::Complete if is_passed_on && !answer.turn.calls.is_empty() => {
-                    Ok(Stop::Calls)
-                }
-                Ending::Complete if is_passed_on => Ok(Stop::Done),
+                Ending::Complete if is_final && !answer.turn.calls.is_empty() => Ok(Stop::Calls),
+                Ending::Complete if is_final => Ok(Stop::Done),
                 // The guest continues such a turn of Anthropic with its next request.
                 Ending::Other(reason)
                     if is_passed_on && ["pause_turn", "compaction"].contains(&&**reason) =>

@@ -6,6 +6,7 @@ use crate::relay::{RelayArguments, RelayedAnswer};
 use crate::types::{Attachment, ChatError, Message, Request, Turn};
 use manes_engine::gate::Gate;
 use manes_engine::interface::Interface;
+use manes_engine::kept::TURN_STATES;
 use manes_engine::live_text::{DraftSource, LiveText};
 use manes_engine::pictures::Picture;
 use manes_engine::provider::{
@@ -19,9 +20,9 @@ use manes_policy::classifier::{DEFAULT_MODEL, RELAY};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
 use serde_json::{Map, Value as Json, json};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// The name of the provider in records.
 pub(crate) const NAME: &str = "llm";
@@ -71,7 +72,7 @@ impl ProviderFactory for ModelCapability {
             interfaces: self.interfaces.clone(),
             models: self.models.clone(),
             text: self.text.clone(),
-            states: Arc::default(),
+
             guest: guest.clone(),
         });
         Box::pin(ready(Ok(instance)))
@@ -103,8 +104,6 @@ struct ModelInstance {
     models: Arc<ModelSet>,
     text: LiveText,
     guest: GuestContext,
-    /// The states of translated turns, by the id and the tool of their first call. The guest's format has no place for them.
-    states: Arc<Mutex<HashMap<(String, String), String>>>,
 }
 
 /// The request in the arguments of `ask`, `complete` or `relay`.
@@ -128,33 +127,29 @@ fn request(args: &[Value]) -> Result<Request, String> {
     Ok(request)
 }
 
-fn first_call(turn: &Turn) -> Option<(String, String)> {
-    turn.calls
-        .first()
-        .map(|call| (call.id.clone(), call.name.clone()))
+/// Names a translated turn, because the guest's format has no place for its state. Some servers repeat the ids of calls, and
+/// libraries write the arguments anew.
+fn name_of(turn: &Turn) -> Option<String> {
+    let call = turn.calls.first()?;
+    let mut content = json!([call.id, call.name, call.object()]);
+    content.sort_all_objects();
+    Some(Digest::of(content.to_string().as_bytes()).to_string())
 }
 
 impl ModelInstance {
     /// Adds the parts of a conversation that the host has kept for the guest.
     fn add_kept(&self, request: &mut Request) {
-        let states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = &self.guest.journal.subject().kept;
         for message in &mut request.messages {
             match message {
                 Message::Tool(result) => {
-                    let pictures = self
-                        .guest
-                        .journal
-                        .subject()
-                        .pictures
-                        .in_text(&result.text)
-                        .into_iter();
+                    let pictures = kept.pictures.in_text(&result.text).into_iter();
                     let attachment = |Picture { media_type, data }| Attachment { media_type, data };
                     result.pictures.extend(pictures.map(attachment));
                 }
                 Message::Assistant(turn) if request.relayed.is_some() => {
-                    turn.state = first_call(turn)
-                        .and_then(|call| states.get(&call))
-                        .cloned()
+                    turn.state = name_of(turn)
+                        .map(|name| kept.turn_state(&name))
                         .unwrap_or_default();
                 }
                 _ => {}
@@ -248,8 +243,9 @@ impl ModelInstance {
                 && !answer.is_passed_on()
             {
                 note("translated", json!({ "left_out": asked.losses.left_out }));
-                let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
-                states.extend(first_call(&reply.turn).map(|call| (call, reply.turn.state.clone())));
+                if let Some(name) = name_of(&reply.turn).filter(|_| !reply.turn.state.is_empty()) {
+                    note(TURN_STATES, json!({ name: reply.turn.state }));
+                }
             }
         }
         if !tries.failed.is_empty() {

@@ -169,6 +169,9 @@ pub(crate) struct Usage {
     /// Tokens of the request that the provider has written into its cache. Only the notes of a call have them.
     #[serde(skip)]
     pub(crate) cache_write: u64,
+    /// The part of them that stays in the cache for an hour.
+    #[serde(skip)]
+    pub(crate) long_cache_write: u64,
     pub(crate) output: u64,
     /// In millionths of a US dollar.
     pub(crate) cost: Option<u64>,
@@ -179,6 +182,7 @@ impl Usage {
         self.input = self.input.saturating_add(other.input);
         self.cached = self.cached.saturating_add(other.cached);
         self.cache_write = self.cache_write.saturating_add(other.cache_write);
+        self.long_cache_write = self.long_cache_write.saturating_add(other.long_cache_write);
         self.output = self.output.saturating_add(other.output);
     }
 }

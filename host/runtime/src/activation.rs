@@ -15,8 +15,8 @@ use manes_engine::journal::{
     AttemptContext, EffectCounter, ForkedCalls, Journal, MemoryChanges, Merge, RecordedPrefix,
     SharedState,
 };
+use manes_engine::kept::Kept;
 use manes_engine::memory_keys;
-use manes_engine::pictures::Pictures;
 use manes_engine::prior_writes::PriorWrites;
 use manes_engine::provider::{Capabilities, HostProviders};
 use manes_engine::threads::AgentThreads;
@@ -219,7 +219,7 @@ pub async fn execute(
     let prior = prior.map_err(ActivationError::Attempt)?;
     let begun = task.begun.iter().flat_map(|begun| &begun.calls);
     let copied = task.fork.iter().flat_map(|fork| &fork.attempt);
-    let pictures = Pictures::recorded(task.earlier.iter().chain(begun).chain(copied));
+    let kept = Kept::recorded(task.earlier.iter().chain(begun).chain(copied));
     let uncounted = UncountedAttempts::of(&task.earlier, task.attempt);
     let root = deployment
         .need_evidence()
@@ -249,7 +249,7 @@ pub async fn execute(
         shared: task.shared,
         copied_before: fork_from.map_or(0, |fork| fork.before),
         memory: MemoryChanges::default(),
-        pictures,
+        kept,
         effects: EffectCounter::default(),
         background: Background::default(),
     };

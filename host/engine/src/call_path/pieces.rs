@@ -55,11 +55,14 @@ impl Pieces {
 }
 
 impl OpenCall {
-    /// True if the call has ended, and its result goes on with this piece.
+    /// True if the call has ended, and its result goes on with this piece, or is an error that any piece may have preceded.
     fn continues_with(&self, piece: &str) -> bool {
         let CallState::Ended(Some(outcome), _) = &self.state else {
             return false;
         };
+        if matches!(outcome, Value::Result(Err(_))) {
+            return true;
+        }
         let rest = text_of(outcome).and_then(|whole| whole.strip_prefix(&self.pieces.read));
         rest.is_some_and(|rest| rest.starts_with(piece))
     }

@@ -303,7 +303,7 @@ impl AnnouncedCall<'_> {
         }
         call.notes = notes;
         if let Some(notes) = &call.notes {
-            attempt.pictures.add(notes);
+            attempt.kept.add(notes);
         }
         let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
         if has_failed && attempt.effects.of(call.agent_call()) > effects {

@@ -5,7 +5,7 @@ use crate::abort::AbortReason;
 use crate::background::Background;
 use crate::event::Audience;
 use crate::flow_events::FlowEvents;
-use crate::pictures::Pictures;
+use crate::kept::Kept;
 use crate::scope::CallScope;
 use crate::slots::AttemptSlot;
 use crate::spending::{CallCharge, SharedSpending};
@@ -92,8 +92,8 @@ pub struct AttemptContext {
     pub copied_before: u64,
     /// The changes of this attempt in the memory.
     pub memory: MemoryChanges,
-    /// The pictures that tools have returned.
-    pub pictures: Pictures,
+    /// What later requests to models need from earlier calls.
+    pub kept: Kept,
     /// The calls with an effect that the agent and its capabilities have begun.
     pub effects: EffectCounter,
     /// The calls that run beside the guests.

@@ -206,7 +206,7 @@ fn read_end(answer: &mut Received, end: StreamEnd) {
         cached: tokens(details.cached_tokens),
         cache_write: tokens(details.cache_creation_tokens),
         output: tokens(usage.completion_tokens),
-        cost: None,
+        ..Usage::default()
     };
     answer.count(counted, tokens(usage.total_tokens));
     answer.ending = end.captured_stop_reason.map(|reason| match reason {

@@ -1,6 +1,6 @@
 //! Anthropic's Messages API.
 
-use super::{WireRequest, append, count, present, text};
+use super::{WireRequest, append, count, list, present, text};
 use crate::calls::CallPiece;
 use crate::error::EndpointError;
 use crate::prompt::{Entry, Part, Prompt, SentResult, SentTurn, StatePart};
@@ -191,6 +191,16 @@ fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
 /// The numbers are sums so far, and an event may leave some of them out.
 fn read_usage(answer: &mut Received, usage: Option<&Json>) {
     let (usage, known) = (usage.unwrap_or(&Json::Null), answer.usage);
+    // The sums lack the requests with which the provider has summarised the conversation.
+    let count = |usage: &Json, path| {
+        let summaries = list(usage, "/iterations")
+            .iter()
+            .filter(|step| text(step, "/type") == "compaction");
+        summaries
+            .chain([usage])
+            .map(|usage| count(usage, path))
+            .fold(0, u64::saturating_add)
+    };
     let cached = count(usage, "/cache_read_input_tokens").max(known.cached);
     let cache_write = count(usage, "/cache_creation_input_tokens").max(known.cache_write);
     let input = count(usage, "/input_tokens")
@@ -200,6 +210,8 @@ fn read_usage(answer: &mut Received, usage: Option<&Json>) {
         input: input.max(known.input),
         cached,
         cache_write,
+        long_cache_write: count(usage, "/cache_creation/ephemeral_1h_input_tokens")
+            .max(known.long_cache_write),
         output: count(usage, "/output_tokens").max(known.output),
         cost: None,
     };

@@ -172,7 +172,7 @@ fn read_usage(answer: &mut Received, usage: &Json) {
         } else {
             output
         },
-        cost: None,
+        ..Usage::default()
     };
     answer.count(tokens, count(usage, "/total_tokens"));
 }

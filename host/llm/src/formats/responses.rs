@@ -116,7 +116,7 @@ fn read_end(answer: &mut Received, response: &Json) {
         cached: count(response, "/usage/input_tokens_details/cached_tokens"),
         cache_write: count(response, "/usage/input_tokens_details/cache_write_tokens"),
         output: count(response, "/usage/output_tokens"),
-        cost: None,
+        ..Usage::default()
     };
     answer.count(tokens, count(response, "/usage/total_tokens"));
     answer.end(text(response, "/incomplete_details/reason"));

@@ -11,6 +11,8 @@ use std::time::Duration;
 const TOKEN_BYTES_MIN: u64 = 2;
 /// Anthropic and OpenAI charge this multiple of the price for input when they write it into their cache.
 const CACHE_WRITE_FACTOR: f64 = 1.25;
+/// The same for Anthropic's cache of one hour.
+const LONG_CACHE_WRITE_FACTOR: f64 = 2.0;
 /// The speed of a fast model. It bounds the cost of an answer that has broken off.
 const TOKENS_PER_SECOND: u64 = 250;
 
@@ -19,9 +21,13 @@ impl Model {
     pub(super) fn limit(&self, request: &Request) -> TokenLimit {
         let (least, tokens) = self.section.max_tokens();
         let asked = request.max_tokens.unwrap_or(u32::MAX);
+        let thinking = request
+            .relayed
+            .as_ref()
+            .map_or(0, |relayed| relayed.thinking_tokens());
         TokenLimit {
             tokens: tokens.min(asked),
-            least: least.min(asked),
+            least: least.saturating_add(thinking).min(tokens).min(asked),
         }
     }
 
@@ -121,6 +127,10 @@ fn money(price: &ModelPrice, usage: &Usage) -> u64 {
             price
                 .cache_write
                 .unwrap_or(price.input * CACHE_WRITE_FACTOR),
+        )
+        + times(
+            usage.long_cache_write,
+            price.input * (LONG_CACHE_WRITE_FACTOR - CACHE_WRITE_FACTOR),
         )
         + times(usage.output, price.output);
     #[expect(

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The guest gets the first text at once, and the next after this pause. Each further pause is twice as long, because pieces are
-/// records. An answer that takes a minute has eight.
+/// records.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 
 /// The answer of one call.
@@ -80,6 +80,11 @@ impl<'a> RelayedAnswer<'a> {
         self.state().document.is_some()
     }
 
+    /// True if the guest has got a piece. Asking the model for a correction would then interrupt its attempt.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.state().sent > 0
+    }
+
     /// Adds an event of a server that has the format of the guest.
     pub(crate) fn add_event(&self, event: &Json) {
         let state = &mut *self.state();
@@ -143,6 +148,9 @@ impl<'a> RelayedAnswer<'a> {
         } = std::mem::take(&mut *self.state());
         if let Some(document) = &mut document {
             document::finish(*format, &self.identity, document, reply);
+            if at(body, "/functions").is_array() {
+                document::use_function_call(document);
+            }
         }
         let document =
             document.unwrap_or_else(|| document::of_reply(*format, &self.identity, reply));

@@ -8,10 +8,13 @@ use crate::types::{Attachment, Message, Request, Tool, ToolCall, ToolResult, Tur
 use serde_json::{Value as Json, json};
 
 /// Fields of messages and their parts that only their own provider reads.
-const HINTS: [&str; 5] = [
+const HINTS: [&str; 8] = [
     "cache_control",
     "citations",
     "detail",
+    "filename",
+    "phase",
+    "title",
     "reasoning_content",
     "reasoning_details",
 ];
@@ -73,13 +76,19 @@ impl Reader<'_> {
         self.losses.refused.insert(format!("{what} `{name}`"));
     }
 
-    fn note_hints(&mut self, object: &Json) {
+    fn note_losses(&mut self, object: &Json) {
         let has = |name: &&str| {
             object
                 .get(name)
                 .is_some_and(|value| !value.is_null() && value != "auto")
         };
         self.losses.left_out.extend(HINTS.into_iter().filter(has));
+        for name in ["audio", "context", "function_call"]
+            .into_iter()
+            .filter(has)
+        {
+            self.refuse("content with", name);
+        }
     }
 
     fn tool(&mut self, tool: &Json) -> Tool {
@@ -93,7 +102,7 @@ impl Reader<'_> {
             });
             others.for_each(|(name, _)| self.refuse("a tool with", name));
         }
-        self.note_hints(tool);
+        self.note_losses(tool);
         let schema = ["/parameters", "/input_schema"]
             .into_iter()
             .map(|path| at(function, path))
@@ -106,7 +115,7 @@ impl Reader<'_> {
     }
 
     fn item(&mut self, item: &Json) {
-        self.note_hints(item);
+        self.note_losses(item);
         match (text(item, "/type"), text(item, "/role")) {
             ("function_call", _) => self.call(text(item, "/call_id"), item, "arguments"),
             ("function_call_output", _) => {
@@ -134,7 +143,7 @@ impl Reader<'_> {
     fn content(&mut self, role: &str, content: &Json) {
         let first = self.messages.len();
         for part in parts(content) {
-            self.note_hints(part);
+            self.note_losses(part);
             match (text(part, "/type"), text_in(part)) {
                 (_, Some(words)) if role == "assistant" => self.answer(words, None),
                 (_, Some(words)) => {

@@ -135,7 +135,12 @@ pub(super) fn finish(format: GuestFormat, identity: &Identity, document: &mut Js
         paths.push("/output");
     }
     if format == GuestFormat::Chat {
-        paths.push("/choices/0/finish_reason");
+        // A refusal is in the message, and keeps the reason of its provider.
+        paths.extend(
+            text(at(document, MESSAGE), "/refusal")
+                .is_empty()
+                .then_some("/choices/0/finish_reason"),
+        );
         let state: TurnState = serde_json::from_str(&reply.turn.state).unwrap_or_default();
         let calls: Json = reply
             .turn
@@ -153,6 +158,14 @@ pub(super) fn finish(format: GuestFormat, identity: &Identity, document: &mut Js
     }
     for path in paths {
         set(document, path, at(&own, path).clone());
+    }
+}
+
+/// Writes the call in an answer to a request with `functions`, the older form of tools.
+pub(super) fn use_function_call(document: &mut Json) {
+    if let Some(call) = take(document, "/choices/0/message/tool_calls").pointer("/0/function") {
+        set(document, "/choices/0/message/function_call", call.clone());
+        set(document, "/choices/0/finish_reason", json!("function_call"));
     }
 }
 

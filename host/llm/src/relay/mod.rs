@@ -20,7 +20,7 @@ mod settings;
 pub(crate) use answer::RelayedAnswer;
 
 use crate::dialect::Format;
-use crate::formats::WireRequest;
+use crate::formats::{WireRequest, count, list, text};
 use crate::prompt::Prompt;
 use crate::types::Request;
 use manes_policy::classifier::TOKEN_LIMITS;
@@ -92,6 +92,15 @@ impl RelayArguments {
         if !at(&body, "/n").is_null() && *at(&body, "/n") != 1 {
             return Err("`n` is not supported; send a request for each answer".to_owned());
         }
+        let is_custom = |tool: &Json| *at(tool, "/type") == "custom";
+        if self.format == GuestFormat::Chat
+            && (!at(&body, "/audio").is_null() || list(&body, "/tools").iter().any(is_custom))
+        {
+            return Err(
+                "`audio` and tools of the type `custom` are not supported in Chat Completions"
+                    .to_owned(),
+            );
+        }
         if *at(&body, "/background") == true {
             return Err("`background` is not supported; the host waits for the answer".to_owned());
         }
@@ -140,6 +149,13 @@ impl GuestFormat {
 }
 
 impl Relayed {
+    /// The tokens that the request sets aside for reasoning. Its limit must be higher.
+    pub(crate) fn thinking_tokens(&self) -> u32 {
+        count(&self.body, "/thinking/budget_tokens")
+            .try_into()
+            .unwrap_or(u32::MAX)
+    }
+
     /// Completes the request that the host has written for `prompt`. `wire` is `None` if a library speaks the server's format.
     ///
     /// # Errors
@@ -149,6 +165,12 @@ impl Relayed {
         prompt: &Prompt,
         wire: Option<&mut WireRequest>,
     ) -> Result<(), String> {
+        if self.thinking_tokens() >= prompt.limit.tokens.max(1) {
+            return Err(format!(
+                "`thinking` needs more than {} tokens; raise `max_tokens` in the request or in the section of the model",
+                prompt.limit.tokens
+            ));
+        }
         let missing = match wire {
             Some(wire) if prompt.dialect.format == self.format.into() => {
                 self.pass_on(wire);
@@ -187,6 +209,9 @@ impl Relayed {
             .chain(limits.iter().map(String::as_str));
         // The section of the model may have these settings.
         let defaults = ["/temperature", "/thinking", self.format.effort()].into_iter();
+        // Anthropic refuses a temperature beside reasoning.
+        let thinks = !["", "disabled"].contains(&text(&self.body, "/thinking/type"));
+        let defaults = defaults.filter(|path| !thinks || *path != "/temperature");
         for path in imposed.chain(defaults.filter(|path| at(&self.body, path).is_null())) {
             match at(&own, path) {
                 Json::Null => drop(take(&mut wire.body, path)),

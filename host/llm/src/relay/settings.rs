@@ -30,20 +30,21 @@ const DEFAULTS: [(&str, &str); 12] = [
     ("/frequency_penalty", "0"),
     ("/include", r#"["reasoning.encrypted_content"]"#),
     ("/logprobs", "false"),
+    ("/modalities", r#"["text"]"#),
     ("/n", "1"),
     ("/presence_penalty", "0"),
     ("/response_format/type", r#""text""#),
     ("/service_tier", r#""auto""#),
     ("/store", "false"),
     ("/text/format/type", r#""text""#),
-    ("/thinking/type", r#""disabled""#),
     ("/truncation", r#""disabled""#),
 ];
 /// Labels and hints, which do not change the answer.
-const HINTS: [&str; 7] = [
+const HINTS: [&str; 8] = [
     "cache_control",
     "metadata",
     "prompt_cache_key",
+    "prompt_cache_options",
     "prompt_cache_retention",
     "reasoning/summary",
     "safety_identifier",
@@ -106,6 +107,11 @@ impl Settings {
                 .into_iter()
                 .filter(|name| !take(body, &format!("/{name}")).is_null()),
         );
+        // Most other models either cannot reason or cannot stop it, and refuse to be told.
+        if text(body, "/thinking/type") == "disabled" {
+            take(body, "/thinking");
+            losses.left_out.insert("thinking");
+        }
         for name in TOKEN_LIMITS {
             let limit: Option<u32> = take_number(body, name)?;
             request.max_tokens = request.max_tokens.into_iter().chain(limit).min();

@@ -15,13 +15,20 @@ const STORED: &str = "stored";
 /// The fields that limit the tokens of an answer.
 pub const TOKEN_LIMITS: [&str; 3] = ["max_tokens", "max_completion_tokens", "max_output_tokens"];
 /// The fields with the conversation.
-const CONTENT: [&str; 5] = ["messages", "input", "system", "instructions", "prediction"];
+const CONTENT: [&str; 6] = [
+    "messages",
+    "input",
+    "system",
+    "instructions",
+    "prediction",
+    "prefill",
+];
 /// The other fields that only shape the answer, or label the request.
 const SETTINGS: &str = "cache_control enable_thinking frequency_penalty function_call functions include logit_bias logprobs \
     max_tool_calls metadata min_p model n output_config output_format parallel_tool_calls presence_penalty prompt_cache_key \
     prompt_cache_retention reasoning reasoning_effort repetition_penalty response_format safety_identifier seed stop \
     stop_sequences store stream stream_options temperature text thinking tool_choice top_k top_logprobs top_p truncation user \
-    verbosity";
+    verbosity modalities prompt_cache_options";
 /// The types of tools that the agent runs itself.
 const OWN_TOOLS: &str = "apply_patch bash computer computer_use_preview custom function local_shell memory namespace text_editor";
 
@@ -30,7 +37,7 @@ fn is_in(list: &str, word: &str) -> bool {
 }
 
 /// The arguments for the rules of a model. The limit of the answer has the same name as in `complete`.
-pub(super) fn arguments(model: &str, body: &str) -> Json {
+pub(super) fn arguments(model: &str, betas: &str, body: &str) -> Json {
     // The provider of models refuses a body that is no object.
     let mut fields: Map<String, Json> = serde_json::from_str(body).unwrap_or_default();
     let mut extras = BTreeSet::new();
@@ -55,6 +62,7 @@ pub(super) fn arguments(model: &str, body: &str) -> Json {
     fields.retain(|name, _| !CONTENT.contains(&name.as_str()));
     let own = [
         ("model", json!(model)),
+        ("betas", json!(betas)),
         ("max-tokens", json!(limit)),
         (EXTRAS, json!(extras)),
     ];
@@ -181,7 +189,7 @@ mod tests {
                 "",
             ),
         ] {
-            let arguments = arguments("m", &body.to_string());
+            let arguments = arguments("m", "", &body.to_string());
             assert_eq!(
                 extras("m", &arguments).collect::<Vec<_>>().join(" "),
                 expected,

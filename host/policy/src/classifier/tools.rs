@@ -32,7 +32,7 @@ pub(super) fn classify(function: &FunctionId, args: &[Value]) -> Option<Classifi
             let field = |name| args.first()?.field(name)?.as_str();
             model(
                 field("model")?,
-                super::relay::arguments(field("model")?, field("body")?),
+                super::relay::arguments(field("model")?, field("betas")?, field("body")?),
             )
         }
         // The answer has only granted tools.

@@ -54,7 +54,13 @@ fn versions_of_a_program_share_their_interpreter_and_each_one_replays() {
         manes(&desk, "run echo tea").json()["results"][0]["data"],
         "two tea"
     );
-    let verifiers = || python().into_iter().chain([Cmd::bare(&desk).arg("verify")]);
+    let verifiers = || {
+        python()
+            .into_iter()
+            .chain([Cmd::program(manes_tests::components::binary(
+                "manes-verify",
+            ))])
+    };
     verifiers().for_each(|verifier| drop(verifier.arg(&file).ok()));
     verifiers().for_each(|verifier| {
         assert_eq!(verifier.arg(desk.ledger()).json()["artifacts_unnamed"], 0)

@@ -74,7 +74,9 @@ fn a_fallback_with_another_format_gets_a_translation_with_its_own_reasoning() {
         Mock::new(|_| Reply::error(401, "no")),
         Mock::new(|_| thoughtful()),
     );
+    let shop = Mock::obliging(&["pay"]);
     let desk = juggler(&[
+        &shop.server("shop"),
         &down.section("fallback = [\"other\"]"),
         &other.model("other", "anthropic/m", ""),
     ]);
@@ -83,7 +85,7 @@ fn a_fallback_with_another_format_gets_a_translation_with_its_own_reasoning() {
     let first = question("chat", settings);
     let mut second = first.clone();
     second["messages"].as_array_mut().unwrap().extend([
-        json!({ "role": "assistant", "tool_calls": [{ "id": "t1", "function": { "name": "look", "arguments": "{}" } }] }),
+        json!({ "role": "assistant", "tool_calls": [{ "id": "t1", "function": { "name": "look", "arguments": "{\"n\": 12345678901234567890123}" } }] }),
         json!({ "role": "tool", "tool_call_id": "t1", "content": "found" }),
         json!({ "role": "user", "content": [{ "type": "image_url", "image_url": { "url": "data:image/png;base64,AA==" } }] }),
     ]);
@@ -92,12 +94,20 @@ fn a_fallback_with_another_format_gets_a_translation_with_its_own_reasoning() {
         &json!([
             ["relay", "chat", first],
             ["all"],
+            // The next attempt has the first answer only from the records.
+            ["blocking-tool", "shop/pay"],
+            ["retry-once"],
             ["relay", "chat", second],
             ["all"]
         ]),
     )
     .json();
-    let answers = Vec::from_iter(results(&desk, &ran).iter().map(|body| parsed(body)));
+    let answers = Vec::from_iter(
+        results(&desk, &ran)
+            .iter()
+            .step_by(2)
+            .map(|body| parsed(body)),
+    );
     assert_eq!(
         answers[0]["choices"][0]["message"]["content"],
         "One moment."
@@ -225,4 +235,52 @@ fn a_conversation_is_stored_once_and_ends_with_its_budget() {
             .to_string()
             .contains("bytes as before")
     );
+}
+
+#[test]
+fn refusals_and_the_older_form_of_calls_stay_as_the_provider_has_sent_them() {
+    let called = json!({ "name": "look", "arguments": "{}" });
+    for (field, value, reason) in [
+        ("refusal", json!("No."), "stop"),
+        ("function_call", called, "function_call"),
+    ] {
+        let reply = Reply::chat(&[json!({ field: value })], reason);
+        let model = Mock::new(move |_| reply.clone());
+        let body = question("chat", json!({ "functions": [{ "name": "look" }] }));
+        let answer = parsed(&relay(&juggler(&[&model.section("")]), "chat", &body));
+        let message = json!({ "role": "assistant", "content": null, field: value });
+        assert_eq!(
+            answer["choices"][0],
+            json!({ "index": 0, "message": message, "finish_reason": reason })
+        );
+    }
+}
+
+#[test]
+fn budgets_count_reasoning_summaries_and_the_long_cache() {
+    let usage = json!({
+        "input_tokens": 1, "output_tokens": 20, "cache_creation_input_tokens": 200, "cache_creation": { "ephemeral_1h_input_tokens": 200 },
+        "iterations": [{ "type": "compaction", "input_tokens": 3000 }, { "type": "message", "input_tokens": 1 }],
+    });
+    let model = Mock::new(move |_| {
+        Reply::events(&[
+            json!({ "type": "message_delta", "delta": { "stop_reason": "end_turn" }, "usage": usage }),
+        ])
+    });
+    let section = model.model(
+        "default",
+        "anthropic/m",
+        "temperature = 0.5\nprice = { input = 1, output = 1 }",
+    );
+    let desk = juggler(&["budget = [\"8000 tokens per flow\"]", &section]);
+    let body = |tokens| {
+        question(
+            "messages",
+            json!({ "max_tokens": 16_000, "thinking": { "type": "enabled", "budget_tokens": tokens } }),
+        )
+    };
+    assert!(relay(&desk, "messages", &body(10_000)).contains("Budget"));
+    let ran = run(&desk, &json!([["relay", "messages", body(2000)], ["all"]])).json();
+    assert_eq!(replays(&desk, ran["flow"].as_str().unwrap())["cost"], 3421);
+    assert!(model.requests()[0].body.get("temperature").is_none());
 }
