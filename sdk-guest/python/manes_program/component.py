@@ -46,16 +46,10 @@ class Component:
             record = json.loads(self._record.read_text())
         except (OSError, ValueError):
             return False
-        loaded = set(record["loaded"])
         return (
             self._out.is_file()
             and record["key"] == self._key(set(record["undeclared"]))
-            and all(
-                each.module in loaded
-                or libraries.is_standard(each.module)
-                or (not self._is_required(each) and each.module in record["failed"])
-                for each in self._imports
-            )
+            and all(self._covers(record, each) for each in self._imports)
         )
 
     def build(self) -> None:
@@ -85,6 +79,16 @@ class Component:
         shutil.rmtree(self._work / "lib")
         self._record.write_text(
             json.dumps({**report, "key": self._key(undeclared), "undeclared": sorted(undeclared)})
+        )
+
+    def _covers(self, report: Any, wanted: Import) -> bool:
+        if any(target in report["failed"] for target in wanted.targets):
+            return not self._is_required(wanted)
+        inner = {
+            f"{wanted.module}.{name}" for name in wanted.names
+        } & self._installed.modules.keys()
+        return libraries.is_standard(wanted.module) or {wanted.module, *inner} <= set(
+            report["loaded"]
         )
 
     def _missing(self, report: Any) -> set[str]:
@@ -129,10 +133,10 @@ class Component:
         """Runs ``manes._program.snapshot``, and returns its report."""
         folder = self._work / "entry"
         folder.mkdir(exist_ok=True)
-        imports: dict[str, list[str]] = {}
-        for each in self._imports:
-            imports.setdefault(each.module, []).extend(each.names)
-        required = [each.module for each in self._imports if self._is_required(each)]
+        imports = list(dict.fromkeys(target for each in self._imports for target in each.targets))
+        required = [
+            target for each in filter(self._is_required, self._imports) for target in each.targets
+        ]
         plan = {"imports": imports, "required": required, "is_trial": is_trial}
         (folder / "plan.json").write_text(json.dumps(plan))
         (folder / "manes_entry.py").write_text(_ENTRY)
@@ -160,10 +164,11 @@ class Component:
         return wanted.need >= (Need.POSSIBLE if self._owners(wanted) else Need.CERTAIN)
 
     def _check(self, failed: dict[str, Any]) -> None:
-        for each in self._imports:
-            if self._is_required(each) and (why := failed.get(each.module)):
+        for each in filter(self._is_required, self._imports):
+            for target in filter(failed.__contains__, each.targets):
+                name, why = target.replace(":", "."), failed[target]
                 raise Problem(
-                    f"{each.place}: cannot import {each.module}: {why['message']}\n{self._advice(why)}"
+                    f"{each.place}: cannot import {name}: {why['message']}\n{self._advice(why)}"
                 )
 
     def _advice(self, why: dict[str, Any]) -> str:

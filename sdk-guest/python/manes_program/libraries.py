@@ -57,6 +57,8 @@ def imports(sources: Sources, installed: Installed) -> list[Import]:
         "beta" in each.attributes for each in sources.outlines.values()
     ):
         found.append(Import("anthropic.resources.beta"))
+    if uses(sources.imports, "zoneinfo") and "tzdata" not in installed.modules:
+        print("warning: the sandbox has time zones only if the package tzdata is installed")
     return found
 
 

@@ -32,6 +32,11 @@ class Import:
     #: ``FILE:LINE``.
     place: str = ""
 
+    @property
+    def targets(self) -> list[str]:
+        """The module, and ``MODULE:NAME`` for each name."""
+        return [self.module, *(f"{self.module}:{name}" for name in self.names)]
+
 
 class Outline(ast.NodeVisitor):
     """The imports, string literals, attribute names and global names of a file."""

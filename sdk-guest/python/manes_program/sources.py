@@ -31,7 +31,7 @@ class Sources:
         self.module = ".".join(self.source.relative_to(top).with_suffix("").parts).removesuffix(
             ".__init__"
         )
-        #: The folders in which imports search.
+        #: The folders in which imports search. Only the first one comes before the libraries.
         self.roots = list(dict.fromkeys([top, self.source.parent, project, project / "src"]))
         self._follow(Import(self.module, need=Need.CERTAIN), self.source)
         self.texts = {text for outline in self.outlines.values() for text in outline.texts}
@@ -108,10 +108,10 @@ class Sources:
         if level := _level(module):
             return importer.parents[min(level, len(importer.parents)) - 1]
         name = module.partition(".")[0]
+        if name in self._installed or name in sys.stdlib_module_names or name == "manes":
+            return self.roots[0] if _file(self.roots[0] / name) else None
         found = [root for root in self.roots if _file(root / name)]
-        # A folder without `__init__.py` comes after all libraries.
-        if name not in self._installed and name not in sys.stdlib_module_names and name != "manes":
-            found += [root for root in self.roots if any((root / name).rglob("*.py"))]
+        found += [root for root in self.roots if any((root / name).rglob("*.py"))]
         return next(iter(found), None)
 
 

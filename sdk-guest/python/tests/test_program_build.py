@@ -90,6 +90,13 @@ def test_own_modules_are_followed(project):
     assert set(program["texts"]) == {f"/{name}" for name in [*used, "src/app/main.py"]}
 
 
+def test_a_module_in_a_package_hides_no_library(project):
+    project.install("shop")
+    project.write({"app/__init__.py": "", "app/shop.py": ""})
+    assert "/app/shop.py" not in project.build("import shop" + ANSWER, "app/main.py")["texts"]
+    assert project.staged == {"shop"}
+
+
 def test_named_data_goes_along_but_no_secret(project):
     left_out = dict.fromkeys([".env", "token.json", "local.json", "bank.txt", "live/a.txt"], "a")
     left_out |= {"config.yaml": "api_key: 0123456789", "large.txt": "a" * 2**21}
@@ -123,11 +130,13 @@ def test_an_import_that_need_not_run_may_be_missing(project, text):
         ("import absent" + ANSWER, "agent.py:1: the module absent is not installed"),
         ("import tiktoken" + ANSWER, "tiktoken cannot work"),
         ("from . import a" + ANSWER, "relative import"),
-        ("import fast" + ANSWER, "The package fast has machine code"),
+        ("from fast import core" + ANSWER, "The package fast has machine code"),
     ],
 )
 def test_a_mistake_fails_the_build(project, text, message):
     project.install("fast", files=["fast/core.abi3.so"])
-    project.failed = lambda: {"fast": {"message": "", "missing": "fast.core", "inside": "fast"}}
+    project.failed = lambda: {
+        "fast:core": {"message": "", "missing": "fast.core", "inside": "fast"}
+    }
     with pytest.raises(Problem, match=message):
         project.build(text)

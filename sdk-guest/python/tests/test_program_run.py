@@ -42,6 +42,7 @@ def test_a_function_gets_the_data_and_returns_the_result(run, text, data, result
 
 def test_a_text_is_not_parsed(run):
     assert run("f = lambda a: [a]", "1", content_type="text/plain").data == '["1"]'
+    assert run("f = lambda a: [a]", "Hi", content_type="application/json").data == '["Hi"]'
 
 
 def test_a_script_reads_the_data_and_prints_the_result(run):

@@ -6,6 +6,7 @@ import inspect
 import io
 import runpy
 import sys
+import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import redirect_stdout
 from typing import Any
@@ -13,6 +14,7 @@ from typing import Any
 from manes._event import Draft, Event
 from manes._failure import Reject
 from manes._program import graphs, values
+from manes._program.hooks import replace
 
 #: Functions to call when the program has returned.
 at_end: list[Callable[[], None]] = []
@@ -22,6 +24,7 @@ def run(module: str, function: str, event: Event) -> Draft:
     """Imports the program, calls its function, and returns the event for the result."""
     # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
     asyncio.set_event_loop(asyncio.new_event_loop())
+    _steady_cache_key(event)
     result = None
     try:
         result = (
@@ -33,6 +36,17 @@ def run(module: str, function: str, event: Event) -> Draft:
     while at_end:
         at_end.pop()()
     return values.draft(f"{event.topic}.done", result)
+
+
+def _steady_cache_key(event: Event) -> None:
+    """Derives the ``prompt_cache_key`` of the Agents SDK from the event.
+
+    With its own random key, a second attempt would send other requests, and pay for them again.
+    """
+    if grouping := sys.modules.get("agents.run_internal.run_grouping"):
+        replace(
+            grouping, uuid4=lambda: uuid.uuid5(uuid.NAMESPACE_OID, ascii((event.topic, event.data)))
+        )
 
 
 def _call(module: str, name: str, event: Event) -> Any:

@@ -51,7 +51,8 @@ def _mount(program: dict[str, Any]) -> None:
         files.add(path, text.encode())
     for path, text in program["binaries"].items():
         files.add(path, base64.b64decode(text))
-    sys.path[:0] = program["roots"]
+    first, *others = program["roots"]
+    sys.path[:] = [first, *sys.path, *others]
     # As in a new process, an own `queue.py` or `agents/` comes before a library with this name.
     if hidden := (sys.modules.keys() & program["names"]) - {"__main__"}:
         for name in [name for name in sys.modules if name.partition(".")[0] in hidden]:

@@ -1,7 +1,6 @@
 """Prepares the interpreter while the component is built. Each activation starts from the result."""
 
 import gc
-import importlib
 import io
 import json
 import os
@@ -26,13 +25,14 @@ def prepare(folder: Path) -> dict[str, object]:
     from manes._program import clients, exports, rehearsal
 
     clients.install()
-    failed = {name: why for name, names in plan["imports"].items() if (why := _import(name, names))}
+    failed = {target: why for target in plan["imports"] if (why := _import(target))}
     is_broken = bool(failed.keys() & plan["required"])
     stops = is_broken or plan["is_trial"]
     if not stops:
         _keep_files([root for root in sys.path if root != str(folder)])
     notes = [] if is_broken else rehearsal.run(plan["imports"])
-    report = {"failed": failed, "notes": notes, "loaded": sorted(sys.modules), "has_stopped": stops}
+    loaded = {*sys.modules, *(each.replace(":", ".") for each in plan["imports"] - failed.keys())}
+    report = {"failed": failed, "notes": notes, "loaded": sorted(loaded), "has_stopped": stops}
     (folder / "report.json").write_text(json.dumps(report))
     if stops:
         os._exit(1)
@@ -52,11 +52,13 @@ def _adapt() -> None:
     threads.install()
 
 
-def _import(module: str, names: list[str]) -> dict[str, Any] | None:
-    """Imports a module with some of its names, which it may load lazily. Describes a failure."""
+def _import(target: str) -> dict[str, Any] | None:
+    """Imports ``MODULE``, or ``MODULE:NAME``, which may be loaded lazily. Describes a failure."""
+    module, _, name = target.partition(":")
     try:
-        importlib.import_module(module)
-        __import__(module, fromlist=names)
+        imported = __import__(module, fromlist=[name] if name else [])
+        if name not in ("", "*"):
+            getattr(imported, name)
     except Exception as error:
         first: BaseException = error
         while cause := first.__cause__ or first.__context__:

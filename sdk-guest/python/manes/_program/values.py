@@ -14,7 +14,6 @@ from typing import Any
 
 from manes._agent import decode
 from manes._event import Draft, Event
-from manes._failure import Reject
 
 
 def data(event: Event) -> Any:
@@ -23,8 +22,9 @@ def data(event: Event) -> Any:
         return event.data
     try:
         return event.json() if event.data else None
-    except ValueError as error:
-        raise Reject(f"the data of {event.topic} is not JSON: {error}") from None
+    except ValueError:
+        # `manes run` sends a plain text with this content type, too.
+        return event.data
 
 
 def arguments(function: Callable[..., Any], event: Event) -> list[Any]:
