@@ -17,7 +17,7 @@ import measure
 from checks import PLAIN, WITH_MODELS, Check
 from checks_hosted import hosted
 from mock_server import serving
-from project import HERE, NATIVE_PYTHON, PYTHON, ROOT, WORK, Failure, Project, Sample, samples
+from project import HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
 from running import Host
 
 Plan = dict[Sample, dict[str, Check]]
@@ -119,6 +119,12 @@ def run_sample(sample: Sample, checks: dict[str, Check], arguments: argparse.Nam
     return [f"{sample} {name}" for name in failed]
 
 
+def node_tests_pass(arguments: argparse.Namespace) -> bool:
+    variables = {"MANES_BINARY": str(arguments.manes), "MANES_HOME": str(arguments.home)}
+    tests = sorted((HERE / TYPESCRIPT.name).glob("*.test.js"))
+    return subprocess.call(["node", "--test", "--test-reporter=spec", *tests], env=os.environ | variables) == 0
+
+
 def main() -> None:
     arguments, plan = parse()
     if arguments.list:
@@ -135,6 +141,9 @@ def main() -> None:
         measure.print_head()
     elif PYTHON in languages and not arguments.check and subprocess.call([NATIVE_PYTHON, HERE / "test_mock.py", "-q"]):
         failed.append("test_mock.py")
+    is_whole_run = not (arguments.measure or arguments.check or arguments.sdk)
+    if TYPESCRIPT in languages and is_whole_run and not node_tests_pass(arguments):
+        failed.append("typescript/*.test.js")
     for sample, checks in plan.items():
         # Another run may be using the folder of the project.
         with (WORK / f"{sample}.lock").open("w") as lock:
