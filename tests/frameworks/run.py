@@ -125,6 +125,13 @@ def node_tests_pass(arguments: argparse.Namespace) -> bool:
     return subprocess.call(["node", "--test", "--test-reporter=spec", *tests], env=os.environ | variables) == 0
 
 
+def python_tests_pass() -> bool:
+    """Runs the unit tests of the SDK that are skipped without the frameworks."""
+    command = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/test_program_frameworks.py"]
+    variables = os.environ | {"LANGSMITH_TRACING_V2": "false", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    return subprocess.call([NATIVE_PYTHON, *command], cwd=ROOT / "sdk-guest/python", env=variables) == 0
+
+
 def main() -> None:
     arguments, plan = parse()
     if arguments.list:
@@ -142,6 +149,8 @@ def main() -> None:
     elif PYTHON in languages and not arguments.check and subprocess.call([NATIVE_PYTHON, HERE / "test_mock.py", "-q"]):
         failed.append("test_mock.py")
     is_whole_run = not (arguments.measure or arguments.check or arguments.sdk)
+    if PYTHON in languages and is_whole_run and not python_tests_pass():
+        failed.append("test_program_frameworks.py")
     if TYPESCRIPT in languages and is_whole_run and not node_tests_pass(arguments):
         failed.append("typescript/*.test.js")
     for sample, checks in plan.items():
