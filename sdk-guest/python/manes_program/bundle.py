@@ -9,7 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from manes_program import Problem
+from manes_program import Problem, private
 from manes_program.sources import Sources
 
 TEXT_BYTES_MAX = 4 << 20
@@ -18,24 +18,24 @@ DATA_BYTES_MAX = 1 << 20
 _DATA = re.compile(
     r"\.(csv|html|j2|jinja2?|jpe?g|jsonl?|md|pdf|png|prompt|sql|toml|tsv|txt|xml|ya?ml)$"
 )
-_SECRET_NAME = re.compile(
-    r"secret|credential|passw|service.?account|(?<![a-z])(env|(api)?keys?|tokens?)(?![a-z])", re.I
-)
-_SECRET_CONTENT = re.compile(
-    rb"PRIVATE KEY-----|\bsk-[\w-]{20}|(api.?key|secret|password|token)[\"']? *[:=] *[\"']?[\w+/-]{8}",
-    re.I,
-)
 _FOREIGN = {"__pycache__", "node_modules", "target", "venv"}
 
 
-def text(sources: Sources) -> str:
-    """Returns what ``manes._program.exports`` loads."""
+def pack(sources: Sources) -> tuple[str, list[Path]]:
+    """Returns what ``manes._program.exports`` loads, and the files that this text depends on."""
+    private.check_modules(sources)
+    named = sorted(_named(sources), key=lambda file: (file.stat().st_size, file))
+    files = [*sorted(sources.outlines), *_data_files(sources, named)]
+    rules = {rule for file in named for rule in _ignore_files(file)}
+    return _text(sources, files), [*files, *sorted(rules)]
 
+
+def _text(sources: Sources, files: list[Path]) -> str:
     def inside(path: Path) -> str:
         return "/" + "/".join(path.relative_to(sources.project).parts)
 
     texts, binaries = {}, {}
-    for file in [*sorted(sources.outlines), *_data_files(sources)]:
+    for file in files:
         content = file.read_bytes()
         try:
             texts[inside(file)] = content.decode()
@@ -57,9 +57,8 @@ def text(sources: Sources) -> str:
     return result
 
 
-def _data_files(sources: Sources) -> Iterator[Path]:
+def _data_files(sources: Sources, named: list[Path]) -> Iterator[Path]:
     """Yields the data files that go with the program, and tells the author about each decision."""
-    named = sorted(_named(sources), key=lambda file: (file.stat().st_size, file))
     ignored, room = _ignored(sources, named), DATA_BYTES_MAX
     verdicts: dict[str, list[str]] = {}
     for file in named:
@@ -68,7 +67,7 @@ def _data_files(sources: Sources) -> Iterator[Path]:
             verdict = "left out, as data over 1 MiB needs `directories`"
         elif file in ignored:
             verdict = "left out, as Git ignores them"
-        elif _SECRET_NAME.search(name) or _SECRET_CONTENT.search(file.read_bytes()):
+        elif private.may_have_secret(name, file.read_bytes()):
             verdict = "left out, as they may have secrets"
         else:
             verdict = "in the program"
@@ -81,9 +80,12 @@ def _data_files(sources: Sources) -> Iterator[Path]:
 
 
 def _named(sources: Sources) -> Iterator[Path]:
-    """Yields the data files whose name, or whose folder's name, ends a string in the program."""
-    ends = {text.partition("*")[0].rstrip("/").rpartition("/")[2] for text in sources.texts}
-    reserved = set(_of_the_host(sources.project))
+    """Yields the data files whose name ends a string, or whose folder's name ends a path."""
+    ends = set(map(_end, sources.texts))
+    path_ends = {_end(path) for outline in sources.outlines.values() for path in outline.paths}
+    reserved = private.of_the_host()
+    if any(map(sources.project.is_relative_to, reserved)):
+        return
     for path, folders, names in os.walk(sources.project):
         folder = Path(path)
         folders[:] = [
@@ -93,7 +95,7 @@ def _named(sources: Sources) -> Iterator[Path]:
             and not os.path.exists(folder / name / "pyvenv.cfg")
         ]
         for file in (folder / name for name in names if not name.startswith((".", "manes."))):
-            is_named = file.name in ends or (folder != sources.project and folder.name in ends)
+            is_named = file.name in ends or (folder != sources.project and folder.name in path_ends)
             if (
                 is_named
                 and _DATA.search(file.name)
@@ -103,14 +105,17 @@ def _named(sources: Sources) -> Iterator[Path]:
                 yield file
 
 
-def _of_the_host(project: Path) -> Iterator[Path]:
-    """Yields the files of secrets and the granted folders that a manifest names."""
-    for folder in (project, *project.parents):
-        if (manifest := folder / "manes.toml").is_file():
-            for path in re.findall(
-                r"\b(?:file|host)\s*=\s*[\"']([^\"']+)", manifest.read_text("utf-8")
-            ):
-                yield (folder / path).resolve()
+def _end(path: str) -> str:
+    """Returns the last part of a path that is not a pattern."""
+    return next((part for part in reversed(path.split("/")) if part and "*" not in part), "")
+
+
+def _ignore_files(file: Path) -> Iterator[Path]:
+    for folder in file.parents:
+        if (rules := folder / ".gitignore").is_file():
+            yield rules
+        if (folder / ".git").exists():
+            return
 
 
 def _ignored(sources: Sources, files: list[Path]) -> set[Path]:

@@ -41,11 +41,12 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
         sys.stdout.reconfigure(line_buffering=True)
     installed, sources = _read(project, source, function)
     sources.check_function()
-    text = bundle.text(sources)
+    text, inputs = bundle.pack(sources)
     component = Component(project, installed, libraries.imports(sources, installed), wit, out)
     if not component.is_current():
         component.build()
     out.with_suffix(".program").write_text(text, "utf-8")
+    out.with_suffix(".inputs").write_bytes(b"".join(bytes(file) + b"\n" for file in inputs))
 
 
 def _read(project: Path, source: str, function: str) -> tuple[Installed, Sources]:

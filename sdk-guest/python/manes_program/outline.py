@@ -7,7 +7,7 @@ import warnings
 from dataclasses import dataclass
 from enum import IntEnum
 
-from manes_program import Problem
+from manes_program import Problem, paths
 
 _CATCHING = {"ImportError", "ModuleNotFoundError", "Exception", "BaseException"}
 
@@ -54,6 +54,7 @@ class Outline(ast.NodeVisitor):
             self._never.add("__name__ == '__main__'")
         tree = _parse(name, content)
         self.visit(tree)
+        self.paths = paths.used_in(tree)
         symbols = symtable.symtable(ast.unparse(tree), name, "exec").get_symbols()
         self.globals = {
             s.get_name()

@@ -97,14 +97,63 @@ def test_a_module_in_a_package_hides_no_library(project):
     assert project.staged == {"shop"}
 
 
-def test_named_data_goes_along_but_no_secret(project):
+def test_named_data_goes_along_but_no_secret(project, monkeypatch):
     left_out = dict.fromkeys([".env", "token.json", "local.json", "bank.txt", "live/a.txt"], "a")
     left_out |= {"config.yaml": "api_key: 0123456789", "large.txt": "a" * 2**21}
-    left_out["manes.toml"] = 'file = "bank.txt"\ndirectories = [{ host = "live" }]'
+    left_out |= {"manes.toml": "", "db.yaml": "url: postgres://ada:pw@db/shop"}
+    monkeypatch.setenv("MANES_PRIVATE_PATHS", f"{project.folder}/bank.txt\n{project.folder}/live\n")
     project.write(left_out | {"prompts/a.md": "", "b.txt": "", "c.txt": "", ".gitignore": "local*"})
     subprocess.run(["git", "init", "-q", project.folder], check=True)
-    program = project.build(repr([*left_out, "prompts", "./b.txt"]) + ANSWER)
+    program = project.build(repr([*left_out, "prompts/*.md", "./b.txt"]) + ANSWER)
     assert set(program["texts"]) == {"/agent.py", "/prompts/a.md", "/b.txt"}
+    inputs = (project.folder / ".manes/out.inputs").read_text().splitlines()
+    assert inputs == [f"{project.folder}{name}" for name in [*program["texts"], "/.gitignore"]]
+
+
+@pytest.mark.parametrize(
+    ("text", "is_path"),
+    [
+        ('a = {"data": event["data"], "role": "data"}', False),
+        ('open(event["data"]), Path(event.get("data")), event["data"] / 2', False),
+        ('get(f"{base}/data"), get("https://a/data/"), " ".join(["data"])', False),
+        ('Path(__file__).parents[1] / "data"', True),
+        ('os.path.join(here, "data", name)', True),
+        ('A = os.getenv("A", "data")\nopen(f"{A}/{name}")', True),
+        ('load(f"{here}/data/{name}.md")', True),
+        ('open("data/{}".format(name))', True),
+        ('FileSystemLoader(["data"])', True),
+        ('PROMPT_DIR = "./data/"', True),
+    ],
+)
+def test_only_a_path_brings_a_folder(project, text, is_path):
+    project.write({"data/a.md": ""})
+    assert ("/data/a.md" in project.build(text + ANSWER)["texts"]) == is_path
+
+
+def test_a_source_in_a_folder_has_its_siblings_and_the_data_of_the_project(project):
+    project.write({"src/near.py": "", "prompts/a.md": ""})
+    program = project.build('import near\nopen("prompts/a.md")' + ANSWER, "src/agent.py")
+    assert (program["module"], program["roots"]) == ("agent", ["/src", "/"])
+    assert set(program["texts"]) == {"/src/agent.py", "/src/near.py", "/prompts/a.md"}
+
+
+@pytest.mark.parametrize("start", ["sk-proj-", "ghp_", "PRIVATE KEY-----\\n"])
+def test_a_key_in_a_module_fails_the_build_but_a_placeholder_does_not(project, start):
+    for rest in ("...", "x" * 48, "put-the-key-of-the-provider-here"):
+        project.build(f'KEY = "{start}{rest}"' + ANSWER)
+    project.write({"settings.py": f'\nKEY = "{start}{"q7Zr4T" * 8}"'})
+    with pytest.raises(Problem, match=r"settings\.py:2 seems to have a key"):
+        project.build("import settings" + ANSWER)
+
+
+def test_a_granted_folder_gives_code_only_if_it_has_the_source(project, monkeypatch):
+    project.write({"live/a.py": "", "b.txt": ""})
+    text = 'import live.a\nopen("b.txt")' + ANSWER
+    monkeypatch.setenv("MANES_PRIVATE_PATHS", str(project.folder))
+    assert set(project.build(text)["texts"]) == {"/agent.py", "/live/a.py"}
+    monkeypatch.setenv("MANES_PRIVATE_PATHS", str(project.folder / "live"))
+    with pytest.raises(Problem, match=r"live/a\.py would be stored"):
+        project.build(text)
 
 
 @pytest.mark.parametrize(
