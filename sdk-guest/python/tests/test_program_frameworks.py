@@ -1,13 +1,14 @@
 """Tools, memory and questions for frameworks. Tests that need a missing framework are skipped."""
 
 import asyncio
+import functools
 import operator
 import re
 from typing import Annotated, TypedDict
 
 import pytest
 from manes import Agent, Denied, memory, testing, tools
-from manes._program import entry
+from manes._program import entry, graphs
 from manes.frameworks._document import PART, Document
 from manes.frameworks._tools import offers
 
@@ -158,3 +159,88 @@ def test_without_people_an_interrupt_ends_the_run(adapted, monkeypatch):
     grant(monkeypatch, "files/read")
     [interrupt] = parallel(asking("a")).invoke({"words": []})["__interrupt__"]
     assert interrupt.value == "a"
+
+
+@pytest.mark.parametrize("has_saver", [False, True])
+def test_a_graph_that_asks_keeps_bound_and_inherited_settings(adapted, monkeypatch, has_saver):
+    from langchain_core.runnables import RunnableLambda
+    from langgraph.checkpoint.memory import InMemorySaver
+
+    def settings(state, config):
+        return {"words": [config["configurable"][key] for key in ("thread_id", "user")]}
+
+    grant(monkeypatch, "people/staff")
+    graph = parallel(asking("a"), settings, saver=InMemorySaver() if has_saver else None)
+    for thread, runnable in [
+        ("1", graph),
+        ("2", RunnableLambda(lambda given: graph.invoke(given))),
+    ]:
+        bound = runnable.with_config(configurable={"thread_id": thread, "user": "ada"})
+        assert bound.invoke({"words": []}) == {"words": ["A", thread, "ada"]}
+
+
+@pytest.mark.parametrize("mode", ["batched", "per_call"])
+@pytest.mark.parametrize("is_approved", [False, True])
+def test_people_decide_for_the_middleware(adapted, monkeypatch, mode, is_approved):
+    from langchain.agents import create_agent, middleware
+    from langchain_core.language_models import GenericFakeChatModel
+    from langchain_core.messages import AIMessage
+
+    def pay():
+        """Pays."""
+        return "paid"
+
+    def call(name, arguments):
+        if not is_approved:
+            raise Denied("refused")
+        return tools.Output("", arguments)
+
+    grant(monkeypatch, "people/staff")
+    monkeypatch.setattr(tools, "call", call)
+    monkeypatch.setattr(GenericFakeChatModel, "bind_tools", lambda model, *_, **__: model)
+    calls = [{"name": "pay", "args": {}, "id": each} for each in "12"]
+    model = GenericFakeChatModel(messages=iter([AIMessage("", tool_calls=calls), "done"]))
+    review = middleware.HumanInTheLoopMiddleware({"pay": True}, interrupt_mode=mode)
+    state = create_agent(model, [pay], middleware=[review]).invoke({"messages": ["a"]})
+    paid = [each.text == "paid" for each in state["messages"] if each.type == "tool"]
+    assert paid == [is_approved] * 2
+
+
+def test_savers_with_one_name_take_turns():
+    pytest.importorskip("langgraph")
+    from manes.frameworks.langgraph import ThreadSaver
+
+    named = {name: parallel(lambda _: {}, saver=ThreadSaver()) for name in "abc"}
+    activation(lambda: [named[name].invoke({"words": [name * PART]}, CONFIG) for name in "aba"])
+    state = activation(lambda: named["c"].get_state(CONFIG))
+    assert state.values == {"words": [name * PART for name in "aba"]}
+
+
+def test_sessions_with_one_name_take_turns(monkeypatch):
+    pytest.importorskip("agents")
+    from manes.frameworks import openai_agents
+
+    sessions = {name: openai_agents.ThreadSession() for name in "ab"}
+    with monkeypatch.context() as in_component:
+        in_component.setattr(openai_agents, "open_document", functools.cache(Document))
+        activation(lambda: [asyncio.run(sessions[name].add_items([name])) for name in "aba"])
+    assert activation(lambda: asyncio.run(sessions["b"].get_items())) == ["a", "b", "a"]
+
+
+def test_chunks_of_a_message_are_joined():
+    chunk = pytest.importorskip("langchain_core.messages").AIMessageChunk
+    assert entry._joined([chunk("a"), chunk([{"type": "text", "text": "b"}]), None, "c"]) == "abc"
+    assert entry._joined([chunk("a"), 1]) == [chunk("a"), 1]
+
+
+def test_nodes_with_the_same_code_keep_their_own_subgraphs(monkeypatch):
+    utils = pytest.importorskip("langgraph.pregel._utils")
+    monkeypatch.setattr(utils, "dis", utils.dis)
+    graphs.cache_disassembly(utils)
+
+    def around(inner):
+        return parallel(lambda state: inner.invoke(state))
+
+    for inner in [parallel(lambda _: {}) for _ in range(2)]:
+        assert dict(around(inner).get_subgraphs()) == {"node0": inner}
+    assert utils.dis.get_instructions.cache_info().hits == 1

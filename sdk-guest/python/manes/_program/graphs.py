@@ -1,7 +1,10 @@
 """A compiled graph of LangGraph as the function of a program."""
 
 import asyncio
+import dis
+import functools
 import sys
+from types import SimpleNamespace
 from typing import Any
 
 
@@ -25,6 +28,15 @@ def invoke(graph: Any, data: Any, thread: str) -> Any:
         return state
     [last] = sys.modules["langchain_core.messages"].convert_to_messages(state["messages"][-1:])
     return str(last.text)
+
+
+def cache_disassembly(utils: Any) -> None:
+    """Adapts the module that searches the bytecode of each node for subgraphs.
+
+    Each activation compiles its graph. The snapshot then has the result for nodes of libraries.
+    """
+    cached = functools.cache(lambda code, **options: tuple(dis.get_instructions(code, **options)))
+    utils.dis = SimpleNamespace(**vars(dis) | {"get_instructions": cached})
 
 
 def _user_message(text: str) -> Any:

@@ -25,12 +25,12 @@ def adapt(pregel: Any) -> None:
 
     @functools.wraps(own_stream)
     def stream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
-        run = asking if _asks(config) else own_stream
+        run = asking if _asks(graph, config) else own_stream
         return run(graph, input, config, **options)
 
     @functools.wraps(own_astream)
     def astream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
-        run = asking_async if _asks(config) else own_astream
+        run = asking_async if _asks(graph, config) else own_astream
         return run(graph, input, config, **options)
 
     def asking(graph: Any, input: Any, config: Any, **options: Any) -> Iterator[Any]:
@@ -63,14 +63,21 @@ def _people() -> str:
     return next((tool.name for tool in tools.available() if tool.name.startswith("people/")), "")
 
 
-def _asks(config: Any) -> bool:
+def _asks(graph: Any, config: Any) -> bool:
     """A graph that runs inside another one leaves its interrupts to that one."""
-    return bool(_people()) and "__pregel_task_id" not in ensure_config(config)["configurable"]
+    return bool(_people()) and "__pregel_task_id" not in _settings(graph, config)
+
+
+def _settings(graph: Any, config: Any) -> Any:
+    """Returns ``configurable`` with what is bound to the graph or inherited from its caller."""
+    return ensure_config(graph.config, config)["configurable"]
 
 
 def _resumable(graph: Any, config: Any) -> tuple[Any, Any]:
     """Lends a checkpointer to a graph without one, as LangGraph's own server does."""
-    config = {"configurable": {}, **(config or {})}
+    config = {**(config or {}), "configurable": _settings(graph, config)}
+    if "checkpoint_id" in (graph.config or {}).get("configurable", {}):
+        graph = graph.copy({"config": _latest(graph.config)})
     if graph.checkpointer:
         return graph, config
     config["configurable"] = {"thread_id": "manes", **config["configurable"]}
@@ -117,6 +124,18 @@ def _answers(state: Any) -> Any:
 def _ask(question: object) -> Any:
     arguments = {"question": json.loads(values.write(question)), "answer": True}
     try:
-        return tools.call(_people(), arguments).data["answer"]
+        answer = tools.call(_people(), arguments).data["answer"]
     except Denied:
-        return False
+        answer = False
+    return _decision(question, answer) if isinstance(answer, bool) else answer
+
+
+def _decision(question: object, is_approved: bool) -> object:
+    """Returns yes or no in the form that LangChain's ``HumanInTheLoopMiddleware`` needs, if it asks."""
+    kind = "approve" if is_approved else "reject"
+    match question:
+        case {"action_requests": [*actions]}:
+            return {"decisions": [{"type": kind} for _ in actions]}
+        case {"type": "tool_approval", "tool_call_id": _}:
+            return {"type": kind}
+    return is_approved

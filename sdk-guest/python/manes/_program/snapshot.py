@@ -9,7 +9,7 @@ import traceback
 from pathlib import Path
 from typing import Any
 
-from manes._program import absent, environment, files, fresh, threads
+from manes._program import absent, environment, files, fresh, hooks, threads
 
 #: Folders of the standard library that are of no use in a component.
 _USELESS = (
@@ -22,9 +22,10 @@ def prepare(folder: Path) -> dict[str, object]:
     plan = json.loads((folder / "plan.json").read_text())
     _adapt()
     # These import `http.client`, which has to find the stand-in for `ssl`.
-    from manes._program import clients, exports, rehearsal
+    from manes._program import clients, exports, graphs, rehearsal
 
     clients.install()
+    hooks.after_import("langgraph.pregel._utils", graphs.cache_disassembly)
     failed = {target: why for target in plan["imports"] if (why := _import(target))}
     is_broken = bool(failed.keys() & plan["required"])
     stops = is_broken or plan["is_trial"]

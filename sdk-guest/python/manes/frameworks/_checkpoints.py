@@ -10,6 +10,20 @@ from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not
 from manes._program import entry
 from manes.frameworks._document import Document
 
+_TABLES = ("storage", "writes", "blobs", "transcripts", "transcript_entries")
+
+
+class _Shared:
+    """The unsaved state of all savers with one name."""
+
+    def __init__(self) -> None:
+        self.tables = {key: value for key, value in vars(InMemorySaver()).items() if key in _TABLES}
+        #: For each thread, its document and a saver whose serializer can read it.
+        self.threads: dict[Any, tuple[Document, ThreadSaver]] = {}
+
+
+_unsaved: dict[str, _Shared] = {}
+
 
 class ThreadSaver(InMemorySaver):  # type: ignore[misc]
     """Keeps the state of a graph between the events of a thread. It needs the grant ``thread/*``.
@@ -21,7 +35,6 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
     def __init__(self, name: str = "default", *, serde: Any = None) -> None:
         super().__init__(serde=serde)
         self._name = name
-        self._documents: dict[Any, Document] = {}
 
     def get_tuple(self, config: Any) -> Any:
         self._load(config["configurable"]["thread_id"])
@@ -42,20 +55,24 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
 
     def save(self) -> None:
         """Writes the state to the memory. Only a unit test has to call this."""
-        for thread, document in self._documents.items():
+        if self._name not in _unsaved:
+            return
+        for thread, (document, saver) in _unsaved.pop(self._name).threads.items():
             # With the messages first, most entries of a long conversation stay as they are.
-            rows = [ormsgpack.packb(row) for row in self._rows(thread)]
+            rows = [ormsgpack.packb(row) for row in saver._rows(thread)]
             rows.sort(key=len, reverse=True)
             document.write(" ".join(base64.b64encode(row).decode() for row in rows))
 
     def _load(self, thread: Any) -> None:
-        if thread in self._documents:
+        if self._name not in _unsaved:
+            _unsaved[self._name] = _Shared()
+            entry.at_end.append(self.save)
+        shared = _unsaved[self._name]
+        self.__dict__.update(shared.tables)
+        if thread in shared.threads:
             return
-        # The program may have used another saver with this name before.
-        for earlier in entry.at_end:
-            earlier()
-        document = self._documents[thread] = Document("langgraph", self._name, str(thread))
-        entry.at_end.append(self.save)
+        document = Document("langgraph", self._name, str(thread))
+        shared.threads[thread] = document, self
         for row in document.read().split():
             value, table, *key = _tuples(ormsgpack.unpackb(base64.b64decode(row)))
             if table == "storage":
