@@ -7,7 +7,7 @@ folder=${XDG_CACHE_HOME:-$HOME/.cache}/manes-ci
 key=$({ rustc --version; cat Cargo.toml Cargo.lock guests/Cargo.lock justw; } | sha256sum | cut -c 1-16)
 archive=$folder/$key.tar
 # Python's native extensions depend on their versions and their recipes, and not on the libraries of the host.
-extensions_key=$(cat tests/frameworks/python/requirements.txt sdk-guest/python/manes_extensions/*.py | sha256sum | cut -c 1-16)
+extensions_key=$(cat tests/frameworks/python/requirements.txt sdk-guest/python/manes_extensions/{*.py,include/*} | sha256sum | cut -c 1-16)
 extensions=$folder/python-extensions/$extensions_key.tar
 
 # Writes an archive of files, unless it exists. It replaces the other archives in its folder.
