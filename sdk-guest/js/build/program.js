@@ -3,7 +3,8 @@
 //   node .manes/sdk/js/build/program.js SOURCE FUNCTION OUT.wasm TOOLCHAIN FOLDER
 //
 // The component OUT.wasm has the engine and the libraries, and stays as it is while they do. The user's
-// own code goes to OUT.program. TOOLCHAIN and FOLDER are the same as for `index.js`.
+// own code goes to OUT.program, and OUT.inputs lists the files on which that depends.
+// TOOLCHAIN and FOLDER are the same as for `index.js`.
 //
 // Progress goes to standard output. Errors go to standard error, and the exit code is then 1.
 
@@ -11,7 +12,8 @@ import { realpathSync, writeFileSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { buildComponent } from './program/component.js';
 import { dataFiles } from './program/data.js';
-import { bundleOwnCode } from './program/own.js';
+import { bundleOwnCode, withoutComments } from './program/own.js';
+import { checkModule } from './program/secrets.js';
 import { openToolchain } from './program/toolchain.js';
 
 const PROGRAM_MIB_MAX = 4;
@@ -21,10 +23,15 @@ const tools = openToolchain(resolve(toolchain));
 
 try {
   const main = realpathSync(source);
-  const { libraries, ...own } = await bundleOwnCode(tools, main, name);
-  const files = libraries.some(({ path }) => /^node:fs\b/.test(path))
-    ? dataFiles('.', own.sources)
-    : {};
+  const { libraries, modules, ...own } = await bundleOwnCode(tools, main, name);
+  for (const path of modules) checkModule(path, main);
+  const readsFiles = libraries.some(({ path }) => /^node:fs\b/.test(path));
+  const { files, leftOut, inputs } = dataFiles(
+    main,
+    readsFiles ? await withoutComments(tools, modules) : {},
+  );
+  for (const [file, reason] of Object.entries(leftOut))
+    console.log(`leaving out ${file}, as ${reason}`);
   for (const file of Object.keys(files)) console.log(`including ${file}`);
   const text = JSON.stringify({ source: relative('', main), name, ...own, files });
   if (Buffer.byteLength(text) > PROGRAM_MIB_MAX * 2 ** 20) {
@@ -35,6 +42,8 @@ try {
   }
   await buildComponent(tools, libraries, folder, out);
   writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
+  const lines = new Set([...modules, ...inputs].map((path) => `${resolve(path)}\n`));
+  writeFileSync(out.replace(/(\.wasm)?$/, '.inputs'), [...lines].join(''));
 } catch (/** @type {any} */ error) {
   const errors = error.errors?.map((/** @type {object} */ found) => ({ ...found, pluginName: '' }));
   const messages = errors

@@ -2,6 +2,7 @@
 // a conversation that grows at its end changes only a few of them.
 
 import { put, remove, scan } from '../memory.js';
+import { activation, warnOnce } from '../program/activation.js';
 
 /** A character takes at most six bytes in JSON, and an entry has 256 KiB. */
 const PART = 40_000;
@@ -11,6 +12,17 @@ const seen = new Map();
 
 /** @type {(prefix: string, index: number) => string} */
 const keyOf = (prefix, index) => prefix + String(index).padStart(5, '0');
+
+/** @param {string} prefix Without a thread, its value stays in `seen`, and the log says so. */
+function lacksThread(prefix) {
+  const { event } = activation;
+  if (!event || event.thread || !prefix.startsWith('thread/')) return false;
+  warnOnce(
+    'the event has no thread, so the conversation lasts for this event only; ' +
+      'name one with --thread, or with metadata.thread in a chat request',
+  );
+  return true;
+}
 
 /** @param {string} prefix */
 function look(prefix) {
@@ -22,7 +34,7 @@ function look(prefix) {
 
 /** @param {string} prefix Returns the value there, or undefined. */
 export function load(prefix) {
-  const { parts } = look(prefix);
+  const { parts } = lacksThread(prefix) ? (seen.get(prefix) ?? { parts: [] }) : look(prefix);
   return parts.length > 0 ? JSON.parse(parts.join('')) : undefined;
 }
 
@@ -31,8 +43,12 @@ export function load(prefix) {
  * @param {unknown} value Undefined removes all entries.
  */
 export function store(prefix, value) {
-  const before = seen.get(prefix) ?? look(prefix);
   const text = JSON.stringify(value) ?? '';
+  if (lacksThread(prefix)) {
+    seen.set(prefix, { parts: text ? [text] : [] });
+    return;
+  }
+  const before = seen.get(prefix) ?? look(prefix);
   const parts = [];
   for (let start = 0; start < text.length; start += PART)
     parts.push(text.slice(start, start + PART));

@@ -5,12 +5,13 @@ import { isBuilding, noteUse } from './snapshot.js';
 
 /** Clients refuse to start without a key. The host has the real one. */
 const PLACEHOLDER = 'manes-adds-the-key';
+const PROVIDERS =
+  'ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GROQ MISTRAL OPENAI OPENROUTER TOGETHER XAI';
 
 /** @type {Record<string | symbol, string | undefined>} */
 const variables = {
   NODE_ENV: 'production',
-  ANTHROPIC_API_KEY: PLACEHOLDER,
-  OPENAI_API_KEY: PLACEHOLDER,
+  ...Object.fromEntries(PROVIDERS.split(' ').map((name) => [`${name}_API_KEY`, PLACEHOLDER])),
   DOTENV_CONFIG_QUIET: 'true',
   LANGCHAIN_TRACING_V2: 'false',
   LANGSMITH_TRACING: 'false',

@@ -2,11 +2,12 @@
 
 import './globals.js';
 import { received, sent } from '../component/events.js';
-import { dataOf } from '../dispatch.js';
 import { isFailure, Reject } from '../errors.js';
 import { log } from '../index.js';
+import { activation } from './activation.js';
 import { lastSteps } from './ending.js';
 import { failureOf, prepareStackTrace } from './failure.js';
+import { inputOf } from './input.js';
 import { runJobs } from './jobs.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
@@ -65,7 +66,8 @@ function handle(libraries, event) {
  * @param {Event} event
  */
 async function start(libraries, event) {
-  const data = inputOf(event);
+  activation.event = event;
+  const data = inputOf(event, program.parameter);
   if (isScript()) {
     stdin.data = typeof data === 'string' ? data : event.data;
     process.argv = ['node', `${ROOT}/${program.source}`, Buffer.from(stdin.data).toString()];
@@ -76,19 +78,10 @@ async function start(libraries, event) {
   if (typeof entry === 'function') return collected(await entry(data));
   // `frameworks/graphs.js` adds this method. An agent of LangChain wraps its graph.
   const graph = entry?.handleManesEvent ? entry : entry?.graph;
-  if (graph?.handleManesEvent) return graph.handleManesEvent(entry, data, event.thread ?? event.id);
+  if (graph?.handleManesEvent) return graph.handleManesEvent(entry, data, event);
   throw new Reject(
     `${program.name} in ${program.source} is neither a function nor a compiled graph`,
   );
-}
-
-/** @param {Event} event The command line also calls plain text JSON. */
-function inputOf(event) {
-  try {
-    return dataOf(event, undefined);
-  } catch {
-    return event.data;
-  }
 }
 
 /**

@@ -16,6 +16,8 @@ export async function collected(value) {
   if (!value?.[Symbol.asyncIterator] && value?.[Symbol.toStringTag] !== 'Generator') return value;
   let text = '';
   for await (const piece of value) {
+    // The last delta of a stream often has no text.
+    if (piece === null || piece === undefined) continue;
     if (typeof piece !== 'string' && !isMessage(piece)) {
       throw new TypeError(
         `the function yielded a value of the type ${typeof piece}; yield only texts`,

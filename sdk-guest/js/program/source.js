@@ -6,6 +6,7 @@ import { loaded } from './libraries.js';
  * @typedef {object} Program
  * @property {string} source The path of the main file in the project.
  * @property {string} name The function to call, or `__main__`.
+ * @property {import('./input.js').Parameter} [parameter] What the function takes.
  * @property {string} code An expression: an async function that runs the modules.
  * @property {string[]} sources The paths of the modules.
  * @property {number[]} lines For each line of the code, an index of `sources` or -1, and a line there.

@@ -1,17 +1,16 @@
 // The parts for programs and frameworks that need neither a framework nor a compiler.
 
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
 import { beforeEach, test } from 'node:test';
-import { dataFiles } from '../build/program/data.js';
+import { adaptGraphs } from '../frameworks/graphs.js';
 import { ThreadSession } from '../frameworks/session.js';
 import { toolsForModels } from '../frameworks/tools.js';
 import { Agent, CallError } from '../index.js';
 import { scan } from '../memory.js';
+import { activation } from '../program/activation.js';
+import { inputOf } from '../program/input.js';
 import * as relay from '../relay.js';
-import { mock, reset, run } from '../testing.js';
+import { logs, mock, reset, run } from '../testing.js';
 
 beforeEach(reset);
 
@@ -64,6 +63,36 @@ test('a session outgrows an entry, and shrinks again', async () => {
   assert.throws(() => new ThreadSession('chat'), /must end with a slash/);
 });
 
+test('without a thread, a session lasts for the event and warns once', async (context) => {
+  activation.event = {};
+  context.after(() => delete activation.event);
+  await new ThreadSession().addItems(['a']);
+  await new ThreadSession().addItems(['b']);
+  assert.deepEqual(await new ThreadSession().getItems(), ['a', 'b']);
+  assert.equal(logs.length, 1);
+  assert.match(logs[0].message, /--thread.*metadata\.thread/);
+});
+
+test('functions and graphs get the history of a chat, and the flow stands in for a thread', async () => {
+  const history = [{ role: 'assistant', content: 'Hello' }];
+  const messages = [...history, { role: 'user', content: 'Hi' }];
+  const extensions = { maneshistory: JSON.stringify(history) };
+  const event = { id: 'e', flow: 'f', contentType: 'application/json', data: 'Hi', extensions };
+  assert.deepEqual(inputOf(event, 'messages'), messages);
+  assert.deepEqual(inputOf({ ...event, data: '[1]' }, 'messages'), [1]);
+  assert.throws(
+    () => inputOf({ ...event, extensions: { maneshistory: '{' } }, 'messages'),
+    /JSON list/,
+  );
+
+  const graph = { checkpointer: false, channels: { messages: {} }, invoke: (...given) => given };
+  adaptGraphs({ prototype: graph }, Object, Object);
+  assert.deepEqual(await graph.handleManesEvent(graph, 'Hi', event), [
+    { messages },
+    { configurable: { thread_id: 'f' } },
+  ]);
+});
+
 test('relayed requests use their mocks', async () => {
   mock('manes/relay', {
     send: (format, body) => ({ format, body }),
@@ -77,30 +106,4 @@ test('relayed requests use their mocks', async () => {
   assert.deepEqual([...relay.stream('responses', {})], [{ delta: 'a\n\n' }, { delta: 'b' }]);
   assert.throws(() => relay.send('chat', 'Hello'), /must be an object/);
   assert.throws(() => relay.send('chat', { stream: true }), /call `stream`/);
-});
-
-test('a program gets the data files that it names, but no secrets', (context) => {
-  const project = mkdtempSync(join(tmpdir(), 'manes-'));
-  context.after(() => rmSync(project, { recursive: true }));
-  const wanted = ['data/keywords.csv', 'prompts/a.md', 'src/system.txt'];
-  const secret = [
-    '.env',
-    'api_key.txt',
-    'apiKey.txt',
-    'credentials.json',
-    'secrets/a.md',
-    'token.json',
-  ];
-  for (const path of [...wanted, ...secret, 'data/customers.csv', 'prompts/b.txt']) {
-    mkdirSync(dirname(join(project, path)), { recursive: true });
-    writeFileSync(join(project, path), path);
-  }
-  symlinkSync('.env', join(project, 'link.txt'));
-  const code =
-    "read('system.txt', 'link.txt', join('data', 'keywords.csv'), `./prompts/${name}.md`);";
-  writeFileSync(join(project, 'src/agent.js'), code + JSON.stringify(secret));
-  assert.deepEqual(
-    dataFiles(project, ['src/agent.js']),
-    Object.fromEntries(wanted.map((path) => [path, path])),
-  );
 });

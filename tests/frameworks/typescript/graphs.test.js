@@ -10,7 +10,7 @@ const MEMORY = 'memory = ["thread/*"]';
 // All programs have the same libraries, so they share one component.
 const graph = (code, options) =>
   program(
-    `import { Annotation, Command, DeltaChannel, interrupt, MemorySaver, MessagesAnnotation, START, StateGraph }
+    `import { Annotation, Command, DeltaChannel, entrypoint, interrupt, MemorySaver, MessagesAnnotation, START, StateGraph }
       from '@langchain/langgraph';
     import { ThreadSaver } from 'manes/langgraph';
     const Notes = Annotation.Root({ notes: Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }) });
@@ -45,6 +45,45 @@ test('a graph takes a text or a state', () => {
     messages.map(({ type, content }) => `${type} ${content}`),
     ['human Hi', 'ai Hi!'],
   );
+});
+
+test('a graph without messages gets a text as it is', () => {
+  graph(
+    `export const answer = entrypoint('echo', (text, { configurable }) => [text, configurable.thread_id]);`,
+  );
+  assert.deepEqual(JSON.parse(ask('Hi', '--thread', 'three')), ['Hi', 'three']);
+});
+
+test('a graph warns once if it forgets, or if it can ask nobody', () => {
+  const code = `export async function answer(saver) {
+      const checkpointer = saver === 'memory' ? new MemorySaver() : new ThreadSaver('thread/warned/');
+      const graph = single(() => interrupt('?')).compile({ checkpointer });
+      await graph.invoke({ notes: [1] }, thread);
+      return (await graph.invoke({ notes: [2] }, thread)).notes;
+    }`;
+  graph(code, { grants: MEMORY });
+  const advice = (...options) => {
+    const { stdout, stderr } = manes('run', '-v', 'ask', ...options);
+    assert.equal(stdout.trim(), '[1,2]', stderr);
+    return stderr.match(/use ThreadSaver|metadata\.thread|people\/GROUP/g);
+  };
+  assert.deepEqual(advice('memory'), ['people/GROUP']);
+  assert.deepEqual(advice('memory', '--thread', 'four'), ['use ThreadSaver', 'people/GROUP']);
+  assert.deepEqual(advice('thread'), ['metadata.thread', 'people/GROUP']);
+  assert.deepEqual(advice('thread', '--thread', 'four'), ['people/GROUP']);
+});
+
+test('yes and no decide all actions that a question lists', () => {
+  const code = `const review = () => interrupt({ actionRequests: [{ name: 'pay' }, { name: 'mail' }] });
+    export const answer = single(() => ({ notes: [review(), review(), review()] })).compile();`;
+  graph(code, { grants: PEOPLE });
+  const decided = (...types) => ({ decisions: types.map((type) => ({ type })) });
+  const mixed = decided('approve', 'reject');
+  assert.deepEqual(answered(true, undefined, mixed).notes, [
+    decided('approve', 'approve'),
+    decided('reject', 'reject'),
+    mixed,
+  ]);
 });
 
 test('people answer repeated, parallel and nested interrupts', () => {

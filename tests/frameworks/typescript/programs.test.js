@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { ask, failure, folder, manes, output, program, write } from './project.js';
 
@@ -24,10 +26,40 @@ test('the function can have any usual form', () => {
       'exports.answer = (n) => n * 2; if (require.main === module) throw 1;',
       { source: 'agent.js', type: 'commonjs' },
     ],
-    ['export async function* answer() { yield "4"; yield await "2"; }'],
+    ['export async function* answer() { yield "4"; yield null; yield await "2"; yield; }'],
   ]) {
     program(code, options);
     assert.equal(ask(21), '42', code);
+  }
+});
+
+test('the first parameter can ask for the text or for messages', () => {
+  const chat = [{ role: 'user', content: 'Hi' }];
+  write({ 'other.ts': 'export async function reply(\n  text: string = "",\n) { return [text]; }' });
+  for (const [code, data, expected, options] of [
+    ['export const answer = async (text: string) => (import.meta.url, [text]);', 42, '42'],
+    ['export { reply as answer } from "./other.js";', 42, '42'],
+    [
+      'function f(text?: string) { return [text]; } export default f;',
+      42,
+      '42',
+      { name: 'default' },
+    ],
+    ['export const answer = (texts: string[]) => [texts];', ['a'], ['a']],
+    [
+      'let messages = Date(); async function answer(messages, n = Date()) { return [messages]; }',
+      'Hi',
+      chat,
+    ],
+    [
+      'exports.answer = messages => [messages];',
+      'Hi',
+      chat,
+      { source: 'agent.js', type: 'commonjs' },
+    ],
+  ]) {
+    program(code, options);
+    assert.deepEqual(JSON.parse(ask(data)), [expected], code);
   }
 });
 
@@ -36,6 +68,43 @@ test('a program sees only granted variables', () => {
     'const { GRANTED, HIDDEN } = process.env; export const answer = () => ({ GRANTED, HIDDEN });',
   );
   assert.equal(ask(), '{"GRANTED":"yes"}');
+});
+
+test('the keys of providers have placeholders', () => {
+  program('export const answer = () => process.env.GROQ_API_KEY;');
+  assert.equal(ask(), 'manes-adds-the-key');
+});
+
+test('imported JSON with a key fails the build', () => {
+  write({ 'local.json': JSON.stringify({ key: `sk-${'q7Zr2LmV'.repeat(6)}` }) });
+  for (const from of [
+    '"./local.json"',
+    '"./local.json" with { type: "json" }',
+    '"./local.json?a"',
+  ]) {
+    program(`import local from ${from}; export const answer = () => local;`);
+    assert.match(failure('build'), /local\.json:1 seems to hold a real key/);
+  }
+});
+
+test('a source in a folder gets its siblings and prompts, but no file that a comment names', () => {
+  const packed = {
+    'src/index.ts': 'export * from "./paths.js";',
+    'src/paths.ts': 'export const paths = [\n// "notes.md",\n"prompts/blå.md" /*! "notes.md" */];',
+    'prompts/blå.md': 'Be brief.',
+  };
+  write({ ...packed, 'notes.md': 'Unrelated.' });
+  const code = `import fs from 'node:fs'; import { paths } from './index.js';
+    export const answer = (other: string) => [fs.readFileSync(paths[0], 'utf8'), fs.existsSync(other)];`;
+  program(code, { source: 'src/agent.ts' });
+  assert.deepEqual(JSON.parse(ask('notes.md')), ['Be brief.', false]);
+  const build = join(folder, '.manes/build');
+  const list = readdirSync(build, { recursive: true }).find((name) => name.endsWith('.inputs'));
+  const inputs = readFileSync(join(build, list), 'utf8').trimEnd().split('\n');
+  assert.deepEqual(
+    inputs.filter((path) => !path.endsWith('.gitignore')).sort(),
+    ['src/agent.ts', ...Object.keys(packed)].map((path) => join(folder, path)).sort(),
+  );
 });
 
 test('a script runs until nothing is left to do, or until it exits', () => {

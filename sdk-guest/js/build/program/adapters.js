@@ -23,6 +23,13 @@ const graphs = (code, path) => `${code}
   ${importing(path, 'manesSavers', '@langchain/langgraph-checkpoint')}
   ${ours('graphs.js')}.adaptGraphs(Pregel, manesConstants.Command, manesSavers.MemorySaver);`;
 
+/** @type {Adapter} */
+const interrupts = (code) =>
+  code.replace(
+    /throw (?=new (\w+\.)?GraphInterrupt\()/,
+    `$&${ours('graphs.js')}.noteInterrupt(), `,
+  );
+
 /**
  * For a model such as "openai:gpt-5", LangChain imports a package by a name that the bundler cannot see. The
  * two usual packages are in the snapshot, and the others are loaded when they are needed.
@@ -75,6 +82,7 @@ const ADAPTERS = {
   '@anthropic-ai/sdk/client': messageThreads,
   '@langchain/core/dist/utils/async_caller': retries,
   '@langchain/core/dist/utils/tiktoken': tokenTables,
+  '@langchain/langgraph/dist/interrupt': interrupts,
   '@langchain/langgraph/dist/pregel/index': graphs,
   'ai/dist/index': gateway,
   'langchain/dist/chat_models/universal': modelPackages,

@@ -20,7 +20,7 @@ const LOCK_FILES = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.loc
  * @param {string} out
  */
 export async function buildComponent(tools, libraries, folder, out) {
-  const stamp = `${out}.inputs`;
+  const stamp = `${out}.libraries`;
   if (existsSync(out) && existsSync(stamp)) {
     const [digest, ...files] = readFileSync(stamp, 'utf8').split('\n');
     if (digest === digestOf(libraries, files)) return;

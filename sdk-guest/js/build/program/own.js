@@ -1,12 +1,13 @@
 // Bundles the user's own modules, and finds the libraries that they import. In the bundle, `__manes` is
 // the object that `program/source.js` passes to it.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { relative, sep } from 'node:path';
 import { implementationOf } from './builtins.js';
 import { withLines } from './lines.js';
 import { findModule, knownReason, PLAIN } from './packages.js';
+import { firstParameter } from './parameter.js';
 import { BUNDLING, LOWERING, SDK } from './toolchain.js';
 
 /** @typedef {import('./toolchain.js').Library} Library */
@@ -23,7 +24,7 @@ export async function bundleOwnCode(tools, main, name) {
   /** @type {Map<string, Library>} */
   const libraries = new Map();
   const { entry, ending } = await accessTo(tools, main, name);
-  const { outputFiles } = await tools.esbuild.build({
+  const { outputFiles, metafile } = await tools.esbuild.build({
     ...BUNDLING,
     stdin: { contents: entry, resolveDir: process.cwd() },
     banner: { js: '(async function (__manes) { "use strict";' },
@@ -37,7 +38,6 @@ export async function bundleOwnCode(tools, main, name) {
       'process.env.NODE_ENV': 'process.env.NODE_ENV',
     },
     sourcemap: 'inline',
-    sourcesContent: false,
     plugins: [linkLibraries(libraries), ownFiles(main, ending)],
   });
   const { code, map } = await tools.esbuild.transform(outputFiles[0].text, {
@@ -45,7 +45,36 @@ export async function bundleOwnCode(tools, main, name) {
     sourcemap: true,
   });
   const sorted = [...libraries.values()].sort((one, other) => (one.key < other.key ? -1 : 1));
-  return { ...withLines(code, JSON.parse(map)), libraries: sorted };
+  // The bundler appends the attributes and the query of an import to its path. Links to libraries are no files.
+  const modules = Object.keys(metafile.inputs)
+    .map((input) => (existsSync(input) ? input : input.replace(/( with \{.*|[?#][^/]*)$/, '')))
+    .filter(existsSync);
+  return {
+    ...withLines(code, JSON.parse(map)),
+    libraries: sorted,
+    modules,
+    parameter: firstParameter(outputFiles[0].text),
+  };
+}
+
+/** @type {(tools: Toolchain, modules: string[]) => Promise<Record<string, string>>} Returns their code by their paths. */
+export async function withoutComments({ esbuild }, modules) {
+  const options = {
+    loader: 'default',
+    minifyWhitespace: true,
+    legalComments: 'none',
+    charset: 'utf8',
+  };
+  const entries = modules
+    .filter((path) => /\.([cm]?[jt]sx?|json)$/.test(path))
+    .map(async (path) => {
+      const { code } = await esbuild.transform(readFileSync(path), {
+        ...options,
+        sourcefile: path,
+      });
+      return [path, code];
+    });
+  return Object.fromEntries(await Promise.all(entries));
 }
 
 /**

@@ -1,0 +1,15 @@
+// What the adapters of frameworks know about the running activation. Each one has a new instance.
+
+import { log } from '../index.js';
+
+/** @type {{ event?: import('../index.js').Event }} Only a program has the event here. */
+export const activation = {};
+
+/** @type {Set<string>} */
+const warnings = new Set();
+
+/** @param {string} message */
+export function warnOnce(message) {
+  if (!warnings.has(message)) log.warn(message);
+  warnings.add(message);
+}

@@ -1,0 +1,36 @@
+// Turns an event into what a program's function or graph takes.
+
+import { dataOf } from '../dispatch.js';
+import { Reject } from '../errors.js';
+
+/** @typedef {import('../index.js').Event} Event */
+/** @typedef {'data' | 'text' | 'messages'} Parameter */
+
+/** @type {(event: Event, parameter?: Parameter) => unknown} */
+export function inputOf(event, parameter = 'data') {
+  const data = decoded(event);
+  if (typeof data !== 'string') return parameter === 'text' ? event.data : data;
+  return parameter === 'messages' ? conversation(event, data) : data;
+}
+
+/** @type {(event: Event, text: string) => object[]} Returns the history from a chat client, and the new message. */
+export function conversation({ extensions }, text) {
+  let history;
+  try {
+    history = JSON.parse(extensions.maneshistory ?? '[]');
+  } catch {
+    // The check below reports it.
+  }
+  if (!Array.isArray(history))
+    throw new Reject('the attribute maneshistory must be a JSON list of messages');
+  return [...history, { role: 'user', content: text }];
+}
+
+/** @param {Event} event The command line also calls plain text JSON. */
+function decoded(event) {
+  try {
+    return dataOf(event, undefined);
+  } catch {
+    return event.data;
+  }
+}

@@ -1,0 +1,105 @@
+// Which files of a project become a part of a program.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { afterEach, beforeEach, test } from 'node:test';
+import { dataFiles } from '../build/program/data.js';
+import { checkModule } from '../build/program/secrets.js';
+
+const RANDOM = 'q7Zr2LmV'.repeat(6);
+let project;
+
+beforeEach(() => {
+  project = mkdtempSync(join(tmpdir(), 'manes-'));
+  process.chdir(project);
+  delete process.env.MANES_PRIVATE_PATHS;
+});
+
+afterEach(() => {
+  process.chdir(tmpdir());
+  rmSync(project, { recursive: true });
+});
+
+function write(path, text = path) {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text);
+  return path;
+}
+
+const naming = (paths, code = '') =>
+  dataFiles('src/agent.js', { 'src/agent.js': code + JSON.stringify(paths) });
+
+test('a program gets the data files that it names, but no secrets', () => {
+  const wanted = ['data/keywords.csv', 'prompts/a.md', 'src/system.txt'];
+  const secret = [
+    '.env',
+    'api_key.txt',
+    'apiKey.txt',
+    'credentials.json',
+    'secrets/a.md',
+    'token.json',
+  ];
+  for (const path of [...wanted, ...secret, 'data/customers.csv', 'prompts/b.txt']) write(path);
+  symlinkSync('.env', 'link.txt');
+  const code =
+    "read('system.txt', 'link.txt', join('data', 'keywords.csv'), `./prompts/${name}.md`);";
+  assert.deepEqual(
+    naming(secret, code).files,
+    Object.fromEntries(wanted.map((path) => [path, path])),
+  );
+});
+
+test('data is left out for its content', () => {
+  for (const text of ['{"apiKey": "abcdefgh"}', 'postgres://me:word@db/a', `ghp_${RANDOM}`]) {
+    assert.deepEqual(naming([write('config.json', text)]).leftOut, {
+      'config.json': 'it may have secrets',
+    });
+  }
+  assert.deepEqual(naming([write('config.json', 'https://a.test:80/@me')]).leftOut, {});
+});
+
+test('data that Git ignores is left out, unless it ignores the source too', () => {
+  execFileSync('git', ['init', '--quiet']);
+  const paths = [write('data/a.md'), write('data/blå.md')];
+  const rules = [write('data/.gitignore', 'blå.md'), write('.gitignore', '')];
+  const { files, inputs } = naming(paths);
+  assert.deepEqual(Object.keys(files), ['data/a.md']);
+  assert.deepEqual(new Set(inputs), new Set([...rules.map((path) => resolve(path)), 'data/a.md']));
+  write('.gitignore', '*');
+  assert.deepEqual(Object.keys(naming(paths).files), paths);
+});
+
+test('the paths of the host are neither data nor modules', () => {
+  const paths = [write('bank.txt'), write('inbox/a.json'), write('inbox2/a.json')];
+  symlinkSync('inbox', 'link');
+  process.env.MANES_PRIVATE_PATHS = ['bank.txt', 'link', 'missing']
+    .map((path) => `${resolve(path)}\n`)
+    .join('');
+  assert.deepEqual(Object.keys(naming(paths).files), ['inbox2/a.json']);
+  assert.throws(() => checkModule('inbox/a.json', 'agent.js'), /inbox\/a\.json cannot be a part/);
+  assert.doesNotThrow(() => checkModule('inbox/a.json', 'inbox/agent.js'));
+});
+
+test('a module may have a placeholder, but no key', () => {
+  const check = (text) => () =>
+    checkModule(write('local.js', `\nconst key = '${text}';`), 'agent.js');
+  const header = '-----BEGIN PRIVATE KEY-----';
+  for (const key of [`sk-proj-${RANDOM}`, `AKIA${'Q7ZR'.repeat(4)}`, `${header}\\n${RANDOM}`]) {
+    assert.throws(
+      check(key),
+      ({ message }) => message.startsWith('local.js:2 seems') && !message.includes(key),
+    );
+  }
+  for (const text of [
+    `sk-${'x'.repeat(48)}`,
+    'sk-ant-api03-put-the-key-here',
+    'sk-1234567890abcdefghijkl',
+    `task-${RANDOM}`,
+    header,
+  ]) {
+    assert.doesNotThrow(check(text));
+  }
+});
