@@ -9,6 +9,7 @@ from typing import Annotated, TypedDict
 import pytest
 from manes import Agent, Denied, memory, testing, tools
 from manes._program import entry, graphs
+from manes._program.activation import warn_once
 from manes.frameworks._document import PART, Document
 from manes.frameworks._tools import offers
 
@@ -22,6 +23,7 @@ class State(TypedDict):
 @pytest.fixture(autouse=True)
 def empty_memory():
     testing.reset()
+    warn_once.cache_clear()
 
 
 def activation(function):
@@ -135,6 +137,7 @@ def adapted(monkeypatch):
 
     for name in ("stream", "astream"):
         monkeypatch.setattr(pregel, name, getattr(pregel, name))
+    monkeypatch.setattr(interrupts.GraphInterrupt, "__init__", interrupts.GraphInterrupt.__init__)
     interrupts.adapt(pregel)
     interrupts._people.cache_clear()
 
@@ -244,3 +247,42 @@ def test_nodes_with_the_same_code_keep_their_own_subgraphs(monkeypatch):
     for inner in [parallel(lambda _: {}) for _ in range(2)]:
         assert dict(around(inner).get_subgraphs()) == {"node0": inner}
     assert utils.dis.get_instructions.cache_info().hits == 1
+
+
+def test_a_graph_gets_the_history_of_a_chat():
+    def repeat(state):
+        return {"messages": [("ai", " ".join(f"{m.type}:{m.text}" for m in state["messages"]))]}
+
+    graph = parallel(repeat, state=pytest.importorskip("langgraph.graph").MessagesState)
+    history = {"maneshistory": '[{"role": "assistant", "content": "a"}]'}
+    assert graphs.invoke(graph, testing.event("ask", "b", extensions=history)) == "ai:a human:b"
+
+
+def test_without_a_thread_a_saver_lasts_for_one_event(monkeypatch):
+    pytest.importorskip("langgraph")
+    from manes.frameworks.langgraph import ThreadSaver
+
+    monkeypatch.setattr("manes._program.activation.event", testing.event("ask"))
+    graph = parallel(lambda _: {}, saver=ThreadSaver())
+    states = activation(lambda: [graph.invoke({"words": [word]}, CONFIG) for word in "ab"])
+    [warning] = testing.log()
+    assert states[-1] == {"words": ["a", "b"]} and "--thread" in warning.message
+    assert activation(lambda: list(memory.scan("thread/"))) == []
+
+
+@pytest.mark.parametrize(
+    ("thread", "has_saver", "tool", "advice"),
+    [
+        ("trip", True, "people/staff", ["ThreadSaver"]),
+        ("trip", False, "people/staff", []),
+        (None, True, "files/read", ["people/GROUP"]),
+    ],
+)
+def test_a_silent_loss_gets_one_warning(adapted, monkeypatch, thread, has_saver, tool, advice):
+    from langgraph.checkpoint.memory import InMemorySaver
+
+    grant(monkeypatch, tool)
+    monkeypatch.setattr("manes._program.activation.event", testing.event("ask", thread=thread))
+    graph = parallel(asking("a"), saver=InMemorySaver() if has_saver else None)
+    activation(lambda: [graph.invoke({"words": []}, CONFIG) for _ in range(2)])
+    assert all(word in line.message for word, line in zip(advice, testing.log(), strict=True))

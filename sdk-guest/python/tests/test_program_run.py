@@ -19,6 +19,7 @@ def run(tmp_path, monkeypatch):
 
     monkeypatch.setattr(sys, "argv", [])
     monkeypatch.setattr(sys, "stdin", sys.stdin)
+    monkeypatch.setattr("manes._program.activation.event", None)
     yield run
     sys.modules.pop("program", None)
 
@@ -67,3 +68,22 @@ def test_only_what_was_unavailable_is_retried():
     foreign.response = SimpleNamespace(status_code=503, headers={})
     assert isinstance(failures.judge(ExceptionGroup("", [broken, status]), []), Retry)
     assert isinstance(failures.judge(ExceptionGroup("", [broken, foreign]), []), Reject)
+
+
+@pytest.mark.parametrize("parameter", ["messages", "messages: 'Unknown'"])
+def test_a_parameter_named_messages_gets_the_chat(run, parameter):
+    text = f"def f({parameter}): return messages"
+    history = {"maneshistory": '[{"role": "assistant", "content": "a"}]'}
+    chat = [{"role": "assistant", "content": "a"}, {"role": "user", "content": "b"}]
+    assert run(text, "b", extensions=history).json() == chat
+    assert run(text, "b").json() == chat[1:]
+    assert run(text, [1], extensions=history).json() == [1]
+    with pytest.raises(Reject, match="maneshistory"):
+        run(text, "b", extensions={"maneshistory": "{"})
+
+
+@pytest.mark.parametrize(("mapping", "has_advice"), [("os.environ", True), ("{}", False)])
+def test_a_missing_variable_gets_advice(run, mapping, has_advice):
+    with pytest.raises(KeyError) as raised:
+        run(f"import os\n{mapping}['NO_SUCH_VARIABLE']", None)
+    assert ("`secrets`" in str(failures.judge(raised.value, []))) == has_advice

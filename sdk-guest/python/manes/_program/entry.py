@@ -13,7 +13,7 @@ from typing import Any
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import graphs, values
+from manes._program import activation, graphs, values
 from manes._program.hooks import replace
 
 #: Functions to call when the program has returned.
@@ -22,6 +22,7 @@ at_end: list[Callable[[], None]] = []
 
 def run(module: str, function: str, event: Event) -> Draft:
     """Imports the program, calls its function, and returns the event for the result."""
+    activation.event = event
     # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
     asyncio.set_event_loop(asyncio.new_event_loop())
     _steady_cache_key(event)
@@ -54,7 +55,7 @@ def _call(module: str, name: str, event: Event) -> Any:
     for part in name.split("."):
         function = getattr(function, part)
     if graphs.is_graph(function):
-        return graphs.invoke(function, values.data(event), event.thread or event.flow)
+        return graphs.invoke(function, event)
     if not callable(function):
         raise Reject(
             f"`{name}` has the type {type(function).__name__}; "

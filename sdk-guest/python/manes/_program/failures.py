@@ -1,5 +1,6 @@
 """What an uncaught exception of a program means for its event."""
 
+import os
 import traceback
 from collections.abc import Container, Iterator
 
@@ -25,7 +26,7 @@ def judge(error: BaseException, own_files: Container[str]) -> Reject | Retry:
     for cause in causes:
         if isinstance(cause, Reject | Retry) and str(cause) not in text:
             text += f"; {cause}"
-        elif (hint := _HINTS.get(type(cause), "")) not in text:
+        elif (hint := _hint(cause)) not in text:
             text += f"; {hint}"
     text += _place(error, own_files)
     for cause in causes:
@@ -35,6 +36,16 @@ def judge(error: BaseException, own_files: Container[str]) -> Reject | Retry:
         if headers and hasattr(headers, "get") and headers.get(ERROR_HEADER) == "unavailable":
             return Unavailable(text)
     return Reject(text)
+
+
+def _hint(error: BaseException) -> str:
+    codes = (frame.f_code for frame, _ in traceback.walk_tb(error.__traceback__))
+    if isinstance(error, KeyError) and type(os.environ).__getitem__.__code__ in codes:
+        return (
+            "grant the variable with `env`, or a credential with `secrets` "
+            "(docs/programs.md#variables-and-credentials); .env is not read"
+        )
+    return _HINTS.get(type(error), "")
 
 
 def _causes(error: BaseException | None) -> Iterator[BaseException]:

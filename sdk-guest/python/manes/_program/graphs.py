@@ -7,6 +7,9 @@ import sys
 from types import SimpleNamespace
 from typing import Any
 
+from manes._event import Event
+from manes._program import values
+
 
 def is_graph(value: object) -> bool:
     """Returns whether a value is a compiled graph."""
@@ -14,11 +17,12 @@ def is_graph(value: object) -> bool:
     return pregel is not None and isinstance(value, pregel.Pregel)
 
 
-def invoke(graph: Any, data: Any, thread: str) -> Any:
+def invoke(graph: Any, event: Event) -> Any:
     """Runs a graph. If it keeps messages, a text is a user's message and gets a text as answer."""
+    data = values.data(event)
     is_chat = isinstance(data, str) and "messages" in graph.channels
-    given = {"messages": [_user_message(data)]} if is_chat else data
-    config = {"configurable": {"thread_id": thread}}
+    given = {"messages": _messages(values.conversation(event, data))} if is_chat else data
+    config = {"configurable": {"thread_id": event.thread or event.flow}}
     # Only `ainvoke` runs both plain and async nodes, but this checkpointer refuses it.
     if type(graph.checkpointer).__name__ == "SqliteSaver" or _is_plain_entrypoint(graph):
         state = graph.invoke(given, config)
@@ -26,7 +30,7 @@ def invoke(graph: Any, data: Any, thread: str) -> Any:
         state = asyncio.run(graph.ainvoke(given, config))
     if not is_chat or not state or not state.get("messages") or "__interrupt__" in state:
         return state
-    [last] = sys.modules["langchain_core.messages"].convert_to_messages(state["messages"][-1:])
+    [last] = _messages(state["messages"][-1:])
     return str(last.text)
 
 
@@ -39,8 +43,8 @@ def cache_disassembly(utils: Any) -> None:
     utils.dis = SimpleNamespace(**vars(dis) | {"get_instructions": cached})
 
 
-def _user_message(text: str) -> Any:
-    return sys.modules["langchain_core.messages"].HumanMessage(text)
+def _messages(items: list[Any]) -> Any:
+    return sys.modules["langchain_core.messages"].convert_to_messages(items)
 
 
 def _is_plain_entrypoint(graph: Any) -> bool:

@@ -12,11 +12,12 @@ from typing import Any
 
 from langgraph._internal._config import ensure_config  # type: ignore[import-not-found]
 from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
+from langgraph.errors import GraphInterrupt  # type: ignore[import-not-found]
 from langgraph.types import Command  # type: ignore[import-not-found]
 
 from manes import tools
 from manes._failure import Denied
-from manes._program import values
+from manes._program import activation, values
 
 
 def adapt(pregel: Any) -> None:
@@ -25,11 +26,13 @@ def adapt(pregel: Any) -> None:
 
     @functools.wraps(own_stream)
     def stream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
+        _warn_if_forgetful(graph)
         run = asking if _asks(graph, config) else own_stream
         return run(graph, input, config, **options)
 
     @functools.wraps(own_astream)
     def astream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
+        _warn_if_forgetful(graph)
         run = asking_async if _asks(graph, config) else own_astream
         return run(graph, input, config, **options)
 
@@ -56,6 +59,30 @@ def adapt(pregel: Any) -> None:
                 return
 
     pregel.stream, pregel.astream = stream, astream
+    _warn_of_unasked_interrupts()
+
+
+def _warn_if_forgetful(graph: Any) -> None:
+    if type(graph.checkpointer) is InMemorySaver and activation.event and activation.event.thread:
+        activation.warn_once(
+            "InMemorySaver forgets the conversation after this event; "
+            "to keep it, use ThreadSaver of manes.frameworks.langgraph"
+        )
+
+
+def _warn_of_unasked_interrupts() -> None:
+    """Watches the exception that ``interrupt`` raises, because not every stream mode reports it."""
+    own_init = GraphInterrupt.__init__
+
+    def init(error: Any, interrupts: Any = ()) -> None:
+        own_init(error, interrupts)
+        if interrupts and not _people():
+            activation.warn_once(
+                "`interrupt` stops the graph, and nobody is asked; "
+                'to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
+            )
+
+    GraphInterrupt.__init__ = init
 
 
 @functools.cache

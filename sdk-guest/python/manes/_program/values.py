@@ -14,6 +14,7 @@ from typing import Any
 
 from manes._agent import decode
 from manes._event import Draft, Event
+from manes._failure import Reject
 
 
 def data(event: Event) -> Any:
@@ -27,17 +28,34 @@ def data(event: Event) -> Any:
         return event.data
 
 
+def conversation(event: Event, text: str) -> list[Any]:
+    """Returns the history from a chat client, followed by the new message."""
+    try:
+        history = json.loads(event.extensions.get("maneshistory", "[]"))
+    except ValueError:
+        history = None
+    if not isinstance(history, list):
+        raise Reject("the attribute maneshistory must be a JSON list of messages")
+    return [*history, {"role": "user", "content": text}]
+
+
 def arguments(function: Callable[..., Any], event: Event) -> list[Any]:
     """Returns the data as the first parameter wants it, or nothing if there is no parameter."""
     try:
         signature = inspect.signature(function, eval_str=True)
     except NameError:
         # An annotation has a name that is imported only for type checkers.
-        return [data(event)] if inspect.unwrap(function).__code__.co_argcount else []
+        code = inspect.unwrap(function).__code__
+        names = code.co_varnames[inspect.ismethod(function) : code.co_argcount]
+        signature = inspect.Signature(
+            [inspect.Parameter(name, inspect.Parameter.POSITIONAL_ONLY) for name in names]
+        )
     first = next(iter(signature.parameters.values()), None)
     if first is None or first.kind in (first.KEYWORD_ONLY, first.VAR_KEYWORD):
         return []
     kind, value = first.annotation, data(event)
+    if first.name == "messages" and isinstance(value, str) and kind is not str:
+        value = conversation(event, value)
     if hasattr(kind, "model_validate"):
         return [kind.model_validate(value)]
     if dataclasses.is_dataclass(kind):

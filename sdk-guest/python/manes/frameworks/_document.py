@@ -5,6 +5,7 @@ import sys
 from urllib.parse import quote
 
 from manes import memory
+from manes._program import activation
 
 #: Characters in one entry. A text that grows at its end rewrites only its last entry.
 PART = 16 * 1024
@@ -15,7 +16,13 @@ class Document:
 
     def __init__(self, *names: str) -> None:
         self._prefix = "/".join(["thread", *(quote(name, safe="") for name in names), ""])
-        entries = list(memory.scan(self._prefix))
+        self._is_stored = activation.event is None or bool(activation.event.thread)
+        if not self._is_stored:
+            activation.warn_once(
+                "the event has no thread, so its conversation is not kept; "
+                "name one with `--thread`, or with `metadata.thread` in a chat request"
+            )
+        entries = list(memory.scan(self._prefix)) if self._is_stored else []
         self._parts = {entry.key: entry.value for entry in entries}
         self._head = self._prefix + "parts"
         self._parts.pop(self._head, None)
@@ -31,8 +38,11 @@ class Document:
             f"{self._prefix}{start // PART:06}": text[start : start + PART]
             for start in range(0, len(text), PART)
         }
-        if parts == self._parts:
-            return
+        if self._is_stored and parts != self._parts:
+            self._store(parts)
+        self._parts = parts
+
+    def _store(self, parts: dict[str, str]) -> None:
         if self._version is not None or len(parts) != len(self._parts):
             # All writers change this entry, so the parts of two attempts are never mixed.
             memory.put(self._head, len(parts), self._version)
@@ -41,7 +51,7 @@ class Document:
                 memory.put(key, part)
         for key in sorted(self._parts.keys() - parts.keys()):
             memory.remove(key)
-        self._parts, self._version = parts, None
+        self._version = None
 
 
 #: Returns a document, which an activation reads only once. A unit test spans many activations.
