@@ -8,6 +8,7 @@ import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from mock_model import Json
 from project import HERE, NATIVE_PYTHON
@@ -25,8 +26,10 @@ COLUMNS = [
     "ledger, edit",
     "3 calls against 1",
     "processor time",
+    "repeated graph run",
 ]
 ROUNDS = 20
+REPEATS = 5
 MODEL_DELAY_S = 1
 MIB = 2**20
 
@@ -54,6 +57,13 @@ def median_seconds(host: Host, events: list[Json]) -> float:
     return float(statistics.median(flow["activations"][0]["elapsed_ns"] for flow in flows)) / 1e9
 
 
+def cost(host: Host, case: str, **data: Any) -> tuple[float, float]:
+    """The elapsed seconds and the processor seconds of one activation."""
+    before = processor_seconds(host)
+    elapsed = median_seconds(host, [event(case, **data) for _ in range(ROUNDS)])
+    return elapsed, (processor_seconds(host) - before) / ROUNDS
+
+
 def build(host: Host) -> dict[str, str]:
     project = host.project
     shutil.rmtree(project.folder / ".manes/build", ignore_errors=True)
@@ -70,9 +80,7 @@ def activations(host: Host, case: str) -> dict[str, str]:
     project = host.project
     host.prepare(delay_s=0, spread_s=0, limit_every=0)
     median_seconds(host, [event(case) for _ in range(3)])
-    before = processor_seconds(host)
-    elapsed = median_seconds(host, [event(case) for _ in range(ROUNDS)])
-    used = (processor_seconds(host) - before) / ROUNDS
+    elapsed, used = cost(host, case)
     status = about_process(host, "status")
     resident, peak = (int(status.partition(name)[2].split()[0]) // 1024 for name in ("VmRSS:", "VmHWM:"))
     cells = {"activation": f"{elapsed * 1000:.0f} ms", "host memory": f"{resident} MiB (peak {peak})"}
@@ -80,7 +88,10 @@ def activations(host: Host, case: str) -> dict[str, str]:
     if str(project.sample) == "python/langgraph":
         arguments = [str(project.source), f"{project.mock.origin}/v1", str(ROUNDS)]
         output = subprocess.check_output([NATIVE_PYTHON, HERE / "native.py", *arguments], env=project.environment)
-        cells["processor time"] += f", {used / float(output):.1f}× native ({float(output) * 1000:.0f} ms)"
+        native = float(output)
+        _, with_repeats = cost(host, "repeated", count=1 + REPEATS)
+        for column, own in [("processor time", used), ("repeated graph run", (with_repeats - used) / REPEATS)]:
+            cells[column] = f"{own * 1000:.0f} ms, {own / native:.1f}× native ({native * 1000:.0f} ms)"
     return cells
 
 

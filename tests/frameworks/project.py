@@ -88,10 +88,13 @@ class Sample:
 
     @property
     def library(self) -> str:
-        return self.file.stem.removeprefix("with_")
+        return "example" if self == EXAMPLE else self.file.stem.removeprefix("with_")
 
     def __str__(self) -> str:
         return f"{self.language.name}/{self.library}"
+
+
+EXAMPLE = Sample(PYTHON, ROOT / "examples/langgraph/agent.py")
 
 
 def samples() -> list[Sample]:
@@ -100,7 +103,7 @@ def samples() -> list[Sample]:
         for language in (PYTHON, TYPESCRIPT)
         for pattern in ("with_*", "hosted")
         for file in sorted((HERE / language.name).glob(pattern + language.suffix))
-    ]
+    ] + [EXAMPLE]
 
 
 class Project:
@@ -129,7 +132,11 @@ class Project:
             libraries.symlink_to(Path("..", language.libraries))
         (self.folder / "manes.tools.json").unlink(missing_ok=True)
         shutil.rmtree(self.folder / ".manes/sdk", ignore_errors=True)
-        self.configure("chat", MODEL_GRANT)
+        if self.sample == EXAMPLE:
+            for file in EXAMPLE.file.parent.glob("*.toml"):
+                shutil.copy(file, self.folder)
+        else:
+            self.configure("chat", MODEL_GRANT)
         self.restore()
 
     def use_sdk_of_checkout(self) -> None:

@@ -15,9 +15,10 @@ from pathlib import Path
 
 import measure
 from checks import PLAIN, WITH_MODELS, Check
+from checks_example import OF_EXAMPLE
 from checks_hosted import hosted
 from mock_server import serving
-from project import HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
+from project import EXAMPLE, HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
 from running import Host
 
 Plan = dict[Sample, dict[str, Check]]
@@ -30,8 +31,8 @@ def matches(name: str, filters: list[str]) -> bool:
 
 def checks_of(sample: Sample, arguments: argparse.Namespace) -> dict[str, Check]:
     if arguments.measure:
-        return {} if sample.library == "hosted" else {"measure": measure.measure}
-    checks = {"plain": PLAIN, "hosted": hosted(sample.language)}.get(sample.library, WITH_MODELS)
+        return {} if sample.library in ("hosted", "example") else {"measure": measure.measure}
+    checks = {"plain": PLAIN, "hosted": hosted(sample.language), "example": OF_EXAMPLE}.get(sample.library, WITH_MODELS)
     return {name: check for name, check in checks.items() if matches(name, arguments.check)}
 
 
@@ -88,7 +89,8 @@ def failures(host: Host, checks: dict[str, Check], arguments: argparse.Namespace
             project.use_sdk_of_checkout()
         if not arguments.measure:
             project.manes("build")
-            host.prepare()
+            if project.sample != EXAMPLE:
+                host.prepare()
 
     if not passes("setup", set_up, host):
         return ["setup"]

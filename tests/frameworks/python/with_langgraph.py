@@ -52,6 +52,8 @@ def answer(data: dict[str, Any]) -> Any:
     match data["case"]:
         case "tools":
             return graph.invoke(asked, config)["messages"][-1].content
+        case "repeated":
+            return [answer({"case": "tools"}) for _ in range(data["count"])]
         case "stream":
             chunks = graph.stream(asked, config, stream_mode="messages")
             pieces = [chunk.content for chunk, about in chunks if about["langgraph_node"] == "think" and chunk.content]
