@@ -151,7 +151,7 @@ pub(crate) async fn build_source(target: &BuildTarget, home: &Path) -> Result<()
     if let Some(function) = &target.function {
         return write(
             &target.component,
-            &program::build(&build, language, function, home).await?,
+            &program::build(&build, language, function, &target.private, home).await?,
         );
     }
     let component = match language {

@@ -189,7 +189,10 @@ impl ProgramText {
         let mut text = format!(
             "[agent.{name}]\n{}{}{}{}\
              # The program can do nothing else. If a run is denied something, `manes grants suggest` shows the lines to add.\n\
-             # env = [\"NAME\"]\n\
+             # env = [\"REGION\"]         # variables; their values are recorded, and .env is not read\n\
+             # secrets = [\"orders\"]     # credentials, each from a section [secret.NAME] with `env` and `to`\n\
+             # tools = [\"people/staff\"] # lets the `interrupt` of LangGraph ask the group [people.staff]\n\
+             # memory = [\"thread/*\"]    # for conversations, with ThreadSaver or ThreadSession\n\
              # budget = [\"200000 tokens per flow\"]\n",
             line("source", &source),
             line("function", &function),

@@ -62,7 +62,7 @@ impl Language {
         let (name, title, extensions, aliases): (_, _, &[_], &[_]) = match self {
             Self::Rust => ("rust", "Rust", &["rs"], &["rs"]),
             Self::Python => ("python", "Python", &["py"], &["py"]),
-            Self::JavaScript => ("js", "JavaScript", &["js", "mjs"], &["javascript"]),
+            Self::JavaScript => ("js", "JavaScript", &["js", "mjs", "cjs"], &["javascript"]),
             Self::TypeScript => ("ts", "TypeScript", &["ts", "mts"], &["typescript"]),
             Self::Go => ("go", "Go", &["go"], &["golang"]),
             Self::C => ("c", "C", &["c"], &[]),

@@ -4,6 +4,8 @@
 //! each source. A component is out of date if a source has another content than in the record. The
 //! time of a file only saves reading it.
 
+pub(crate) mod program;
+
 use crate::language::Language;
 use ignore::{DirEntry, WalkBuilder};
 use manes_format::ids::Digest;
@@ -54,6 +56,8 @@ pub struct BuildTarget {
     pub method: BuildMethod,
     /// The function in the source, if that is an existing program.
     pub function: Option<String>,
+    /// The paths that must stay out of that program.
+    pub(crate) private: Vec<PathBuf>,
     /// The manifest's folder.
     pub folder: PathBuf,
     /// The folder with the sources of this component alone.
@@ -82,12 +86,19 @@ impl BuildTarget {
         let method = source.or(command)?;
         let project = match &method {
             BuildMethod::Command(_) => manifest.folder.clone(),
+            BuildMethod::Source(source) if files.function.is_some() => {
+                program::project_of(source, &manifest.folder)
+            }
             BuildMethod::Source(source) => project_of(source, &manifest.folder),
         };
         Some(Self {
             name: files.name.to_owned(),
             is_agent: files.is_agent,
             function: files.function.map(str::to_owned),
+            private: files
+                .function
+                .map(|_| program::private_paths(manifest))
+                .unwrap_or_default(),
             component: manifest.resolve(files.component),
             method,
             folder: manifest.folder.clone(),
@@ -127,37 +138,13 @@ impl BuildTarget {
                 let program = self
                     .function
                     .as_ref()
-                    .map(|function| format!(" for {function} with {}", self.libraries()));
+                    .map(|function| format!(" for {function} with {}", self.program_inputs()));
                 format!(
                     "source {source} with {sdk} and {linked}{}",
                     program.unwrap_or_default()
                 )
             }
         }
-    }
-
-    /// A digest that changes when a package manager changes the libraries of the project. Python has their versions in the
-    /// names of folders, and npm writes a file of its own.
-    fn libraries(&self) -> Digest {
-        let list = |folder: PathBuf| folder.read_dir().into_iter().flatten().flatten();
-        let own = [".venv", "venv"]
-            .map(|name| self.project.join(name))
-            .into_iter();
-        let mut environments = own.chain(std::env::var_os("VIRTUAL_ENV").map(PathBuf::from));
-        let environment = environments
-            .find(|folder| folder.is_dir())
-            .filter(|_| self.language() == Some(Language::Python));
-        let versions = environment
-            .into_iter()
-            .flat_map(|folder| list(folder.join("lib")));
-        let packages = versions.flat_map(|version| list(version.path().join("site-packages")));
-        let names = packages.map(|package| package.file_name().into_encoded_bytes());
-        let mut state: Vec<_> = names.filter(|name| name.ends_with(b".dist-info")).collect();
-        state.sort();
-        state.extend(std::fs::read(
-            self.project.join("node_modules/.package-lock.json"),
-        ));
-        Digest::of(&state.concat())
     }
 
     /// True if a change of the file can change the component. Besides its own project, a component can use sources of
@@ -352,6 +339,19 @@ pub fn can_be_source(path: &Path) -> bool {
 /// Paths without sources: granted directories hold data of agents, `cases` holds test cases, the home holds data
 /// of the host, and scripts hold the answers of models.
 fn data_paths(manifest: &Manifest, home: &Path) -> BTreeSet<PathBuf> {
+    let cases = manifest.folder.join("cases");
+    let home = home.canonicalize();
+    // This removes `.` from the paths, so that they are equal to those of the walk.
+    let plain = |path: PathBuf| path.components().collect();
+    named_data(manifest)
+        .chain([cases])
+        .chain(home)
+        .map(plain)
+        .collect()
+}
+
+/// The granted directories, and the scripts of models.
+fn named_data(manifest: &Manifest) -> impl Iterator<Item = PathBuf> {
     let agents = manifest.agent.values().flat_map(|agent| &agent.directories);
     let capabilities = manifest.capability.values();
     let grants = agents.chain(capabilities.flat_map(|capability| &capability.directories));
@@ -359,16 +359,7 @@ fn data_paths(manifest: &Manifest, home: &Path) -> BTreeSet<PathBuf> {
     let models = manifest.model.values();
     let scripts = models.filter_map(|model| model.uses.strip_prefix("script:"));
     let scripts = scripts.map(|file| manifest.resolve(Path::new(file)));
-    let cases = manifest.folder.join("cases");
-    let home = home.canonicalize();
-    // This removes `.` from the paths, so that they are equal to those of the walk.
-    let plain = |path: PathBuf| path.components().collect();
-    granted
-        .chain(scripts)
-        .chain([cases])
-        .chain(home)
-        .map(plain)
-        .collect()
+    granted.chain(scripts)
 }
 
 /// True if the folder is a ledger. The manifest can put the ledger anywhere.
@@ -415,6 +406,8 @@ impl BuildRecord {
 
     /// Adds the component, and the sources that the build itself wrote, such as a lock file.
     pub fn finish(&mut self, target: &BuildTarget, sources: &Sources) {
+        // The build of a program has listed its inputs.
+        self.method = target.method_text();
         let component = SourceFile::of(&target.component);
         self.component = component.map(|file| RecordedFile::of(&target.component, &file));
         for (path, file) in &sources.files {

@@ -193,8 +193,7 @@ async fn start(
 ) -> anyhow::Result<Host> {
     let wasm = wasm()?;
     let providers = providers(&wasm);
-    let compiling =
-        Progress::with_note("compiling components; the next start reuses the compiled code");
+    let compiling = Progress::with_note("loading components; new ones are compiled once");
     // On another thread, so that a signal can interrupt this.
     let compile = {
         let (wasm, manifest) = (wasm.clone(), manifest.clone());

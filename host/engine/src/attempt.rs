@@ -399,7 +399,7 @@ fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPa
     let environment = GuestEnvironment {
         name: deployment.name.clone(),
         section: deployment.section(),
-        env: deployment.env.clone(),
+        env: deployment.variables(),
         config: deployment.config.clone(),
         attempt,
         log_bytes_max: usize::try_from(deployment.limits.log_kib << 10).unwrap_or(usize::MAX),

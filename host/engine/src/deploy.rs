@@ -33,6 +33,8 @@ pub const CAPABILITY: &str = "manes:agent/capability@0.1";
 pub const AGENT: &str = "agent";
 /// The setting of an agent that comes from another kind of section than `[agent.NAME]`: `role` or `workflow`.
 pub const SECTION_SETTING: &str = "manes.section";
+/// The beginning of the settings that are also environment variables. They have the references to a program's credentials.
+pub const VARIABLE_SETTINGS: &str = "manes.env.";
 
 /// Status of a deployment record: active.
 pub const ACTIVE: u64 = 0;
@@ -104,6 +106,18 @@ impl Deployment {
     pub fn section(&self) -> String {
         let kind = self.config.get(SECTION_SETTING);
         format!("[{}.{}]", kind.map_or(AGENT, String::as_str), self.name)
+    }
+
+    /// The environment of its guests.
+    #[must_use]
+    pub fn variables(&self) -> Vec<(String, String)> {
+        let set = self.config.iter().filter_map(|(key, value)| {
+            Some((
+                key.strip_prefix(VARIABLE_SETTINGS)?.to_owned(),
+                value.clone(),
+            ))
+        });
+        set.chain(self.env.iter().cloned()).collect()
     }
 
     /// How much the agent has computed recently on this host.

@@ -241,7 +241,7 @@ pub struct AgentSection {
     /// Names of environment variables of the host that can be read. The deployment record does not contain their
     /// values, but each read is recorded as a call with its result.
     #[serde(default, deserialize_with = "variable_names")]
-    #[schemars(inner(pattern(r"^[^=* \u0000]+$")), extend("examples" = [["API_KEY"]]))]
+    #[schemars(inner(pattern(r"^[^=* \u0000]+$")), extend("examples" = [["REGION"]]))]
     pub env: Vec<String>,
     /// Interfaces of capabilities that may be called: `namespace:package/interface`. With `@VERSION`, only compatible
     /// versions are allowed. [Conditions](sandbox.md#conditions) on the arguments can follow.

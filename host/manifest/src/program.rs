@@ -1,6 +1,7 @@
 //! Agents that are existing programs: the keys `function` and `model_names` of `[agent.NAME]`.
 
 use super::{AgentSection, Manifest, ModelSection, add_result};
+use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::limits::Limits;
 use manes_policy::classifier::DEFAULT_MODEL;
 use std::collections::BTreeMap;
@@ -137,6 +138,20 @@ impl Manifest {
             agent.publish_results(&function).map_err(at)?;
             for topic in &agent.subscribe {
                 add_result(&mut self.results, topic.as_str());
+            }
+            // The program reads its usual variable, and sends what it finds there.
+            for secret in &agent.secrets {
+                if let Some(variable) = self
+                    .secret
+                    .get(secret)
+                    .and_then(|section| section.env.as_ref())
+                {
+                    agent.env.retain(|granted| granted != variable);
+                    Arc::make_mut(&mut agent.config).insert(
+                        format!("{VARIABLE_SETTINGS}{variable}"),
+                        format!("secret:{secret}"),
+                    );
+                }
             }
             let table = serde_json::json!(agent.model_table(&self.model).map_err(at)?);
             Arc::make_mut(&mut agent.config).insert(MODELS_SETTING.to_owned(), table.to_string());

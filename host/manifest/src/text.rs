@@ -55,6 +55,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     let mut config = config.clone();
     if let Some(function) = files.function {
         text += &line("function", &function);
+        config.retain(|key, _| !key.starts_with(manes_engine::deploy::VARIABLE_SETTINGS));
         let names = config
             .remove(crate::MODELS_SETTING)
             .and_then(|names| serde_json::from_str::<Json>(&names).ok());
@@ -111,6 +112,21 @@ pub fn table<T: Serialize>(name: &str, section: &T) -> String {
         text.extend(fields.map(|(key, value)| line(key, value)));
     }
     text
+}
+
+/// Writes the section of a model. Its serialised form has numbers for the limits that it does not set.
+#[must_use]
+pub fn model(name: &str, section: &crate::ModelSection) -> String {
+    let mut fields = serde_json::json!(section);
+    if let Some(fields) = fields.as_object_mut() {
+        let limits = [
+            ("max_tokens", section.max_tokens.map(u64::from)),
+            ("timeout_s", section.timeout_s),
+            ("stall_s", section.stall_s),
+        ];
+        fields.extend(limits.map(|(key, limit)| (key.to_owned(), limit.into())));
+    }
+    table(&format!("model.{name}"), &fields)
 }
 
 /// Writes the rules for flows that begin with an event on this topic.

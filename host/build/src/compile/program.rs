@@ -4,18 +4,20 @@
 use super::{SourceBuild, javascript, python};
 use crate::encode;
 use crate::language::Language;
+use crate::sources::program::OUTPUT;
 use anyhow::{Context as _, Result, bail, ensure};
 use std::os::fd::AsFd as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 pub(super) async fn build(
     build: &SourceBuild<'_>,
     language: Language,
     function: &str,
+    private: &[PathBuf],
     home: &Path,
 ) -> Result<Vec<u8>> {
-    let output = build.work.join("interpreter.wasm");
+    let output = build.work.join(OUTPUT).with_extension("wasm");
     let mut command = match language {
         Language::Python => python::program_command(build, function, &output).await?,
         Language::JavaScript | Language::TypeScript => {
@@ -28,7 +30,9 @@ pub(super) async fn build(
     };
     // Native extensions take minutes, so the progress appears at once. Standard output is for results.
     let progress = std::io::stderr().as_fd().try_clone_to_owned()?;
+    let private: Vec<_> = private.iter().map(|path| path.to_string_lossy()).collect();
     command
+        .env("MANES_PRIVATE_PATHS", private.join("\n"))
         .env("MANES_HOME", std::path::absolute(home)?)
         .env("MANES_BINARY", std::env::current_exe()?)
         .stdin(Stdio::null())

@@ -4,7 +4,7 @@
 use crate::gate::Gate;
 use crate::interface::Interface;
 use crate::provider::{
-    Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
+    BASE, Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
     ProviderFactory, ProviderFailure, ProviderIdentity,
 };
 use crate::script::StubScript;
@@ -111,9 +111,9 @@ impl ProviderFactory for StubbedProvider {
     fn instantiate<'a>(
         &'a self,
         guest: &'a GuestContext,
-        _agent_call: u64,
+        agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
-        let instance: Box<dyn Provider> = Box::new(StubbedInstance {
+        let mut instance = Box::new(StubbedInstance {
             script: self.script.clone(),
             name: self.name().to_owned(),
             guest: GuestContext {
@@ -123,7 +123,13 @@ impl ProviderFactory for StubbedProvider {
             factory: self.real.clone(),
             real: None,
         });
-        Box::pin(std::future::ready(Ok(instance)))
+        Box::pin(async move {
+            // An attempt that continues from its records gives its handles to the base world before any call.
+            if instance.name == BASE {
+                instance.real(agent_call).await?;
+            }
+            Ok(instance as Box<dyn Provider>)
+        })
     }
 }
 

@@ -238,9 +238,7 @@ fn services(
     let mut missing = Vec::new();
     for name in models {
         match manifest.and_then(|manifest| manifest.model.get(&name)) {
-            Some(section) => {
-                text += &format!("\n{}", text::table(&format!("model.{name}"), section))
-            }
+            Some(section) => text += &format!("\n{}", text::model(&name, section)),
             // The default model needs no section.
             None if name == DEFAULT_MODEL && manifest.is_some() => {}
             None => missing.push(format!("[model.{name}]")),

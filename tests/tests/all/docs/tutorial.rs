@@ -116,7 +116,7 @@ impl Reader {
         let actual: Vec<String> = actual
             .iter()
             // A command prints this note only if the machine needs more than a second.
-            .filter(|line| !line.starts_with("compiling components; "))
+            .filter(|line| !line.starts_with("loading components; "))
             .map(|line| line.replace(&guests, "{{guests}}"))
             .collect();
         let actual: Vec<&str> = actual.iter().map(String::as_str).collect();

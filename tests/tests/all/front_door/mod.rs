@@ -30,7 +30,7 @@ fn token(desk: &Desk, options: &str) -> String {
         .to_owned()
 }
 
-fn client(desk: &Desk, up: &Up, options: &str) -> DoorClient {
+pub(crate) fn client(desk: &Desk, up: &Up, options: &str) -> DoorClient {
     DoorClient::new(&up.ready, &token(desk, options))
 }
 

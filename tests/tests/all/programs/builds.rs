@@ -1,8 +1,10 @@
-use crate::cli::cmd::Cmd;
-use crate::cli::desk::Desk;
+use crate::cli::cmd::{Cmd, until};
+use crate::cli::desk::{Desk, Up};
 use crate::cli::proofs::python;
+use crate::front_door::client;
 use crate::languages::tools;
-use crate::users::manes;
+use crate::models::mock::{Mock, Reply};
+use crate::users::{listed, manes};
 use manes_runtime::manifest::Manifest;
 use serde_json::json;
 use std::fs;
@@ -119,4 +121,57 @@ fn the_manifest_maps_models_and_lets_the_memory_follow_the_component() {
         ],
         [64, 159, 64]
     );
+}
+
+#[test]
+fn a_program_gets_history_and_credentials_and_its_flow_becomes_a_case() {
+    let (model, shop) = (
+        Mock::new(|_| Reply::say("Sent.")),
+        Mock::new(|_| Reply::json(200, "{}")),
+    );
+    let address = &shop.address;
+    let desk = Desk::new(&format!(
+        "[agent.a]\nsource = \"src/a.py\"\nfunction = \"reply\"\nsubscribe = [\"a\"]\nmodels = [\"default ask\"]\n\
+         http = [\"GET {address}/\"]\nenv = [\"TOKEN\"]\nsecrets = [\"shop\"]\n\
+         [secret.shop]\nenv = \"TOKEN\"\nto = [\"http://{address}/\"]\n[secret.other]\nfile = \"plain.txt\"\n{}",
+        model.section("")
+    ));
+    if !tools::install(&desk) {
+        return;
+    }
+    let program = format!(
+        "import json, os\nfrom urllib.request import Request, urlopen\ndef reply(messages):\n \
+         print(os.path.exists('plain.txt'), flush=True)\n \
+         urlopen(Request('http://{address}/', headers={{'authorization': os.environ['TOKEN']}}), timeout=60)\n \
+         body = json.dumps({{'model': 'm', 'messages': messages, 'stream': True}}).encode()\n \
+         print(urlopen('http://{address}/chat/completions', body).read(), flush=True)\n"
+    );
+    fs::create_dir(desk.folder().join("src")).unwrap();
+    fs::write(desk.folder().join("src/a.py"), program).unwrap();
+    fs::write(desk.folder().join("plain.txt"), "canary-of-a-file").unwrap();
+    let with_token = |words: &str| manes(&desk, words).env("TOKEN", "canary-of-a-variable");
+    with_token("build").ok();
+    let up = Up::ready(with_token("up --listen 127.0.0.1:0"));
+    let turns = json!([{ "role": "user", "content": "Hi" }, { "role": "assistant", "content": "Yes?" }, { "role": "user", "content": "A7" }]);
+    let chat = json!({ "model": "a", "messages": turns }).to_string();
+    let _reply = client(&desk, &up, "app --topics a").send("POST /v1/chat/completions", &[], &chat);
+    let question = until("the question", || {
+        listed(&desk, "answer", "activation").pop()
+    });
+    with_token(&format!("answer {question} yes")).ok();
+    up.terminate();
+    assert_eq!(model.requests()[0].body["messages"], turns);
+    assert_eq!(
+        shop.requests()[0].headers["authorization"],
+        "canary-of-a-variable"
+    );
+    Cmd::program("grep")
+        .args(["-rq", "canary-of-a"])
+        .arg(desk.ledger())
+        .exits(1);
+    with_token("test --from")
+        .args(listed(&desk, "flows", "flow"))
+        .ok();
+    with_token("test").ok();
+    assert_eq!((model.requests().len(), shop.requests().len()), (1, 1));
 }

@@ -199,7 +199,9 @@ fn a_tool_of_the_provider_needs_the_grant_that_suggest_names() {
     assert!(
         with(r#"["default if max-tokens <= 50", "default/web_search"]"#).contains("One moment.")
     );
-    desk.write_manifest(&manes(&desk, "grants suggest").ok().stdout);
+    let least = manes(&desk, "grants suggest").ok().stdout;
+    assert!(!least.contains("timeout_s"), "{least}");
+    desk.write_manifest(&least);
     assert!(relay(&desk, "messages", &body).contains("One moment."));
 }
 

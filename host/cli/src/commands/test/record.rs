@@ -21,6 +21,7 @@ use manes_format::value::{Handle, Origin, Value};
 use manes_ledger::records::Records as _;
 use manes_ledger::{Entry, LedgerReader};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
+use manes_policy::host_package::HostPackage;
 use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::query::FlowRecord;
 use std::collections::{BTreeSet, HashMap};
@@ -397,7 +398,12 @@ impl CaseRecorder<'_> {
         let id = &call.function;
         let ambient = is_ambient(id);
         let drop = id.name.starts_with("[resource-drop]");
-        if drop || id.name == "get-environment" || (!ambient && is_answered_by_host(call, function))
+        // The stub of a started call has its result.
+        let waits = HostPackage::of(&id.interface) == Some(HostPackage::Calls) && id.name != "send";
+        if drop
+            || waits
+            || id.name == "get-environment"
+            || (!ambient && is_answered_by_host(call, function))
         {
             return None;
         }
