@@ -145,7 +145,7 @@ impl Endpoint {
         settings: &RequestSettings,
         listener: Listener<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
-        let relayed = request.relayed.as_deref();
+        let relayed = listener.relayed.map(|answer| answer.request);
         let guests = relayed.map(|relayed| Format::from(relayed.format));
         let remembered = match &self.second {
             Some((format, second)) if guests == Some(*format) => second,

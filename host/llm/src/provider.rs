@@ -2,7 +2,7 @@
 
 use crate::listener::Listener;
 use crate::model::{ModelCall, ModelSet};
-use crate::relay::{RelayArguments, RelayedAnswer};
+use crate::relay::{RelayArguments, Relayed, RelayedAnswer};
 use crate::types::{Attachment, ChatError, Message, Request, Turn};
 use manes_engine::gate::Gate;
 use manes_engine::interface::Interface;
@@ -94,7 +94,9 @@ impl ProviderFactory for ModelCapability {
 
     fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
         let request = request(args);
-        request.map_or(CostRange::NOTHING, |request| self.models.cost(&request))
+        request.map_or(CostRange::NOTHING, |(request, _)| {
+            self.models.cost(&request)
+        })
     }
 }
 
@@ -107,24 +109,28 @@ struct ModelInstance {
 }
 
 /// The request in the arguments of `ask`, `complete` or `relay`.
-fn request(args: &[Value]) -> Result<Request, String> {
-    let mut request: Request = match args {
+fn request(args: &[Value]) -> Result<(Request, Option<Box<Relayed>>), String> {
+    let unread = |error| format!("the request cannot be read: {error}");
+    let (mut request, relayed) = match args {
         [Value::String(model), Value::String(prompt)] => {
-            Request::from_prompt(model.clone(), prompt.clone())
+            (Request::from_prompt(model.clone(), prompt.clone()), None)
         }
         [request] if request.field("body").is_some() => {
-            serde_json::from_value::<RelayArguments>(request.to_json())
-                .map_err(|error| error.to_string())?
-                .into_request()?
+            let arguments: RelayArguments =
+                serde_json::from_value(request.to_json()).map_err(unread)?;
+            let (request, relayed) = arguments.into_request()?;
+            (request, Some(relayed))
         }
-        [request] => serde_json::from_value(request.to_json())
-            .map_err(|error| format!("the request cannot be read: {error}"))?,
+        [request] => (
+            serde_json::from_value(request.to_json()).map_err(unread)?,
+            None,
+        ),
         _ => return Err("the arguments have other types".to_owned()),
     };
     if request.model.is_empty() {
         DEFAULT_MODEL.clone_into(&mut request.model);
     }
-    Ok(request)
+    Ok((request, relayed))
 }
 
 /// Names a translated turn, because the guest's format has no place for its state. Some servers repeat the ids of calls, and
@@ -171,7 +177,7 @@ impl ModelInstance {
                 .map(Some)
                 .map_err(|error| trap(&error.to_string()))
         };
-        let mut request = match request(&call.args) {
+        let (mut request, relayed) = match request(&call.args) {
             Err(why) if call.function.name == RELAY => {
                 let outcome = typed(json!({ "err": ChatError::Invalid(why) }));
                 return Ok(ProviderAnswer {
@@ -186,7 +192,7 @@ impl ModelInstance {
         self.add_kept(&mut request);
         let journal = &self.guest.journal;
         let subject = journal.subject();
-        let relayed = request.relayed.as_deref().map(|relayed| {
+        let relayed = relayed.as_deref().map(|relayed| {
             let id = format!("{:.32}", call.key.unwrap_or_default().to_string());
             let time = journal.system().clock.now_ns() / 1_000_000_000;
             Box::new(RelayedAnswer::new(
@@ -239,10 +245,13 @@ impl ModelInstance {
             if reply.usage.cache_write > 0 {
                 note("cache_write", json!(reply.usage.cache_write));
             }
-            if let (Some(asked), Some(answer)) = (&request.relayed, &relayed)
+            if let Some(answer) = &relayed
                 && !answer.is_passed_on()
             {
-                note("translated", json!({ "left_out": asked.losses.left_out }));
+                note(
+                    "translated",
+                    json!({ "left_out": answer.request.losses.left_out }),
+                );
                 if let Some(name) = name_of(&reply.turn).filter(|_| !reply.turn.state.is_empty()) {
                     note(TURN_STATES, json!({ name: reply.turn.state }));
                 }

@@ -1,9 +1,7 @@
 //! The types of `wit/llm/llm.wit`.
 
-use crate::relay::Relayed;
 use manes_engine::pictures;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// The size of a text that has as many tokens as a large picture. Providers scale pictures down.
 const PICTURE_BYTES: usize = 6_400;
@@ -67,7 +65,16 @@ pub(crate) struct Request {
     pub(crate) temperature: Option<f32>,
     /// Present if the guest has sent the request in the format of a provider.
     #[serde(skip)]
-    pub(crate) relayed: Option<Arc<Relayed>>,
+    pub(crate) relayed: Option<RelayedWork>,
+}
+
+/// How much a request in the format of a provider asks of its model.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct RelayedWork {
+    /// The size of the body, with pictures at the size of a text that costs as much.
+    pub(crate) bytes: usize,
+    pub(crate) effort: Option<String>,
+    pub(crate) thinking_tokens: u32,
 }
 
 impl Request {

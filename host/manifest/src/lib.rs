@@ -207,9 +207,9 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["answer"]))]
     pub function: Option<String>,
-    /// The model of the manifest for each [name of a model](programs.md#names-of-models) in that program. `*` stands for all other names.
+    /// The model of the manifest for each [name of a model](programs.md#names-of-models) in the program of `function`, as in
+    /// `{ "gpt-5-mini" = "cheap" }`. `*` stands for all other names.
     #[serde(default)]
-    #[schemars(extend("examples" = [{ "gpt-5-mini": "default" }]))]
     pub model_names: BTreeMap<String, String>,
     /// Command that builds the file `component`, for other languages and tools. It runs in the manifest's folder if the
     /// content of a file in that folder changed. Changes to files in other folders are not detected: build with `manes

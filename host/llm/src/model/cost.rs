@@ -24,7 +24,7 @@ impl Model {
         let thinking = request
             .relayed
             .as_ref()
-            .map_or(0, |relayed| relayed.thinking_tokens());
+            .map_or(0, |relayed| relayed.thinking_tokens);
         TokenLimit {
             tokens: tokens.min(asked),
             least: least.saturating_add(thinking).min(tokens).min(asked),

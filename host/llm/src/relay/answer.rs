@@ -18,7 +18,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// The answer of one call.
 #[derive(Debug)]
 pub(crate) struct RelayedAnswer<'a> {
-    request: &'a Relayed,
+    pub(crate) request: &'a Relayed,
     identity: Identity,
     /// True if the host may still correct the text of a translated answer.
     has_schema: bool,

@@ -22,13 +22,12 @@ pub(crate) use answer::RelayedAnswer;
 use crate::dialect::Format;
 use crate::formats::{WireRequest, count, list, text};
 use crate::prompt::Prompt;
-use crate::types::Request;
+use crate::types::{RelayedWork, Request};
 use manes_policy::classifier::TOKEN_LIMITS;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 use settings::Settings;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 /// The formats in which guests send requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -62,9 +61,6 @@ pub(crate) struct RelayArguments {
 #[derive(Debug, PartialEq)]
 pub(crate) struct Relayed {
     pub(crate) format: GuestFormat,
-    /// The size of the body, with pictures at the size of a text that costs as much.
-    pub(crate) bytes: usize,
-    pub(crate) effort: Option<String>,
     pub(crate) losses: Losses,
     body: Json,
     betas: String,
@@ -85,7 +81,7 @@ impl RelayArguments {
     ///
     /// # Errors
     /// No server could answer the request.
-    pub(crate) fn into_request(self) -> Result<Request, String> {
+    pub(crate) fn into_request(self) -> Result<(Request, Box<Relayed>), String> {
         let fields: Map<String, Json> = serde_json::from_str(&self.body)
             .map_err(|error| format!("the body is not a JSON object: {error}"))?;
         let body = Json::Object(fields);
@@ -124,16 +120,19 @@ impl RelayArguments {
             .as_str()
             .map(str::to_owned);
         let settings = Settings::take(self.format, rest, &mut request, &mut losses)?;
-        request.relayed = Some(Arc::new(Relayed {
+        let relayed = Box::new(Relayed {
             format: self.format,
-            bytes: self.body.len().saturating_sub(request.free_picture_bytes()),
-            effort,
             losses,
             body,
             betas: self.betas,
             settings,
-        }));
-        Ok(request)
+        });
+        request.relayed = Some(RelayedWork {
+            bytes: self.body.len().saturating_sub(request.free_picture_bytes()),
+            effort,
+            thinking_tokens: relayed.thinking_tokens(),
+        });
+        Ok((request, relayed))
     }
 }
 
@@ -150,7 +149,7 @@ impl GuestFormat {
 
 impl Relayed {
     /// The tokens that the request sets aside for reasoning. Its limit must be higher.
-    pub(crate) fn thinking_tokens(&self) -> u32 {
+    fn thinking_tokens(&self) -> u32 {
         count(&self.body, "/thinking/budget_tokens")
             .try_into()
             .unwrap_or(u32::MAX)

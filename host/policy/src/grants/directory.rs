@@ -61,7 +61,7 @@ struct DirectoryGrantTable {
     #[cfg_attr(feature = "schema", schemars(pattern("^/")))]
     guest: String,
     /// The kind of access. A folder that contains the manifest or a component can only be granted with `read`. If the
-    /// manifest has a `build` command, this also applies to `.cargo`, `.manes/sdk`, `node_modules`, `src`, `target` and
+    /// manifest has a `build` command, this also applies to `.cargo`, `.manes/sdk`, `.venv`, `node_modules`, `src`, `target` and
     /// `venv` in its folder, because the command runs with your rights and may execute files from these folders. If the
     /// command reads other folders, grant these only with `read`.
     access: DirectoryAccess,

@@ -15,9 +15,10 @@ use std::sync::Arc;
 
 /// Paths in the manifest's folder from which common tools read and run code during a `build`
 /// command.
-const BUILT_FROM: [&str; 6] = [
+const BUILT_FROM: [&str; 7] = [
     ".cargo",
     ".manes/sdk",
+    ".venv",
     "node_modules",
     "src",
     "target",

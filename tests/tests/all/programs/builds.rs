@@ -155,9 +155,7 @@ fn a_program_gets_history_and_credentials_and_its_flow_becomes_a_case() {
     let turns = json!([{ "role": "user", "content": "Hi" }, { "role": "assistant", "content": "Yes?" }, { "role": "user", "content": "A7" }]);
     let chat = json!({ "model": "a", "messages": turns }).to_string();
     let _reply = client(&desk, &up, "app --topics a").send("POST /v1/chat/completions", &[], &chat);
-    let question = until("the question", || {
-        listed(&desk, "answer", "activation").pop()
-    });
+    let question = until("the question", || listed(&desk, "answer", "id").pop());
     with_token(&format!("answer {question} yes")).ok();
     up.terminate();
     assert_eq!(model.requests()[0].body["messages"], turns);

@@ -8,6 +8,7 @@ use super::write::{data, exact, texts};
 use crate::exit::usage;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use manes_engine::deploy::DeploymentBody;
 use manes_format::value::Value;
 use manes_runtime::query::{self, FlowRecord};
 use serde_json::Value as Json;
@@ -35,6 +36,9 @@ impl RecordedEnvironment {
         let mut environment = Self::default();
         for attempt in &flow.attempts {
             let loaded = components.of(attempt)?;
+            // The manifest sets the other variables, also in a test.
+            let deployment = attempt.deployment.as_ref().and_then(DeploymentBody::of);
+            let granted = deployment.map(|body| body.grants.env).unwrap_or_default();
             for call in attempt
                 .recorded_calls()?
                 .iter()
@@ -48,6 +52,7 @@ impl RecordedEnvironment {
                 pairs
                     .iter()
                     .filter_map(pair)
+                    .filter(|(name, _)| granted.contains(name))
                     .for_each(|(name, value)| environment.add(name, value));
             }
         }
