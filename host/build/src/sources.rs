@@ -359,7 +359,14 @@ fn named_data(manifest: &Manifest) -> impl Iterator<Item = PathBuf> {
     let models = manifest.model.values();
     let scripts = models.filter_map(|model| model.uses.strip_prefix("script:"));
     let scripts = scripts.map(|file| manifest.resolve(Path::new(file)));
-    granted.chain(scripts)
+    let of_servers = manifest
+        .mcp
+        .values()
+        .flat_map(|server| server.directories.iter().flatten())
+        .filter(|folder| folder.is_writable());
+    granted
+        .chain(scripts)
+        .chain(of_servers.map(|folder| manifest.resolve(&folder.host)))
 }
 
 /// True if the folder is a ledger. The manifest can put the ledger anywhere.

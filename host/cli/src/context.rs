@@ -17,6 +17,7 @@ use manes_ledger::{
 };
 use manes_llm::ModelFactory;
 use manes_mcp::McpFactory;
+use manes_openapi::OpenApiFactory;
 use manes_runtime::host::{Host, HostError, PreparedManifest, ProtectedFolders};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::proving::CopyProver;
@@ -242,7 +243,8 @@ async fn start(
             .with_own(own)
             .with_providers(providers)
             .with_native(services().models.clone())
-            .with_native(services().mcp.clone()),
+            .with_native(services().mcp.clone())
+            .with_native(services().apis.clone()),
     )
     .await;
     started.map_err(|error| with_manifest_line(&manifest, error))
@@ -259,6 +261,7 @@ pub(crate) fn providers(wasm: &WasmEngine) -> Arc<HostProviders> {
 pub(crate) struct Services {
     pub(crate) models: Arc<ModelFactory>,
     pub(crate) mcp: Arc<McpFactory>,
+    pub(crate) apis: Arc<OpenApiFactory>,
 }
 
 static SERVICES: OnceLock<Services> = OnceLock::new();
@@ -270,7 +273,8 @@ pub(crate) fn services() -> &'static Services {
             |_| ModelFactory::default(),
             |home| ModelFactory::with_home(&home),
         )),
-        mcp: Arc::default(),
+        mcp: Arc::new(paths::home().map(McpFactory::with_home).unwrap_or_default()),
+        apis: Arc::default(),
     })
 }
 

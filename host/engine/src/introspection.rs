@@ -7,14 +7,18 @@ use crate::deploy::{CAPABILITY, HANDLER};
 use crate::guest;
 use crate::journal::{AttemptContext, Journal};
 use crate::limits::Limits;
+use crate::prior_writes::PriorWrites;
 use crate::provider::{
-    Capabilities, ComponentConfig, GuestContext, GuestEnvironment, HostProviders, ProviderFailure,
-    ProviderSet,
+    Capabilities, ComponentConfig, GuestContext, GuestEnvironment, HostProviders, ProviderCall,
+    ProviderFactory as _, ProviderFailure, ProviderSet,
 };
-use crate::providers::{ComponentInstance, TOOLBOX};
+use crate::providers::{ComponentCapability, ComponentInstance, TOOLBOX};
 use crate::scope::CallScope;
+use crate::spending::Allowance;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
+use manes_ledger::RecordSink;
+use manes_policy::classifier::Effect;
 use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
@@ -68,9 +72,64 @@ pub async fn tools(
     loaded: &Arc<CompiledComponent>,
     of: &Introspection<'_>,
 ) -> Result<Vec<Value>, String> {
-    match call_export(loaded, of, TOOLBOX, "list-tools").await? {
-        Some(Value::List(tools)) => Ok(tools),
-        _ => Ok(Vec::new()),
+    call_export(loaded, of, TOOLBOX, "list-tools")
+        .await
+        .map(items)
+}
+
+/// The tools of a toolbox that runs with its grants, as it would for an agent. `records` takes its calls.
+///
+/// # Errors
+/// The component fails, or does not answer in time.
+pub async fn granted_tools(
+    toolbox: &ComponentCapability,
+    of: &Introspection<'_>,
+    records: Arc<dyn RecordSink>,
+) -> Result<Vec<Value>, String> {
+    let subject = AttemptContext {
+        agent: of.name.to_owned(),
+        ..AttemptContext::default()
+    };
+    let journal = Journal::live(
+        subject,
+        of.system.clone(),
+        records,
+        toolbox.limits.recorded_mib,
+        PriorWrites::default(),
+    );
+    let caller = GuestContext::new(
+        environment(of.name, String::new()),
+        Arc::default(),
+        journal,
+        of.providers.clone(),
+    );
+    let call = ProviderCall {
+        function: &FunctionId::new(TOOLBOX, "list-tools"),
+        number: 1,
+        agent_call: 1,
+        key: None,
+        effect: Effect::Read,
+        allowance: Allowance::default(),
+        pass: None,
+        pieces: None,
+        args: Vec::new(),
+    };
+    in_time(async {
+        toolbox
+            .instantiate(&caller, 1)
+            .await?
+            .call(call)
+            .await
+            .outcome
+    })
+    .await
+    .map(items)
+}
+
+fn items(answer: Option<Value>) -> Vec<Value> {
+    match answer {
+        Some(Value::List(items)) => items,
+        _ => Vec::new(),
     }
 }
 
@@ -124,14 +183,7 @@ async fn call_export(
         parent: 0,
         served: Digest::default(),
     };
-    let environment = GuestEnvironment {
-        name: name.to_owned(),
-        section: scope.section(journal.subject()),
-        env: Vec::new(),
-        config: ComponentConfig::default(),
-        attempt: 0,
-        log_bytes_max: 0,
-    };
+    let environment = environment(name, scope.section(journal.subject()));
     let limits = Limits::default();
     let guest = GuestContext::new(environment, Arc::default(), journal, providers.clone());
     let call_path = CallPath::new(
@@ -142,22 +194,35 @@ async fn call_export(
     let answer = async {
         let (store, instance) = guest::instantiate(loaded, call_path, &limits)
             .await
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| ProviderFailure::Trap(error.to_string()))?;
         let mut instance = ComponentInstance::new(name, store, instance, loaded.exports.clone());
         let function = FunctionId {
             interface: interface.to_owned(),
             name: function.to_owned(),
         };
-        instance
-            .call(&function, 0, Vec::new())
-            .await
-            .map_err(|failure| match failure {
-                ProviderFailure::Ended(reason) => reason.to_string(),
-                ProviderFailure::Trap(reason) | ProviderFailure::Unknown(reason) => reason,
-            })
+        instance.call(&function, 0, Vec::new()).await
     };
-    let late = || Err(format!("it did not answer within {} s", ANSWER.as_secs()));
-    tokio::time::timeout(ANSWER, answer)
-        .await
-        .unwrap_or_else(|_| late())
+    in_time(answer).await
+}
+
+fn environment(name: &str, section: String) -> GuestEnvironment {
+    GuestEnvironment {
+        name: name.to_owned(),
+        section,
+        env: Vec::new(),
+        config: ComponentConfig::default(),
+        attempt: 0,
+        log_bytes_max: 0,
+    }
+}
+
+async fn in_time(
+    answer: impl Future<Output = Result<Option<Value>, ProviderFailure>>,
+) -> Result<Option<Value>, String> {
+    match tokio::time::timeout(ANSWER, answer).await {
+        Ok(Ok(answer)) => Ok(answer),
+        Ok(Err(ProviderFailure::Ended(reason))) => Err(reason.to_string()),
+        Ok(Err(ProviderFailure::Trap(reason) | ProviderFailure::Unknown(reason))) => Err(reason),
+        Err(_) => Err(format!("it did not answer within {} s", ANSWER.as_secs())),
+    }
 }

@@ -4,11 +4,13 @@
 //! the same in every working directory.
 
 mod component;
+mod confinement;
 pub mod did_you_mean;
 mod front_door;
 mod lock;
 mod model;
 mod native;
+mod openapi;
 mod place;
 mod program;
 mod recorded;
@@ -26,8 +28,10 @@ pub use services::{
     SecretSection, SecretValue, VariableValue,
 };
 
+pub use confinement::ProgramDirectory;
 pub use model::{ModelPrice, ModelSection};
 pub use native::NativeCapabilities;
+pub use openapi::OpenApiSection;
 pub use program::MODELS_SETTING;
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
@@ -128,6 +132,9 @@ pub struct Manifest {
     /// is accepted and written into `manes.tools.json`. `manes tools` shows and accepts later changes.
     #[schemars(transform = schema::named)]
     pub mcp: BTreeMap<String, McpSection>,
+    /// [Web APIs](tools.md#web-apis) by name. Each operation is a tool `NAME/OPERATION`.
+    #[schemars(transform = schema::named)]
+    pub openapi: BTreeMap<String, OpenApiSection>,
     /// Tools for clients of the Model Context Protocol, by name. `manes mcp` and the route `/v1/mcp` offer them. A call starts a flow, and its
     /// results are the answer.
     #[schemars(transform = schema::named)]
@@ -528,6 +535,8 @@ impl Manifest {
     pub fn at(&self, name: &str, key: &str, message: &str) -> String {
         let section = if self.agent.contains_key(name) {
             "agent"
+        } else if self.mcp.contains_key(name) {
+            "mcp"
         } else {
             "capability"
         };
@@ -610,6 +619,7 @@ impl Manifest {
         self.check_front_door()?;
         self.check_components()
             .and_then(|()| self.check_services())
+            .and_then(|()| self.check_apis())
             .and_then(|()| self.check_workflows())
             .map_err(|(place, message)| (path(&place), message))
     }
@@ -685,6 +695,9 @@ impl Manifest {
             if server.command.is_empty() == server.url.is_none() {
                 let message = "an MCP server needs either `command` or `url`";
                 return Err((at, message.to_owned()));
+            }
+            if let Some((key, why)) = server.misplaced_key() {
+                return Err((["mcp", name, key], why.to_owned()));
             }
             if self.capability.contains_key(name) || self.agent.contains_key(name) {
                 let message = format!("another section is also named {name}; rename one of them");
@@ -892,6 +905,7 @@ impl Manifest {
                     || (name.starts_with(PEOPLE) && !self.people.is_empty())
                     || self.capability.contains_key(server)
                     || self.mcp.contains_key(server)
+                    || self.openapi.contains_key(server)
             }
             None => name.contains('*') || name == DEFAULT_MODEL || self.model.contains_key(name),
         };
@@ -923,7 +937,9 @@ impl Manifest {
             if let Some((key, name)) = unknown.next() {
                 let missing = match name.split_once('/') {
                     Some(("people", group)) => format!("[people.{group}]"),
-                    Some((server, _)) => format!("[capability.{server}] or [mcp.{server}]"),
+                    Some((server, _)) => {
+                        format!("[openapi.{server}], [capability.{server}] or [mcp.{server}]")
+                    }
                     None => format!("[model.{name}]; a tool has the name SERVER/TOOL"),
                 };
                 return Err((

@@ -24,7 +24,7 @@ const TIMEOUT_S_DEFAULT: u64 = 120;
 /// Default number of calls that an MCP server gets at the same time.
 pub const MCP_CONCURRENCY_DEFAULT: u32 = 16;
 
-const fn timeout_s_default() -> u64 {
+pub(super) const fn timeout_s_default() -> u64 {
     TIMEOUT_S_DEFAULT
 }
 
@@ -33,8 +33,8 @@ const fn timeout_s_default() -> u64 {
 #[serde(deny_unknown_fields)]
 #[schemars(extend("oneOf" = [{ "required": ["command"] }, { "required": ["url"] }]))]
 pub struct McpSection {
-    /// The program of the server and its arguments. The host starts it in the manifest's folder, with your rights and
-    /// without a sandbox.
+    /// The program of the server and its arguments. The host starts it in the manifest's folder. Without `directories`
+    /// or `network`, it has all your rights.
     #[serde(default)]
     #[schemars(extend("examples" = [["uvx", "mcp-server-time"]]))]
     pub command: Vec<String>,
@@ -66,6 +66,23 @@ pub struct McpSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = CONCURRENCY_MAX), extend("default" = MCP_CONCURRENCY_DEFAULT))]
     pub concurrency: Option<u32>,
+    /// [Confines](tools.md#confined-programs) the program: it can use only these folders, and what it needs to start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = [[{ "host": "notes", "access": "read" }]]))]
+    pub directories: Option<Vec<super::ProgramDirectory>>,
+    /// True if a confined program may use the network. With either value, the program is confined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network: Option<bool>,
+    /// Further headers of each request to `url`. A value can be `secret:NAME`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("examples" = [{ "X-Api-Key": "secret:jira" }]))]
+    pub headers: BTreeMap<String, VariableValue>,
+    /// The public OAuth client for `manes tools --login`. Without it, Manes registers itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_id: Option<String>,
+    /// The OAuth scopes for that login. Without them, the server chooses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scopes: Vec<String>,
 }
 
 /// `[expose.NAME]`: a tool for MCP clients. A call starts a flow.

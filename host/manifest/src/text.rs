@@ -129,6 +129,16 @@ pub fn model(name: &str, section: &crate::ModelSection) -> String {
     table(&format!("model.{name}"), &fields)
 }
 
+/// Writes the section of an MCP server. An empty list of folders confines its program, so it must not be left out.
+#[must_use]
+pub fn server(name: &str, section: &crate::McpSection) -> String {
+    let none = section
+        .directories
+        .as_ref()
+        .filter(|folders| folders.is_empty());
+    table(&format!("mcp.{name}"), section) + &unless(none.is_none(), "directories", &none)
+}
+
 /// Writes the rules for flows that begin with an event on this topic.
 #[must_use]
 pub fn flow(topic: &Pattern, rules: &FlowRules) -> String {

@@ -1,10 +1,15 @@
 //! A connection to one MCP server.
 
+mod confine;
+mod needs;
 mod program;
 
 use crate::accepted::{AcceptedTool, ServerTools};
 use crate::http::{HttpClient, HttpError, RATE_LIMIT};
 use crate::lines::lines;
+use crate::login::Login;
+use confine::Confinement;
+use futures_util::FutureExt as _;
 use manes_engine::gate::Gate;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue};
 use program::{CLOSE_TIMEOUT, Program};
@@ -13,12 +18,13 @@ use rmcp::model::{
     Implementation, MetaObject, ProtocolVersion, RequestMetaObject,
 };
 use rmcp::service::{ClientInitializeError, RoleClient, RunningService, ServiceError};
+use rmcp::transport::auth::AuthClient;
 use rmcp::transport::streamable_http_client::{
     StreamableHttpClientTransport, StreamableHttpClientTransportConfig,
 };
 use rmcp::{ClientLifecycleMode, ClientServiceExt as _};
 use serde_json::Value as Json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -43,8 +49,7 @@ fn this_client() -> ClientConfig {
 }
 
 const NOT_RUNNING: &str = "it does not answer; is it running?";
-const WRONG_CREDENTIAL: &str =
-    "it does not accept the credential; `key` in its section names a [secret.NAME]";
+const WRONG_CREDENTIAL: &str = "it does not accept the credential; `key` in its section names a [secret.NAME], and `manes tools --login NAME` logs in with OAuth";
 
 /// Why a server did not accept the connection. The text does not contain the body of its answer.
 fn refusal(error: ClientInitializeError) -> String {
@@ -86,14 +91,18 @@ pub(crate) struct ServerAddress {
     /// All credentials, to remove them from messages.
     secrets: Vec<SecretValue>,
     key: Option<SecretValue>,
+    headers: http::HeaderMap,
+    login: Option<Login>,
+    confinement: Option<Confinement>,
 }
 
 impl ServerAddress {
-    /// Reads the credentials of a server.
+    /// Reads the credentials of a server. `home` has the logins.
     pub(crate) fn new(
         manifest: &Manifest,
         name: &str,
         section: &McpSection,
+        home: Option<&Path>,
     ) -> Result<Self, String> {
         let mut secrets = Vec::new();
         let mut variables = Vec::new();
@@ -111,6 +120,12 @@ impl ServerAddress {
             section: section.clone(),
             folder: manifest.folder.clone(),
             variables,
+            headers: manifest.headers(&section.headers, &mut secrets)?,
+            login: home.and_then(|home| Login::of(home, name, section)),
+            confinement: section
+                .is_confined()
+                .then(|| Confinement::new(manifest, name, section, home))
+                .transpose()?,
             secrets,
             key,
         })
@@ -118,7 +133,8 @@ impl ServerAddress {
 
     /// Removes all credentials from a message.
     pub(crate) fn cleaned(&self, message: &str) -> String {
-        let secrets = self.secrets.iter();
+        let tokens = self.login.as_ref().map(Login::secrets).unwrap_or_default();
+        let secrets = self.secrets.iter().chain(&tokens);
         secrets.fold(message.to_owned(), |text, secret| {
             secret.removed_from(&text)
         })
@@ -143,6 +159,7 @@ impl ServerAddress {
         if let Some(url) = &self.section.url {
             let http = manes_tls::http_client()
                 .no_proxy()
+                .default_headers(self.headers.clone())
                 .redirect(reqwest::redirect::Policy::none())
                 .build()
                 .map_err(|error| error.to_string())?;
@@ -151,12 +168,29 @@ impl ServerAddress {
                 Some(key) => config.auth_header(key.reveal()),
                 None => config,
             };
-            let transport = StreamableHttpClientTransport::with_client(HttpClient(http), config);
-            let service = timeout(
-                START_TIMEOUT,
-                this_client().serve_with_lifecycle(transport, mode),
-            )
-            .await;
+            let tokens = match &self.login {
+                Some(login) => login.resume().await.map_err(|error| error.to_string())?,
+                None => None,
+            };
+            let (http, client) = (HttpClient(http), this_client());
+            let serving = match tokens {
+                Some(tokens) => client
+                    .serve_with_lifecycle(
+                        StreamableHttpClientTransport::with_client(
+                            AuthClient::new(http, tokens),
+                            config,
+                        ),
+                        mode,
+                    )
+                    .boxed(),
+                None => client
+                    .serve_with_lifecycle(
+                        StreamableHttpClientTransport::with_client(http, config),
+                        mode,
+                    )
+                    .boxed(),
+            };
+            let service = timeout(START_TIMEOUT, serving).await;
             return Ok(Connection {
                 service: service.map_err(|_| late())?.map_err(refusal)?,
                 program: None,
@@ -240,6 +274,12 @@ impl Connection {
         match error.downcast_ref() {
             Some(HttpError::Client(error)) if error.is_connect() => {
                 CallError::Refused(NOT_RUNNING.to_owned())
+            }
+            Some(HttpError::AuthRequired(_)) => {
+                CallError::Refused(format!("HTTP 401: {WRONG_CREDENTIAL}"))
+            }
+            Some(HttpError::Auth(error)) => {
+                CallError::Refused(format!("cannot renew the login: {error}"))
             }
             Some(HttpError::SessionExpired) => {
                 CallError::Refused("it has ended the session".to_owned())

@@ -3,6 +3,7 @@
 use crate::accepted::{AcceptedTools, ServerTools, ToolChange, changes};
 use crate::capability::McpCapability;
 use crate::connection::{Connector, ServerAddress};
+use crate::login::Login;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::providers::{TOOLBOX, toolbox};
 use manes_format::ids::{Digest, hash};
@@ -12,19 +13,57 @@ use manes_policy::classifier::Effect;
 use manes_policy::function::unversioned;
 use manes_policy::grants::EffectClaims;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Keeps the connections to MCP servers, as long as their sections in the manifest stay the same.
 #[derive(Debug, Default)]
-pub struct McpFactory(Mutex<BTreeMap<String, Arc<McpCapability>>>);
+pub struct McpFactory {
+    open: Mutex<BTreeMap<String, Arc<McpCapability>>>,
+    home: Option<PathBuf>,
+}
 
 impl McpFactory {
+    /// A factory that keeps logins in the host's own folder.
+    #[must_use]
+    pub fn with_home(home: PathBuf) -> Self {
+        Self {
+            open: Mutex::default(),
+            home: Some(home),
+        }
+    }
+
+    /// Logs in at a server with OAuth. `ask` gets the address that a person has to open. It may return the address at which a
+    /// browser on another machine has ended.
+    ///
+    /// # Errors
+    /// The server has no such login, or it has failed.
+    pub async fn log_in(
+        &self,
+        manifest: &Manifest,
+        name: &str,
+        ask: impl AsyncFnOnce(&str) -> String,
+    ) -> Result<(), String> {
+        let section = manifest.mcp.get(name).ok_or("the section is missing")?;
+        let login = self
+            .home
+            .as_ref()
+            .and_then(|home| Login::of(home, name, section));
+        let login = login.ok_or(
+            "a login is for a server at a `url` whose section has no credential of its own",
+        )?;
+        login
+            .begin(section, ask)
+            .await
+            .map_err(|error| format!("cannot log in at {name}: {error}"))
+    }
+
     async fn server(&self, manifest: &Manifest, name: &str) -> Result<Arc<McpCapability>, String> {
         let section = manifest.mcp.get(name).ok_or("the section is missing")?;
-        let address = ServerAddress::new(manifest, name, section)?;
+        let address = ServerAddress::new(manifest, name, section, self.home.as_deref())?;
         let accepted = AcceptedTools::read(&manifest.folder)?;
         let known = {
-            let open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
             open.get(name).cloned()
         };
         let known = known.filter(|known| known.connector.address == address);
@@ -60,7 +99,7 @@ impl McpFactory {
             version: Digest(hash("mcp", &[name.as_bytes(), &identity])),
             accepted,
         });
-        let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         open.insert(name.to_owned(), capability.clone());
         Ok(capability)
     }
@@ -70,11 +109,17 @@ impl McpFactory {
     /// # Errors
     /// The server cannot be reached, or the accepted tools cannot be read.
     pub async fn compare(
+        &self,
         manifest: &Manifest,
         name: &str,
     ) -> Result<(Arc<ServerTools>, BTreeMap<String, ToolChange>), String> {
         let section = manifest.mcp.get(name).ok_or("the section is missing")?;
-        let connector = Connector::new(ServerAddress::new(manifest, name, section)?);
+        let connector = Connector::new(ServerAddress::new(
+            manifest,
+            name,
+            section,
+            self.home.as_deref(),
+        )?);
         let current = connector.tools().await;
         connector.close().await;
         let current = current?;
@@ -90,7 +135,7 @@ impl McpFactory {
 
     /// Ends all servers that this process has started.
     pub async fn close(&self) {
-        let open = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let open = std::mem::take(&mut *self.open.lock().unwrap_or_else(PoisonError::into_inner));
         let closing = open.values().map(|server| server.connector.close());
         futures_util::future::join_all(closing).await;
     }
@@ -103,7 +148,7 @@ impl NativeCapabilities for McpFactory {
         _imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
         // Running attempts may still use a removed server. It ends with the last of them.
-        let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         open.retain(|name, _| manifest.mcp.contains_key(name));
         drop(open);
         Box::pin(async move {

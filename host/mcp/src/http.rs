@@ -8,7 +8,7 @@ use futures_util::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use reqwest::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
 use rmcp::model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage};
 use rmcp::transport::streamable_http_client::{
-    StreamableHttpClient, StreamableHttpError, StreamableHttpPostResponse,
+    AuthRequiredError, StreamableHttpClient, StreamableHttpError, StreamableHttpPostResponse,
 };
 use serde_json::{Value as Json, json};
 use sse_stream::{Sse, SseStream};
@@ -145,6 +145,12 @@ async fn read(
         // The specification demands 404 after a restart, but many servers answer with 400. `rmcp` begins a new session.
         404 if has_session => return Err(HttpError::SessionExpired),
         400 if has_session && is_about_session => return Err(HttpError::SessionExpired),
+        // `rmcp` renews a login, and sends the request again.
+        401 => {
+            return Err(HttpError::AuthRequired(AuthRequiredError::new(
+                String::new(),
+            )));
+        }
         429 => {
             let message = format!("the server answered with HTTP {status} {reason}");
             let data =

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `factory` | creates a capability for each `[mcp.NAME]` of a manifest |
 //! | `capability` | answers the calls of `manes:tools/toolbox` |
-//! | `connection` | starts a server, or connects to one, and ends it |
+//! | `connection` | starts and confines a server, or connects to one, and ends it |
+//! | `login` | OAuth |
 //! | `accepted` | the tools that the operator has accepted |
 //! | `server` | offers tools to another program |
 //!
@@ -17,6 +18,7 @@ mod connection;
 mod factory;
 mod http;
 mod lines;
+mod login;
 mod result;
 mod server;
 

@@ -40,6 +40,7 @@ mod schema;
 mod shared;
 mod tasks;
 mod telemetry;
+mod tools;
 mod upgrade;
 mod users;
 mod verifiers;

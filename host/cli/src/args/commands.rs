@@ -429,6 +429,9 @@ pub(crate) struct ToolsArgs {
     /// Accept the current tools of this MCP server
     #[arg(long, value_name = "SERVER")]
     pub(crate) accept: Option<String>,
+    /// Log in at this MCP server with OAuth
+    #[arg(long, value_name = "SERVER", conflicts_with = "accept")]
+    pub(crate) login: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -1,19 +1,17 @@
 //! `manes tools`: the tools of all servers in the manifest, and changes that the operator has to accept.
 
+mod toolboxes;
+
 use crate::args::{Global, ToolsArgs};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{build, context, render};
-use manes_engine::component::CompiledComponent;
-use manes_engine::introspection::{self, Introspection};
-use manes_engine::providers::{TOOLBOX, host_providers};
-use manes_format::value::Value;
-use manes_mcp::{AcceptedTools, McpFactory, ToolChange};
-use manes_runtime::manifest::Manifest;
-use manes_system::System;
+use crate::{build, context, paths, render};
+use manes_mcp::{AcceptedTools, ToolChange};
+use manes_openapi::Spec;
+use manes_runtime::host::ProtectedFolders;
+use manes_runtime::manifest::{Manifest, McpSection, OpenApiSection};
 use serde::Serialize;
-use std::sync::Arc;
 
 /// Number of characters of a description in the list.
 const DESCRIPTION_CHARS_MAX: usize = 80;
@@ -28,40 +26,49 @@ struct ToolView {
     parameters: serde_json::Value,
     /// The difference from the accepted tool.
     change: Option<ToolChange>,
+    /// True if its server is a program with all rights of the user.
+    unconfined: bool,
+}
+
+impl ToolView {
+    fn new(server: &str, name: &str, description: &str, parameters: serde_json::Value) -> Self {
+        Self {
+            name: format!("{server}/{name}"),
+            description: description.to_owned(),
+            parameters,
+            change: None,
+            unconfined: false,
+        }
+    }
 }
 
 /// Lists the tools, or accepts the current tools of one server.
 pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<CommandExit> {
     let manifest = context::manifest(global)?;
+    if let Some(server) = &args.login {
+        return log_in(global, &manifest, server).await;
+    }
     build::refresh(&manifest).await?;
+    let own = ProtectedFolders {
+        ledger: Some(paths::ledger(global)),
+        home: paths::home().ok(),
+    };
+    own.check_servers(&manifest)
+        .map_err(|error| context::with_manifest_line(&manifest, error))?;
     if let Some(server) = &args.accept {
         return accept(global, &manifest, server).await;
     }
-    let mut tools = components(&manifest).await?;
-    let mut is_complete = true;
-    for server in manifest.mcp.keys() {
-        let asking = Progress::begin("asking the MCP servers");
-        let compared = McpFactory::compare(&manifest, server).await;
-        drop(asking);
-        match compared {
-            Ok((current, changes)) => {
-                let view = |(name, tool): (&String, &manes_mcp::AcceptedTool)| ToolView {
-                    name: format!("{server}/{name}"),
-                    description: tool.description.clone(),
-                    parameters: tool.parameters.clone(),
-                    change: changes.get(name).copied(),
-                };
-                tools.extend(current.iter().map(view));
-                let removed = changes
-                    .iter()
-                    .filter(|(_, change)| **change == ToolChange::Removed);
-                tools.extend(removed.map(|(name, change)| ToolView {
-                    name: format!("{server}/{name}"),
-                    description: String::new(),
-                    parameters: serde_json::Value::Null,
-                    change: Some(*change),
-                }));
-            }
+    let mut lists = toolboxes::list(&manifest).await?;
+    for (server, section) in &manifest.mcp {
+        lists.push(of_server(&manifest, server, section).await);
+    }
+    for (server, section) in &manifest.openapi {
+        lists.push(of_api(&manifest, server, section).await);
+    }
+    let (mut tools, mut is_complete) = (Vec::new(), true);
+    for list in lists {
+        match list {
+            Ok(more) => tools.extend(more),
             Err(why) => {
                 is_complete = false;
                 print_note!("{}", render::plain(&why));
@@ -74,7 +81,7 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
         print(&tools);
         if tools.is_empty() && is_complete {
             print_note!(
-                "the manifest has no tools; add a toolbox as [capability.NAME], or [mcp.NAME]"
+                "the manifest has no tools; add a toolbox as [capability.NAME], or [mcp.NAME] or [openapi.NAME]"
             );
         }
     }
@@ -83,6 +90,48 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
     } else {
         CommandExit::Failed
     })
+}
+
+async fn of_server(
+    manifest: &Manifest,
+    server: &str,
+    section: &McpSection,
+) -> Result<Vec<ToolView>, String> {
+    let _asking = Progress::begin("asking the MCP servers");
+    let (current, changes) = context::services().mcp.compare(manifest, server).await?;
+    let removed = changes.keys().filter(|name| !current.contains_key(*name));
+    let view = |name: &String| {
+        let (description, parameters) = current
+            .get(name)
+            .map(|tool| (&*tool.description, tool.parameters.clone()))
+            .unwrap_or_default();
+        ToolView {
+            change: changes.get(name).copied(),
+            unconfined: section.url.is_none() && !section.is_confined(),
+            ..ToolView::new(server, name, description, parameters)
+        }
+    };
+    Ok(current.keys().chain(removed).map(view).collect())
+}
+
+async fn of_api(
+    manifest: &Manifest,
+    server: &str,
+    section: &OpenApiSection,
+) -> Result<Vec<ToolView>, String> {
+    let mut tools = Vec::new();
+    for (name, operation) in Spec::read(manifest, section).await?.operations(|_| true) {
+        match operation {
+            Ok(operation) => tools.push(ToolView::new(
+                server,
+                &name,
+                &operation.description,
+                operation.schema,
+            )),
+            Err(why) => print_note!("{server}/{name} is not a tool: {}", render::plain(&why)),
+        }
+    }
+    Ok(tools)
 }
 
 fn print(tools: &[ToolView]) {
@@ -96,8 +145,13 @@ fn print(tools: &[ToolView]) {
             Some(ToolChange::Removed) => style.bad("  no longer exists"),
             None => String::new(),
         };
+        let rights = if tool.unconfined {
+            "  (unconfined)"
+        } else {
+            ""
+        };
         print_line!(
-            "{}{change}  {}",
+            "{}{change}  {}{rights}",
             render::plain(&tool.name),
             style.dim(&render::plain(&about))
         );
@@ -112,7 +166,7 @@ fn print(tools: &[ToolView]) {
     }
 }
 
-async fn accept(global: &Global, manifest: &Manifest, server: &str) -> anyhow::Result<CommandExit> {
+fn check_server(manifest: &Manifest, server: &str) -> anyhow::Result<()> {
     if !manifest.mcp.contains_key(server) {
         let known: Vec<&str> = manifest.mcp.keys().map(String::as_str).collect();
         let known = if known.is_empty() {
@@ -124,7 +178,12 @@ async fn accept(global: &Global, manifest: &Manifest, server: &str) -> anyhow::R
             "the manifest has no section [mcp.{server}]; MCP servers: {known}"
         )));
     }
-    let compared = McpFactory::compare(manifest, server).await;
+    Ok(())
+}
+
+async fn accept(global: &Global, manifest: &Manifest, server: &str) -> anyhow::Result<CommandExit> {
+    check_server(manifest, server)?;
+    let compared = context::services().mcp.compare(manifest, server).await;
     let (current, changes) = compared.map_err(anyhow::Error::msg)?;
     AcceptedTools::accept(&manifest.folder, server, (*current).clone())
         .map_err(anyhow::Error::msg)?;
@@ -140,43 +199,34 @@ async fn accept(global: &Global, manifest: &Manifest, server: &str) -> anyhow::R
     Ok(CommandExit::Done)
 }
 
-/// The tools of the components in the manifest.
-async fn components(manifest: &Manifest) -> anyhow::Result<Vec<ToolView>> {
-    let mut tools = Vec::new();
-    if manifest.capability.is_empty() {
-        return Ok(tools);
-    }
-    let compiling = Progress::begin("compiling");
-    let wasm = context::small_wasm()?;
-    let providers = Arc::new(host_providers(&wasm));
-    for (server, section) in &manifest.capability {
-        let path = manifest.resolve(&section.component);
-        let bytes = std::fs::read(&path)
-            .map_err(|error| usage(format!("failed to read {}: {error}", path.display())))?;
-        let component = CompiledComponent::new(&wasm, &bytes)?;
-        if !component.exports.contains_key(TOOLBOX) {
-            continue;
+async fn log_in(global: &Global, manifest: &Manifest, server: &str) -> anyhow::Result<CommandExit> {
+    check_server(manifest, server)?;
+    let ask = async |address: &str| {
+        print_note!("open this address in a browser, and log in:\n{address}");
+        print_note!(
+            "if the browser is on another machine, it ends at a page that does not load; paste the address of that page here"
+        );
+        let (send, pasted) = tokio::sync::oneshot::channel();
+        // A task that reads the terminal would keep the command from ending.
+        std::thread::spawn(move || {
+            std::io::stdin()
+                .lines()
+                .map_while(Result::ok)
+                .find(|line| !line.trim().is_empty())
+                .map(|line| send.send(line))
+        });
+        match pasted.await {
+            Ok(line) => line,
+            Err(_) => std::future::pending().await,
         }
-        let introspection = Introspection {
-            name: server,
-            system: &System::real(),
-            providers: &providers,
-        };
-        let listed = introspection::tools(&component, &introspection).await;
-        let listed =
-            listed.map_err(|why| anyhow::anyhow!("cannot list the tools of {server}: {why}"))?;
-        tools.extend(listed.iter().map(|tool| view(server, tool)));
+    };
+    let login = context::services().mcp.log_in(manifest, server, ask);
+    Box::pin(login)
+        .await
+        .map_err(|why| anyhow::Error::msg(render::plain(&why)))?;
+    match global.json {
+        true => print_line!("{}", serde_json::json!({ "server": server })),
+        false => print_line!("logged in at {server}"),
     }
-    drop(compiling);
-    Ok(tools)
-}
-
-fn view(server: &str, tool: &Value) -> ToolView {
-    let text = |name: &str| tool.field(name).and_then(Value::as_str).unwrap_or_default();
-    ToolView {
-        name: format!("{server}/{}", text("name")),
-        description: text("description").to_owned(),
-        parameters: serde_json::from_str(text("parameters")).unwrap_or_default(),
-        change: None,
-    }
+    Ok(CommandExit::Done)
 }

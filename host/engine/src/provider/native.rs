@@ -48,7 +48,7 @@ type Create = dyn Fn(&GuestContext) -> Box<dyn Provider> + Send + Sync;
 
 /// A native capability. `create` makes the instance for one guest.
 pub struct NativeCapability {
-    name: &'static str,
+    name: String,
     identity: ProviderIdentity,
     interfaces: NativeInterfaces,
     effects: EffectClaims,
@@ -61,13 +61,13 @@ pub struct NativeCapability {
 impl NativeCapability {
     /// Creates a capability. `name` stands in records. `create` also gets the interfaces.
     pub fn new<P: Provider + 'static>(
-        name: &'static str,
+        name: &str,
         interfaces: NativeInterfaces,
         create: impl Fn(&GuestContext, NativeInterfaces) -> P + Send + Sync + 'static,
     ) -> Self {
         let known = interfaces.clone();
         Self {
-            name,
+            name: name.to_owned(),
             identity: ProviderIdentity::native(name, "1"),
             interfaces,
             effects: EffectClaims::default(),
@@ -81,7 +81,7 @@ impl NativeCapability {
     /// Sets the version. It must change with the meaning of the answers.
     #[must_use]
     pub fn with_version(mut self, version: &str) -> Self {
-        self.identity = ProviderIdentity::native(self.name, version);
+        self.identity = ProviderIdentity::native(&self.name, version);
         self
     }
 
@@ -124,7 +124,7 @@ impl fmt::Debug for NativeCapability {
 
 impl ProviderFactory for NativeCapability {
     fn name(&self) -> &str {
-        self.name
+        &self.name
     }
 
     fn interfaces(&self) -> &BTreeMap<String, Interface> {

@@ -27,6 +27,8 @@ pub(super) struct Program {
     child: Child,
     /// The last lines of its standard error, without credentials.
     lines: watch::Receiver<VecDeque<String>>,
+    /// The home of a confined program.
+    scratch: Option<tempfile::TempDir>,
 }
 
 impl Program {
@@ -36,7 +38,8 @@ impl Program {
     ) -> Result<(Self, ChildStdout, ChildStdin), String> {
         let (program, arguments) = address.section.command.split_first().ok_or("no command")?;
         let variables = address.variables.iter();
-        let mut child = Command::new(program)
+        let mut command = Command::new(program);
+        command
             .args(arguments)
             .current_dir(&address.folder)
             .env_clear()
@@ -46,9 +49,18 @@ impl Program {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .process_group(0)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(|error| format!("failed to start {program}: {error}"))?;
+            .kill_on_drop(true);
+        let started = match &address.confinement {
+            Some(confinement) => confinement
+                .spawn(&mut command, &address.folder)
+                .map(|(child, scratch)| (child, Some(scratch))),
+            None => command
+                .spawn()
+                .map(|child| (child, None))
+                .map_err(Into::into),
+        };
+        let (mut child, scratch) =
+            started.map_err(|error| format!("failed to start {program}: {error}"))?;
         let (Some(output), Some(input), Some(stderr)) =
             (child.stdout.take(), child.stdin.take(), child.stderr.take())
         else {
@@ -56,7 +68,15 @@ impl Program {
         };
         let (last, lines) = watch::channel(VecDeque::new());
         tokio::spawn(read_errors(stderr, address.clone(), last));
-        Ok((Self { child, lines }, output, input))
+        Ok((
+            Self {
+                child,
+                lines,
+                scratch,
+            },
+            output,
+            input,
+        ))
     }
 
     /// Adds the last lines of standard error to the reason of a failure. Programs say there why they cannot work.
@@ -66,6 +86,12 @@ impl Program {
             .await
             .is_err();
         let lines = Vec::from(lines.borrow().clone());
+        let why = match self.scratch {
+            Some(_) => format!(
+                "{why}; it is confined, so it may lack a folder in `directories`, or `network = true`"
+            ),
+            None => why,
+        };
         match lines.is_empty() {
             true => why,
             false => format!("{why}; its last lines: {}", lines.join(" | ")),

@@ -246,7 +246,10 @@ fn services(
     }
     for name in servers {
         match manifest.and_then(|manifest| manifest.mcp.get(&name)) {
-            Some(section) => text += &format!("\n{}", text::table(&format!("mcp.{name}"), section)),
+            Some(section) => text += &format!("\n{}", text::server(&name, section)),
+            None if let Some(api) = manifest.and_then(|manifest| manifest.openapi.get(&name)) => {
+                text += &format!("\n{}", text::table(&format!("openapi.{name}"), api));
+            }
             None => missing.push(format!("[mcp.{name}]")),
         }
     }

@@ -132,6 +132,7 @@ fn compare(
         ("flow", ours.flow != theirs.flow),
         ("model", ours.model != theirs.model),
         ("mcp", ours.mcp != theirs.mcp),
+        ("openapi", ours.openapi != theirs.openapi),
         ("secret", ours.secret != theirs.secret),
         ("people", ours.people != theirs.people),
         ("schedule", ours.schedule != theirs.schedule),

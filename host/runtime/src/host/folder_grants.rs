@@ -34,6 +34,16 @@ pub struct ProtectedFolders {
     pub home: Option<PathBuf>,
 }
 
+impl ProtectedFolders {
+    /// Checks the folders of MCP programs, for a command that starts them without a host.
+    ///
+    /// # Errors
+    /// The first folder that cannot be granted.
+    pub fn check_servers(&self, manifest: &Manifest) -> Result<(), HostError> {
+        check(manifest, &BTreeMap::new(), self)
+    }
+}
+
 /// A file or a folder on which the host itself depends.
 struct ProtectedPath {
     path: PathBuf,
@@ -97,7 +107,15 @@ fn protected_paths(manifest: &Manifest, own: &ProtectedFolders) -> Vec<Protected
             true,
         )
     });
+    let specs = manifest.openapi.values().map(|api| {
+        ProtectedPath::new(
+            manifest.resolve(&api.spec),
+            "the description of an API",
+            true,
+        )
+    });
     ledger
+        .chain(specs)
         .chain(home)
         .chain(file)
         .chain(components)
@@ -109,7 +127,7 @@ fn protected_paths(manifest: &Manifest, own: &ProtectedFolders) -> Vec<Protected
 /// Opens the folders that are granted to `name`.
 pub(super) fn open(manifest: &Manifest, name: &str) -> Result<Arc<GrantedFolders>, HostError> {
     let open = |grant: DirectoryGrant| {
-        let guest = grant.guest().to_owned();
+        let guest = seen_as(manifest, name, &grant);
         let opened = GrantedFolder::open(grant, &manifest.folder);
         opened.map_err(|error| HostError::Folder {
             name: name.to_owned(),
@@ -117,24 +135,29 @@ pub(super) fn open(manifest: &Manifest, name: &str) -> Result<Arc<GrantedFolders
             why: error.to_string(),
         })
     };
-    let grants = manifest.grants(name).unwrap_or_default();
-    grants
-        .directories
+    manifest
+        .directories_of(name)
         .into_iter()
         .map(open)
         .collect::<Result<GrantedFolders, _>>()
         .map(Arc::new)
 }
 
-/// Checks whether all these folders can be granted together. `granted` lists the folders by the
+/// Checks whether these folders and those of MCP programs can be granted together. `granted` lists the folders by the
 /// name of the agent or capability.
 pub(super) fn check(
     manifest: &Manifest,
     granted: &BTreeMap<String, Arc<GrantedFolders>>,
     own: &ProtectedFolders,
 ) -> Result<(), HostError> {
+    let of_servers = manifest
+        .mcp
+        .keys()
+        .map(|name| Ok((name.clone(), open(manifest, name)?)));
+    let of_servers = of_servers.collect::<Result<BTreeMap<_, _>, HostError>>()?;
     let all: Vec<(&String, &GrantedFolder)> = granted
         .iter()
+        .chain(&of_servers)
         .flat_map(|(name, folders)| folders.iter().map(move |folder| (name, folder)))
         .collect();
     if all.is_empty() {
@@ -165,11 +188,21 @@ pub(super) fn check(
         };
         return Err(HostError::Folder {
             name: (*name).clone(),
-            guest: folder.grant.guest().to_owned(),
+            guest: seen_as(manifest, name, &folder.grant),
             why,
         });
     }
     Ok(())
+}
+
+/// The path under which `name` sees a folder.
+fn seen_as(manifest: &Manifest, name: &str, grant: &DirectoryGrant) -> String {
+    if manifest.mcp.contains_key(name) {
+        grant.host()
+    } else {
+        grant.guest()
+    }
+    .to_owned()
 }
 
 fn is_writable(folder: &GrantedFolder) -> bool {

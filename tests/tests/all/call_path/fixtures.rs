@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 12] = [
+    let tested: [(&str, Test); 13] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -43,6 +43,10 @@ fn every_fixture_has_its_test() -> Result<()> {
             "script",
             super::denial::a_text_error_says_the_manifest_line_that_would_allow_it,
         ),
+        ("shelf", || {
+            crate::tools::a_toolbox_lists_its_tools_with_its_folders_and_one_that_fails_hides_no_other();
+            Ok(())
+        }),
         (
             "stock",
             super::stock::a_stock_component_runs_without_any_grant_and_replays,

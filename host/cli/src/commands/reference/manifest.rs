@@ -50,6 +50,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("model", "`[model.NAME]`"),
         ("flow", "`[flow.\"TOPIC\"]`"),
         ("mcp", "`[mcp.NAME]`"),
+        ("openapi", "`[openapi.NAME]`"),
         ("expose", "`[expose.NAME]`"),
         ("secret", "`[secret.NAME]`"),
     ] {

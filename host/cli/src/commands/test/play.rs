@@ -188,7 +188,9 @@ impl CaseRunner {
         }
         if reads_are_real {
             script = script.with_real_reads();
-            prepared = prepared.with_native(context::services().mcp.clone());
+            prepared = prepared
+                .with_native(context::services().mcp.clone())
+                .with_native(context::services().apis.clone());
         }
         let script = Arc::new(script);
         let ledger: Arc<dyn Ledger> = Arc::new(EmbeddedLedger::in_memory(system.clone())?);

@@ -1,0 +1,91 @@
+//! The folders of MCP programs that run confined.
+
+use super::{Manifest, McpSection};
+use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+
+/// A folder that a program sees at its usual path.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table as in { host = \"data\", access = \"read\" }"
+)]
+pub struct ProgramDirectory {
+    /// The folder. The rules for the folders of agents apply.
+    pub host: PathBuf,
+    /// The kind of access.
+    pub access: DirectoryAccess,
+}
+
+impl ProgramDirectory {
+    /// True if the program may change it.
+    #[must_use]
+    pub fn is_writable(&self) -> bool {
+        self.access == DirectoryAccess::ReadWrite
+    }
+}
+
+impl McpSection {
+    /// True if its program gets only what the section names.
+    #[must_use]
+    pub const fn is_confined(&self) -> bool {
+        self.directories.is_some() || self.network.is_some()
+    }
+
+    /// A key that has no effect on this kind of server, and the reason.
+    pub(super) fn misplaced_key(&self) -> Option<(&'static str, &'static str)> {
+        let is_for_url =
+            !self.headers.is_empty() || self.client_id.is_some() || !self.scopes.is_empty();
+        match self.url {
+            Some(_) if self.is_confined() => Some((
+                "url",
+                "`directories` and `network` confine a `command`, and cannot limit a server at a `url`",
+            )),
+            None if is_for_url => Some((
+                "command",
+                "`headers`, `client_id` and `scopes` are for a server at a `url`",
+            )),
+            _ => None,
+        }
+    }
+}
+
+impl Manifest {
+    /// The folders that are granted to an agent, a capability or an MCP program, with absolute paths.
+    #[must_use]
+    pub fn directories_of(&self, name: &str) -> Vec<DirectoryGrant> {
+        let Some(server) = self.mcp.get(name) else {
+            return self.grants(name).unwrap_or_default().directories;
+        };
+        let grant = |folder: &ProgramDirectory| {
+            DirectoryGrant::new(
+                self.resolve(&folder.host).to_string_lossy(),
+                "/",
+                folder.access,
+            )
+            .ok()
+        };
+        server
+            .directories
+            .iter()
+            .flatten()
+            .filter_map(grant)
+            .collect()
+    }
+
+    /// The folders in which anything that the manifest runs may write.
+    #[must_use]
+    pub fn writable_directories(&self) -> Vec<PathBuf> {
+        let names = self
+            .agent
+            .keys()
+            .chain(self.capability.keys())
+            .chain(self.mcp.keys());
+        let all = names.flat_map(|name| self.directories_of(name));
+        all.filter(|grant| grant.access() == DirectoryAccess::ReadWrite)
+            .map(|grant| grant.host().into())
+            .collect()
+    }
+}

@@ -1,0 +1,87 @@
+//! `[openapi.NAME]`: a web API whose operations are tools.
+
+use super::services::timeout_s_default;
+use super::{
+    CONCURRENCY_MAX, MCP_CONCURRENCY_DEFAULT, Manifest, SECONDS_MAX, SecretReference, SecretValue,
+    VariableValue, check_concurrency, check_name, check_seconds,
+};
+use http::{HeaderMap, HeaderName, HeaderValue};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// `[openapi.NAME]`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OpenApiSection {
+    /// The file that describes the API: OpenAPI 3.0 or 3.1, in JSON or YAML.
+    #[schemars(extend("examples" = ["shop.yaml"]))]
+    pub spec: PathBuf,
+    /// The address before the paths of the file. The `servers` of the file do not count, so it cannot redirect the credential.
+    #[schemars(extend("examples" = ["https://shop.example.com/v1"]))]
+    pub url: String,
+    /// The credential, as `secret:NAME`. It goes where the security schemes of the file say, or else into a bearer token.
+    #[serde(default)]
+    pub key: Option<SecretReference>,
+    /// Further headers of each request. A value can be `secret:NAME`. The model cannot set these headers.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "X-Tenant": "north" }]))]
+    pub headers: BTreeMap<String, VariableValue>,
+    /// Operations that change nothing although their method is not GET, as a list of names with `*`.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["search*"]]))]
+    pub reads: Vec<String>,
+    /// Operations that the server performs only once for the same `Idempotency-Key`, as a list of names with `*`. The host
+    /// repeats their calls after a crash.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["createRefund"]]))]
+    pub repeats: Vec<String>,
+    /// Time limit of a request in seconds. It does not count for the deadline of the agent.
+    #[serde(default = "timeout_s_default")]
+    #[schemars(range(min = 1, max = SECONDS_MAX))]
+    pub timeout_s: u64,
+    /// Maximum number of calls at the same time. Further calls wait in a fair queue.
+    #[serde(default)]
+    #[schemars(range(min = 1, max = CONCURRENCY_MAX), extend("default" = MCP_CONCURRENCY_DEFAULT))]
+    pub concurrency: Option<u32>,
+}
+
+impl Manifest {
+    pub(super) fn check_apis(&self) -> Result<(), ([&str; 3], String)> {
+        for (name, api) in &self.openapi {
+            let at = |key| move |message| (["openapi", name.as_str(), key], message);
+            check_name(name).map_err(at("spec"))?;
+            check_seconds(api.timeout_s).map_err(at("timeout_s"))?;
+            check_concurrency(api.concurrency).map_err(at("concurrency"))?;
+            if self.capability.contains_key(name)
+                || self.agent.contains_key(name)
+                || self.mcp.contains_key(name)
+            {
+                return Err(at("spec")(format!(
+                    "another section is also named {name}; rename one of them"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the `headers` of a section, and adds the credentials among them to `secrets`.
+    ///
+    /// # Errors
+    /// A header is invalid, or its credential cannot be read.
+    pub fn headers(
+        &self,
+        headers: &BTreeMap<String, VariableValue>,
+        secrets: &mut Vec<SecretValue>,
+    ) -> Result<HeaderMap, String> {
+        let header = |(name, value): (&String, _)| {
+            let invalid = || format!("headers: {name:?} is not a valid header");
+            let mut value = HeaderValue::from_str(self.variable(value, secrets)?.reveal())
+                .map_err(|_| invalid())?;
+            value.set_sensitive(true);
+            Ok((HeaderName::try_from(name).map_err(|_| invalid())?, value))
+        };
+        headers.iter().map(header).collect()
+    }
+}

@@ -1,0 +1,118 @@
+//! The files that a confined program may read in order to start: the system's libraries, its interpreter and its own code.
+
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::path::{Path, PathBuf};
+
+/// Not all of `/usr` and `/etc`, because projects and credentials can be there.
+const SYSTEM: &str = "/bin /lib /lib64 /sbin /usr/bin /usr/lib /usr/lib64 /usr/libexec /usr/sbin /usr/share /usr/local/bin /usr/local/lib \
+    /dev/random /dev/urandom /dev/zero /proc/cpuinfo /proc/meminfo /proc/stat /sys/devices/system/cpu \
+    /etc/crypto-policies /etc/gai.conf /etc/group /etc/host.conf /etc/hosts /etc/ld.so.cache /etc/localtime /etc/mime.types /etc/nsswitch.conf \
+    /etc/os-release /etc/passwd /etc/pki/ca-trust /etc/pki/tls/certs /etc/pki/tls/openssl.cnf /etc/resolv.conf /etc/services /etc/ssl/certs \
+    /etc/ssl/openssl.cnf /etc/timezone";
+/// The endings of the arguments that are code.
+const SCRIPTS: [&str; 9] = ["cjs", "jar", "js", "mjs", "php", "py", "rb", "sh", "ts"];
+
+/// The existing paths that `command` needs if it runs in `folder`, without links. Nothing follows from a file in one of the
+/// `writable` folders, because a program could turn it into a link to anything.
+pub(super) fn to_start(command: &[String], folder: &Path, writable: &[PathBuf]) -> Vec<PathBuf> {
+    let writable: Vec<PathBuf> = writable
+        .iter()
+        .filter_map(|path| path.canonicalize().ok())
+        .collect();
+    let is_trusted = |path: &PathBuf| {
+        let mut steps = path.ancestors().filter_map(|step| step.canonicalize().ok());
+        !steps.any(|step| writable.iter().any(|folder| step.starts_with(folder)))
+    };
+    let program = command
+        .first()
+        .and_then(|name| executable(name, folder))
+        .filter(is_trusted);
+    let interpreter = program
+        .as_deref()
+        .and_then(interpreter)
+        .and_then(|name| executable(&name, folder));
+    let is_script = |path: &PathBuf| {
+        path.is_file()
+            && path
+                .extension()
+                .is_some_and(|ending| SCRIPTS.iter().any(|known| ending == *known))
+    };
+    let script = command
+        .iter()
+        .skip(1)
+        .map(|argument| folder.join(argument))
+        .find(is_script);
+    let files = [program, interpreter, script]
+        .into_iter()
+        .flatten()
+        .filter(is_trusted);
+    let files = files.flat_map(|file| file.canonicalize().into_iter().chain([file]));
+    let paths = files
+        .flat_map(|file| with_libraries(&file))
+        .chain(SYSTEM.split(' ').map(PathBuf::from));
+    paths
+        .filter(is_trusted)
+        .filter_map(|path| path.canonicalize().ok())
+        .collect()
+}
+
+fn executable(name: &str, folder: &Path) -> Option<PathBuf> {
+    let search = if name.contains('/') {
+        ".".into()
+    } else {
+        std::env::var_os("PATH")?
+    };
+    std::env::split_paths(&search)
+        .map(|place| folder.join(place).join(name))
+        .find(|file| file.is_file())
+}
+
+/// The program after `#!` in the first line of a script.
+fn interpreter(script: &Path) -> Option<String> {
+    let line = BufReader::new(File::open(script).ok()?.take(256))
+        .lines()
+        .next()?
+        .ok()?;
+    let mut words = line.strip_prefix("#!")?.split_whitespace();
+    words
+        .find(|word| !word.ends_with("/env") && !word.starts_with('-'))
+        .map(str::to_owned)
+}
+
+/// A file with the libraries of its installation or its virtual environment, and with the packages that Node.js would find.
+fn with_libraries(file: &Path) -> Vec<PathBuf> {
+    let mut paths = vec![file.to_owned()];
+    if let Some(bin) = file.parent().filter(|folder| folder.ends_with("bin")) {
+        paths.extend(["lib", "lib64", "pyvenv.cfg"].map(|name| bin.with_file_name(name)));
+    }
+    if file.extension().is_some_and(|ending| {
+        ["cjs", "js", "mjs", "ts"]
+            .iter()
+            .any(|known| ending == *known)
+    }) {
+        paths.extend(
+            file.ancestors()
+                .flat_map(|folder| ["node_modules", "package.json"].map(|name| folder.join(name))),
+        );
+    }
+    paths
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_in_a_writable_folder_opens_nothing() {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path().canonicalize().unwrap();
+        let (data, secret) = (folder.join("data"), folder.join("secret"));
+        std::fs::create_dir(&data).unwrap();
+        std::fs::write(&secret, "").unwrap();
+        std::os::unix::fs::symlink(&secret, data.join("server.py")).unwrap();
+        let command = ["python3", "data/server.py"].map(str::to_owned);
+        assert!(to_start(&command, &folder, &[]).contains(&secret));
+        assert!(!to_start(&command, &folder, &[data]).contains(&secret));
+    }
+}

@@ -1,0 +1,235 @@
+//! Sends the requests of one API. Its credentials stay in this module.
+
+use crate::operation::{Credential, Operation, Place};
+use crate::request::{Draft, encoded};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use manes_engine::gate::GatePass;
+use manes_manifest::{Manifest, OpenApiSection, SecretValue};
+use reqwest::header::{CONTENT_TYPE, HeaderMap};
+use reqwest::{Request, Response, StatusCode, Url};
+use serde_json::{Value as Json, json};
+use std::time::Duration;
+
+/// The part of an error's body that the model reads.
+const ERROR_BYTES_MAX: usize = 4 << 10;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Why a call has no result.
+#[derive(Debug)]
+pub(crate) enum CallError {
+    /// The arguments cannot be sent.
+    Invalid(String),
+    /// The server has refused the call.
+    Failed(String),
+    /// The call has not reached the server, or its rate limit lasts too long.
+    Unavailable(String),
+    /// The call may have taken effect.
+    Unanswered(String),
+}
+
+/// One call of a tool.
+#[derive(Debug)]
+pub(crate) struct Call<'a> {
+    pub(crate) operation: &'a Operation,
+    pub(crate) arguments: Json,
+    /// The idempotency key, if the call is a write.
+    pub(crate) key: Option<&'a str>,
+    pub(crate) pass: Option<GatePass>,
+    /// The longest text that the agent takes.
+    pub(crate) bytes_max: usize,
+}
+
+#[derive(Debug)]
+pub(crate) struct Client {
+    http: reqwest::Client,
+    base: Url,
+    key: Option<SecretValue>,
+    headers: HeaderMap,
+    /// The credentials in each form in which a server may repeat them, the longest first.
+    secrets: Vec<SecretValue>,
+}
+
+/// The token of basic authentication. Some APIs take a key as the user, without a password.
+fn basic(key: &str) -> String {
+    STANDARD.encode(if key.contains(':') {
+        key.to_owned()
+    } else {
+        format!("{key}:")
+    })
+}
+
+impl Client {
+    pub(crate) fn new(manifest: &Manifest, section: &OpenApiSection) -> Result<Self, String> {
+        let base = Url::parse(&section.url).ok().filter(|url| {
+            ["http", "https"].contains(&url.scheme()) && !url.authority().contains('@')
+        });
+        let key = section
+            .key
+            .as_ref()
+            .map(|key| manifest.secret(key))
+            .transpose()?;
+        let mut secrets = Vec::from_iter(key.clone());
+        let headers = manifest.headers(&section.headers, &mut secrets)?;
+        // A short last part, such as the password `x`, is no secret, and would be found everywhere.
+        let parts = secrets.iter().map(SecretValue::reveal).flat_map(|whole| {
+            whole
+                .rsplit([' ', ':'])
+                .find(|part| part.len() >= 8)
+                .into_iter()
+                .chain([whole])
+        });
+        let forms = parts.flat_map(|text| {
+            [
+                text.to_owned(),
+                encoded(text),
+                basic(text),
+                text.replace('/', "\\/"),
+            ]
+        });
+        let mut secrets: Vec<SecretValue> = forms.map(SecretValue::new).collect();
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
+        let http = manes_tls::http_client()
+            .no_proxy()
+            .redirect(reqwest::redirect::Policy::none())
+            .user_agent(concat!("manes/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(Duration::from_secs(section.timeout_s));
+        Ok(Self {
+            http: http.build().map_err(|error| error.to_string())?,
+            base: base.ok_or("`url` is not an address such as https://shop.example.com/v1; a password belongs into `key`")?,
+            key,
+            headers,
+            secrets,
+        })
+    }
+
+    fn request(&self, call: &Call<'_>) -> Result<Request, String> {
+        let mut draft = Draft::new(call.operation, &call.arguments)?;
+        draft.set(Place::Header, "accept", "application/json, */*;q=0.5")?;
+        if let Some(key) = call.key {
+            draft.set(Place::Header, "idempotency-key", key)?;
+        }
+        match (
+            self.key.as_ref().map(SecretValue::reveal),
+            &call.operation.credential,
+        ) {
+            (None, _) => {}
+            (Some(key), Credential::Bearer) => {
+                draft.set(Place::Header, "authorization", &format!("Bearer {key}"))?
+            }
+            (Some(key), Credential::Basic) => draft.set(
+                Place::Header,
+                "authorization",
+                &format!("Basic {}", basic(key)),
+            )?,
+            (Some(key), Credential::Named(place, name)) => draft.set(*place, name, key)?,
+        }
+        let mut request = draft.finish(call.operation, &self.base)?;
+        request.headers_mut().extend(self.headers.clone());
+        Ok(request)
+    }
+
+    /// Performs a call, and returns the `output` of the tool.
+    pub(crate) async fn call(&self, mut call: Call<'_>) -> Result<Json, CallError> {
+        let response = loop {
+            let request = self.request(&call).map_err(CallError::Invalid)?;
+            let response = self
+                .http
+                .execute(request)
+                .await
+                .map_err(|error| self.failure(&error))?;
+            let Some(pass) = &mut call.pass else {
+                break response;
+            };
+            if response.status() != StatusCode::TOO_MANY_REQUESTS {
+                pass.answered();
+                break response;
+            }
+            if !pass
+                .refused(manes_tls::retry_after(response.headers()))
+                .await
+            {
+                break response;
+            }
+        };
+        let status = response.status();
+        if status.is_success() {
+            let text = match self.text(response, call.bytes_max).await {
+                Ok(text) if text.is_empty() => format!("HTTP {status}"),
+                Err(_) if call.key.is_some() => {
+                    format!("HTTP {status}; the rest of the answer was lost")
+                }
+                read => read?,
+            };
+            let is_json = serde_json::from_str::<Json>(&text).is_ok();
+            return Ok(json!({ "text": text, "data": is_json.then_some(&text) }));
+        }
+        let body = self
+            .text(response, ERROR_BYTES_MAX.min(call.bytes_max))
+            .await
+            .unwrap_or_default();
+        let why = format!("HTTP {status} {body}").trim_end().to_owned();
+        Err(match status.as_u16() {
+            429 => CallError::Unavailable(why),
+            // A server can answer a write that it has performed with a redirect, and a gateway with any error of its own.
+            302 | 303 | 500.. => CallError::Unanswered(why),
+            _ => CallError::Failed(why),
+        })
+    }
+
+    /// The body of a response for a model, without credentials.
+    async fn text(&self, mut response: Response, bytes_max: usize) -> Result<String, CallError> {
+        let margin = self
+            .secrets
+            .first()
+            .map_or(0, |longest| longest.reveal().len());
+        let mut bytes = Vec::new();
+        while bytes.len() <= bytes_max + margin
+            && let Some(more) = response
+                .chunk()
+                .await
+                .map_err(|error| self.failure(&error))?
+        {
+            bytes.extend_from_slice(&more);
+        }
+        let kind = response
+            .headers()
+            .get(CONTENT_TYPE)
+            .and_then(|kind| kind.to_str().ok());
+        let text = match bytes.contains(&0) {
+            true => format!("(binary data of the type {})", kind.unwrap_or("unknown")),
+            false => manes_engine::json_text::repaired(&bytes).into_owned(),
+        };
+        let mut text = self
+            .secrets
+            .iter()
+            .fold(text, |text, secret| secret.removed_from(&text));
+        if !bytes.contains(&0) && bytes.len().max(text.len()) > bytes_max {
+            // The unread rest may complete a credential.
+            text.truncate(
+                text.floor_char_boundary(bytes_max.min(text.len().saturating_sub(margin))),
+            );
+            text += "\n(the answer is cut off here, because it is too large; ask for less)";
+        }
+        Ok(text)
+    }
+
+    /// The error itself has the address, which may have the credential.
+    fn failure(&self, error: &reqwest::Error) -> CallError {
+        let server = self.base.origin().ascii_serialization();
+        if error.is_connect() {
+            let cause =
+                std::iter::successors(std::error::Error::source(error), |error| error.source())
+                    .last();
+            CallError::Unavailable(format!(
+                "cannot connect to {server}: {}",
+                cause.map(ToString::to_string).unwrap_or_default()
+            ))
+        } else if error.is_timeout() {
+            CallError::Unanswered(format!("{server} has not answered within `timeout_s`"))
+        } else {
+            CallError::Unanswered(format!("the connection to {server} was lost"))
+        }
+    }
+}

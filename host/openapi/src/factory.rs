@@ -1,0 +1,222 @@
+//! Creates a capability that exports `manes:tools/toolbox` for each `[openapi.NAME]`.
+
+use crate::client::{Call, CallError, Client};
+use crate::operation::Operation;
+use crate::spec::{Spec, fields};
+use manes_engine::gate::Gate;
+use manes_engine::provider::{
+    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
+    ProviderFactory, ProviderFailure,
+};
+use manes_engine::providers::toolbox;
+use manes_format::value::Value;
+use manes_manifest::did_you_mean::suggest;
+use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, NativeCapabilities, OpenApiSection};
+use manes_policy::budget::Budget;
+use manes_policy::classifier::Effect;
+use manes_policy::grants::{EffectClaims, Rule};
+use manes_policy::wildcard::matches_text;
+use serde_json::{Value as Json, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// The least time for which calls wait behind a rate limit. Most limits count the requests of a minute.
+const PATIENCE_MIN_S: u64 = 120;
+/// The longest answer for a model: about 64,000 tokens.
+const ANSWER_BYTES_MAX: u64 = 256 << 10;
+
+/// Keeps the queue of each API, as long as its section stays the same.
+#[derive(Debug, Default)]
+pub struct OpenApiFactory(Mutex<BTreeMap<String, (OpenApiSection, Gate)>>);
+
+#[derive(Debug)]
+struct Api {
+    client: Client,
+    operations: BTreeMap<String, Operation>,
+    /// The answer of `list-tools`.
+    tools: Json,
+}
+
+impl OpenApiFactory {
+    fn gate(&self, name: &str, section: &OpenApiSection) -> Gate {
+        let mut gates = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        gates.retain(|known, (before, _)| known != name || before == section);
+        let most = section.concurrency.unwrap_or(MCP_CONCURRENCY_DEFAULT);
+        let patience = Duration::from_secs(section.timeout_s.max(PATIENCE_MIN_S));
+        let new = || {
+            (
+                section.clone(),
+                Gate::new(&format!("openapi.{name}"), most, patience),
+            )
+        };
+        gates.entry(name.to_owned()).or_insert_with(new).1.clone()
+    }
+
+    async fn capability(
+        &self,
+        manifest: &Manifest,
+        name: &str,
+        section: &OpenApiSection,
+    ) -> Result<NativeCapability, String> {
+        let spec = Spec::read(manifest, section).await?;
+        check_names(manifest, name, &spec)?;
+        // Each attempt lists the tools, and a file can have thousands.
+        let granted = spec.operations(|operation| {
+            rules(manifest).any(|rule| rule.matches(&format!("{name}/{operation}")))
+        });
+        let operations: BTreeMap<_, _> = granted
+            .into_iter()
+            .filter_map(|(name, operation)| Some((name, operation.ok()?)))
+            .collect();
+        let reads = operations.iter().filter(|(name, operation)| {
+            operation.method.is_safe() || section.reads.iter().any(|read| matches_text(read, name))
+        });
+        let claims =
+            reads.map(|(name, _)| EffectClaims::new([(&*format!("toolbox.{name}"), Effect::Read)]));
+        let effects = claims.fold(EffectClaims::default(), EffectClaims::and);
+        let tool = |(name, operation): (&String, &Operation)| json!({ "name": name, "description": operation.description, "parameters": operation.schema.to_string() });
+        let api = Arc::new(Api {
+            client: Client::new(manifest, section)?,
+            tools: operations.iter().map(tool).collect(),
+            operations,
+        });
+        let interfaces = NativeInterfaces::from(toolbox().map_err(|error| error.to_string())?);
+        let capability = NativeCapability::new(name, interfaces, move |guest, interfaces| {
+            // An outcome has the answer twice, as text and as data.
+            let bytes = ((guest.journal.subject().call_kib << 10) / 3).min(ANSWER_BYTES_MAX);
+            ApiInstance {
+                api: api.clone(),
+                interfaces,
+                bytes_max: bytes.try_into().unwrap_or_default(),
+            }
+        });
+        Ok(capability
+            .with_version(&format!("{} {}", spec.digest, json!(section)))
+            .with_effects(effects.with_idempotent(section.repeats.clone()))
+            .with_gate(self.gate(name, section))
+            .with_own_deadline())
+    }
+}
+
+fn rules(manifest: &Manifest) -> impl Iterator<Item = &Rule> {
+    manifest.agent.values().flat_map(|agent| &agent.tools)
+}
+
+/// Checks the operations and arguments that rules and budgets name. With a slip, they would grant or limit nothing.
+fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), String> {
+    let entries = spec.entries();
+    let budgets = manifest
+        .agent
+        .values()
+        .flat_map(|agent| &agent.budget)
+        .chain(&manifest.budget);
+    let budgets = budgets
+        .filter_map(Budget::target)
+        .map(|target| (target, Vec::new()));
+    for (tool, arguments) in rules(manifest)
+        .map(|rule| (rule.name(), rule.argument_names().collect()))
+        .chain(budgets)
+    {
+        let Some((_, name)) = tool
+            .split_once('/')
+            .filter(|(own, name)| *own == server && !name.contains('*'))
+        else {
+            continue;
+        };
+        let unknown = || {
+            format!(
+                "the file has no operation {name}, as `manes tools` shows{}",
+                suggest(name, entries.keys().map(String::as_str))
+            )
+        };
+        let operation = entries
+            .get(name)
+            .ok_or_else(unknown)?
+            .clone()
+            .and_then(|entry| Operation::new(spec, entry));
+        let operation = operation.map_err(|why| format!("{name} cannot be a tool: {why}"))?;
+        let known: Vec<&str> = fields(&operation.schema, "/properties")
+            .map(|(name, _)| name.as_str())
+            .collect();
+        if let Some(argument) = arguments.iter().find(|argument| !known.contains(argument)) {
+            return Err(format!(
+                "{name} has no argument {argument}; there are: {}",
+                known.join(", ")
+            ));
+        }
+    }
+    Ok(())
+}
+
+impl NativeCapabilities for OpenApiFactory {
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        _imports: &'a BTreeSet<String>,
+    ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
+        Box::pin(async move {
+            let mut servers: Vec<Arc<dyn ProviderFactory>> = Vec::new();
+            for (name, section) in &manifest.openapi {
+                let server = self.capability(manifest, name, section).await;
+                servers.push(Arc::new(
+                    server.map_err(|why| format!("[openapi.{name}]: {why}"))?,
+                ));
+            }
+            Ok(servers)
+        })
+    }
+}
+
+#[derive(Debug, Clone)]
+struct ApiInstance {
+    api: Arc<Api>,
+    interfaces: NativeInterfaces,
+    bytes_max: usize,
+}
+
+impl ApiInstance {
+    async fn answer(&self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+        let [
+            Value::String(tool),
+            Value::String(arguments),
+            Value::String(key),
+        ] = call.args.as_slice()
+        else {
+            return self.interfaces.answer(call.function, &self.api.tools);
+        };
+        let is_write = call.effect == Effect::Write;
+        let called =
+            self.api.client.call(Call {
+                operation: self.api.operations.get(tool).ok_or_else(|| {
+                    ProviderFailure::Trap(format!("there is no operation {tool}"))
+                })?,
+                arguments: serde_json::from_str(arguments).unwrap_or_default(),
+                key: is_write.then_some(key),
+                pass: call.pass,
+                bytes_max: self.bytes_max,
+            });
+        let result = match called.await {
+            Ok(output) => json!({ "ok": output }),
+            Err(CallError::Invalid(why)) => json!({ "err": { "invalid": why } }),
+            Err(CallError::Failed(why)) => json!({ "err": { "failed": why } }),
+            Err(CallError::Unanswered(why)) if is_write => {
+                return Err(ProviderFailure::Unknown(why));
+            }
+            Err(CallError::Unanswered(why) | CallError::Unavailable(why)) => {
+                json!({ "err": { "unavailable": why } })
+            }
+        };
+        self.interfaces.answer(call.function, &result)
+    }
+}
+
+impl Provider for ApiInstance {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(self.answer(call))
+    }
+
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        Some(Box::new(self.clone()))
+    }
+}

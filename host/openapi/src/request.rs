@@ -1,0 +1,271 @@
+//! Turns the arguments of a call into a request. An argument stays one value in its own place, whatever characters it has.
+
+use crate::operation::{BODY, Body, BodyKind, Credential, Operation, Parameter, Place, Style};
+use crate::spec::fields;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue};
+use reqwest::{Request, Url};
+use serde_json::Value as Json;
+
+/// All characters that can have a meaning in an address.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
+
+pub(crate) fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
+}
+
+/// A request while it is put together. All parts but the headers are encoded.
+#[derive(Debug, Default)]
+pub(crate) struct Draft {
+    path: String,
+    query: Vec<String>,
+    cookies: Vec<String>,
+    headers: HeaderMap,
+    body: Option<String>,
+}
+
+fn as_text(value: &Json) -> String {
+    match value {
+        Json::String(text) => text.clone(),
+        Json::Null => String::new(),
+        // A schema accepts 7.0 as an integer, and servers do not.
+        other => other.to_string().trim_end_matches(".0").to_owned(),
+    }
+}
+
+/// A value as one text.
+fn joined(value: &Json, style: Style, encode: fn(&str) -> String) -> Result<String, String> {
+    let (between, after_name) = match style {
+        Style::Json => return Ok(encode(&value.to_string())),
+        Style::Joined(between) => (between, between),
+        Style::Exploded | Style::Deep => (",", "="),
+    };
+    // Most servers decode a list before they split it.
+    let item = |text: &str| match text.contains(&*percent_decode_str(between).decode_utf8_lossy()) {
+        true => Err(format!("the item {text:?} would be read as several")),
+        false => Ok(encode(text)),
+    };
+    let items: Result<Vec<String>, String> = match value {
+        Json::Array(items) => items.iter().map(|value| item(&as_text(value))).collect(),
+        Json::Object(all) => all
+            .iter()
+            .map(|(name, value)| Ok(item(name)? + after_name + &item(&as_text(value))?))
+            .collect(),
+        single => return Ok(encode(&as_text(single))),
+    };
+    Ok(items?.join(between))
+}
+
+/// Adds a value to a query or a form.
+fn add_pairs(
+    pairs: &mut Vec<String>,
+    name: &str,
+    value: &Json,
+    style: Style,
+) -> Result<(), String> {
+    match (style, value) {
+        (Style::Exploded, Json::Array(items)) => pairs.extend(
+            items
+                .iter()
+                .map(|item| format!("{}={}", encoded(name), encoded(&as_text(item)))),
+        ),
+        (Style::Deep, Json::Array(items)) => {
+            for (place, item) in items.iter().enumerate() {
+                add_pairs(pairs, &format!("{name}[{place}]"), item, style)?;
+            }
+        }
+        (Style::Deep, Json::Object(all)) => {
+            for (field, item) in all {
+                if field.contains(['[', ']']) {
+                    return Err(format!("the name {field:?} must not have brackets"));
+                }
+                add_pairs(pairs, &format!("{name}[{field}]"), item, style)?;
+            }
+        }
+        (Style::Exploded, Json::Object(_)) => add_pairs(pairs, name, value, Style::Json)?,
+        _ => pairs.push(format!(
+            "{}={}",
+            encoded(name),
+            joined(value, style, encoded)?
+        )),
+    }
+    Ok(())
+}
+
+/// A name as the most lenient servers read it: in any case, and without what follows in brackets.
+fn stem(name: &str) -> String {
+    name.split(['[', ']'])
+        .find(|part| !part.is_empty())
+        .unwrap_or_default()
+        .trim()
+        .to_lowercase()
+}
+
+impl Draft {
+    /// The request for arguments that match the schema of the operation.
+    pub(crate) fn new(operation: &Operation, arguments: &Json) -> Result<Self, String> {
+        let (path, query) = operation
+            .path
+            .split_once('?')
+            .unwrap_or((&operation.path, ""));
+        let mut draft = Self {
+            path: path.to_owned(),
+            query: query.split_terminator('&').map(str::to_owned).collect(),
+            ..Self::default()
+        };
+        for parameter in &operation.parameters {
+            let value = arguments.get(&parameter.argument).unwrap_or(&Json::Null);
+            draft
+                .add(operation, parameter, value)
+                .map_err(|why| format!("{}: {why}", parameter.argument))?;
+        }
+        // Some servers decode a path before they resolve it, and some ignore the rest of a step after a semicolon.
+        let decoded = percent_decode_str(&draft.path).decode_utf8_lossy();
+        if decoded
+            .split(['/', '\\', ';'])
+            .any(|step| [".", ".."].contains(&step))
+        {
+            return Err("a part of the path cannot be . or ..".to_owned());
+        }
+        if let (Some(body), Some(value)) = (&operation.body, arguments.get(BODY)) {
+            draft.set(Place::Header, CONTENT_TYPE.as_str(), &body.media_type)?;
+            draft.body =
+                Some(content(operation, body, value).map_err(|why| format!("{BODY}: {why}"))?);
+        }
+        Ok(draft)
+    }
+
+    fn add(
+        &mut self,
+        operation: &Operation,
+        parameter: &Parameter,
+        value: &Json,
+    ) -> Result<(), String> {
+        let Parameter {
+            name, place, style, ..
+        } = parameter;
+        match (place, value) {
+            (Place::Path, _) => {
+                let text = Some(joined(value, *style, encoded)?)
+                    .filter(|text| !text.is_empty())
+                    .ok_or("a part of the path cannot be empty")?;
+                for part in std::iter::once(&mut self.path).chain(&mut self.query) {
+                    *part = part.replace(&format!("{{{name}}}"), &text);
+                }
+            }
+            (_, Json::Null) => {}
+            (Place::Query, Json::Object(all)) if *style == Style::Exploded => {
+                for (field, item) in all {
+                    check_field(operation, &parameter.argument, field)?;
+                    add_pairs(&mut self.query, field, item, *style)?;
+                }
+            }
+            (Place::Query, _) => add_pairs(&mut self.query, name, value, *style)?,
+            (Place::Header, _) => self.set(*place, name, &joined(value, *style, str::to_owned)?)?,
+            (Place::Cookie, _) => self.set(*place, name, &joined(value, *style, encoded)?)?,
+        }
+        Ok(())
+    }
+
+    /// Adds one text. The error does not repeat it, because it may be a credential.
+    pub(crate) fn set(&mut self, place: Place, name: &str, text: &str) -> Result<(), String> {
+        match place {
+            Place::Query | Place::Path => {
+                self.query
+                    .push(format!("{}={}", encoded(name), encoded(text)))
+            }
+            Place::Cookie => self.cookies.push(format!("{name}={text}")),
+            Place::Header => {
+                let header = HeaderName::try_from(name)
+                    .ok()
+                    .zip(HeaderValue::from_str(text).ok());
+                let (name, mut value) = header.ok_or_else(|| {
+                    format!("the header {name} cannot have a line break or a control character")
+                })?;
+                value.set_sensitive(true);
+                self.headers.insert(name, value);
+            }
+        }
+        Ok(())
+    }
+
+    /// The request to the server at `base`.
+    pub(crate) fn finish(mut self, operation: &Operation, base: &Url) -> Result<Request, String> {
+        if !self.cookies.is_empty() {
+            self.set(Place::Header, COOKIE.as_str(), &self.cookies.join("; "))?;
+        }
+        if self.body.is_none() && !operation.method.is_safe() {
+            self.set(Place::Header, "content-length", "0")?;
+        }
+        let mut url = base.clone();
+        url.set_path(&format!(
+            "{}/{}",
+            base.path().trim_end_matches('/'),
+            self.path.trim_start_matches('/')
+        ));
+        self.query.extend(base.query().map(str::to_owned));
+        url.set_query(
+            (!self.query.is_empty())
+                .then(|| self.query.join("&"))
+                .as_deref(),
+        );
+        let mut request = Request::new(operation.method.clone(), url);
+        *request.headers_mut() = self.headers;
+        *request.body_mut() = self.body.map(Into::into);
+        Ok(request)
+    }
+}
+
+/// Checks a field of an argument that gets a pair of its own in the query or the form. If the file does not name the field, it must
+/// not pass for something that rules have checked under another name, or change the method.
+fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(), String> {
+    let declared = || {
+        fields(
+            &operation.schema,
+            &format!("/properties/{argument}/properties"),
+        )
+        .map(|(name, _)| name.as_str())
+    };
+    let credential = match &operation.credential {
+        Credential::Named(_, name) => name,
+        _ => "access_token",
+    };
+    let others = operation
+        .parameters
+        .iter()
+        .map(|parameter| parameter.name.as_str());
+    let mut taken = declared().chain(others).chain([credential, "_method"]);
+    match declared().all(|name| name != field) && taken.any(|name| stem(name) == stem(field)) {
+        true => Err(format!(
+            "the field {field:?} would be taken for another parameter"
+        )),
+        false => Ok(()),
+    }
+}
+
+fn content(operation: &Operation, body: &Body, value: &Json) -> Result<String, String> {
+    match body.kind {
+        BodyKind::Json => Ok(value.to_string()),
+        BodyKind::Text => Ok(as_text(value)),
+        BodyKind::Form => {
+            let mut pairs = Vec::new();
+            for (field, item) in value.as_object().ok_or("a form must be an object")? {
+                check_field(operation, BODY, field)?;
+                add_pairs(
+                    &mut pairs,
+                    field,
+                    item,
+                    Style::of(
+                        body.encoding.get(field).unwrap_or(&Json::Null),
+                        Place::Query,
+                    )?,
+                )?;
+            }
+            Ok(pairs.join("&"))
+        }
+    }
+}
