@@ -108,6 +108,7 @@ pub async fn granted_tools(
         number: 1,
         agent_call: 1,
         key: None,
+        is_repeated: false,
         effect: Effect::Read,
         allowance: Allowance::default(),
         pass: None,

@@ -1,6 +1,7 @@
 //! The schemas of tools. Servers write them by hand, for old drafts or with mistakes, and their tools work anyway.
 
-use jsonschema::Validator;
+use jsonschema::error::ValidationErrorKind;
+use jsonschema::{ValidationError, Validator};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -58,7 +59,30 @@ pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
     }
     let validator = validator(schema);
     let checked = validator.map_or(Ok(()), |validator| validator.validate(arguments));
-    checked.map_err(|error| format!("{}: {error}", error.instance_path()))
+    checked.map_err(|error| explained(&error))
+}
+
+/// If no alternative fits, the model also learns what the closest one lacks.
+fn explained(error: &ValidationError<'_>) -> String {
+    let closest = match error.kind() {
+        ValidationErrorKind::AnyOf { context } => {
+            let has_other_type = |why: &ValidationError<'_>| {
+                matches!(why.kind(), ValidationErrorKind::Type { .. })
+                    && why.instance_path() == error.instance_path()
+            };
+            context
+                .iter()
+                .min_by_key(|all| (all.iter().any(has_other_type), all.len()))
+                .and_then(|all| all.first())
+        }
+        _ => None,
+    };
+    let closest = closest.map(|why| format!("; {}", explained(why)));
+    format!(
+        "{}: {error}{}",
+        error.instance_path(),
+        closest.unwrap_or_default()
+    )
 }
 
 /// Building a validator takes much longer than using it, so the validators of small schemas are kept.
@@ -247,6 +271,13 @@ fn rename_type(name: &mut Json) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_names_what_the_closest_alternative_lacks() {
+        let schema = json!({ "anyOf": [{ "type": "null" }, { "required": ["size"] }] });
+        let why = check(&schema.to_string(), &json!({})).unwrap_err();
+        assert!(why.contains("\"size\" is a required"), "{why}");
+    }
 
     #[test]
     fn a_sloppy_schema_checks_what_it_can() {

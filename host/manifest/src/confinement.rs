@@ -4,7 +4,7 @@ use super::{Manifest, McpSection};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A folder that a program sees at its usual path.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -34,14 +34,22 @@ impl McpSection {
         self.directories.is_some() || self.network.is_some()
     }
 
+    /// The folder in which its program starts. `project` is the manifest's folder.
+    #[must_use]
+    pub fn start_folder(&self, project: &Path) -> PathBuf {
+        self.cwd
+            .as_ref()
+            .map_or_else(|| project.to_owned(), |cwd| project.join(cwd))
+    }
+
     /// A key that has no effect on this kind of server, and the reason.
     pub(super) fn misplaced_key(&self) -> Option<(&'static str, &'static str)> {
         let is_for_url =
             !self.headers.is_empty() || self.client_id.is_some() || !self.scopes.is_empty();
         match self.url {
-            Some(_) if self.is_confined() => Some((
+            Some(_) if self.is_confined() || self.cwd.is_some() => Some((
                 "url",
-                "`directories` and `network` confine a `command`, and cannot limit a server at a `url`",
+                "`cwd`, `directories` and `network` are for a `command`, and cannot limit a server at a `url`",
             )),
             None if is_for_url => Some((
                 "command",
@@ -72,6 +80,24 @@ impl Manifest {
             .iter()
             .flatten()
             .filter_map(grant)
+            .collect()
+    }
+
+    /// The files of the project that commands with all rights of the user name, and the usual folders of their libraries.
+    #[must_use]
+    pub fn unconfined_code(&self) -> Vec<PathBuf> {
+        let servers = self.mcp.values().filter(|server| !server.is_confined());
+        let servers = servers.map(|server| (&server.command, server.start_folder(&self.folder)));
+        let commands = servers.chain(
+            self.secret
+                .values()
+                .map(|secret| (&secret.command, self.folder.clone())),
+        );
+        let named = commands
+            .flat_map(|(command, folder)| command.iter().map(move |word| folder.join(word)));
+        named
+            .filter(|path| path.is_file())
+            .chain([".venv", "node_modules", "venv"].map(|name| self.folder.join(name)))
             .collect()
     }
 

@@ -75,13 +75,21 @@ impl Manifest {
         headers: &BTreeMap<String, VariableValue>,
         secrets: &mut Vec<SecretValue>,
     ) -> Result<HeaderMap, String> {
+        let mut found = Vec::new();
         let header = |(name, value): (&String, _)| {
             let invalid = || format!("headers: {name:?} is not a valid header");
-            let mut value = HeaderValue::from_str(self.variable(value, secrets)?.reveal())
+            let mut value = HeaderValue::from_str(self.variable(value, &mut found)?.reveal())
                 .map_err(|_| invalid())?;
             value.set_sensitive(true);
             Ok((HeaderName::try_from(name).map_err(|_| invalid())?, value))
         };
-        headers.iter().map(header).collect()
+        let headers = headers.iter().map(header).collect();
+        secrets.extend(
+            found
+                .iter()
+                .cloned()
+                .chain(found.iter().filter_map(SecretValue::token)),
+        );
+        headers
     }
 }

@@ -70,6 +70,10 @@ pub struct McpSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = [[{ "host": "notes", "access": "read" }]]))]
     pub directories: Option<Vec<super::ProgramDirectory>>,
+    /// The folder in which the program starts, and at which the paths in `command` begin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["servers/notes"]))]
+    pub cwd: Option<PathBuf>,
     /// True if a confined program may use the network. With either value, the program is confined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network: Option<bool>,
@@ -346,6 +350,15 @@ impl SecretValue {
     #[must_use]
     pub fn reveal(&self) -> &str {
         &self.0
+    }
+
+    /// The secret part of `Bearer TOKEN` or `USER:PASSWORD`, which a server may repeat alone. A short one would be found everywhere.
+    #[must_use]
+    pub fn token(&self) -> Option<Self> {
+        self.0
+            .rsplit([' ', ':'])
+            .find(|part| part.len() >= 8)
+            .map(|part| Self(part.to_owned()))
     }
 
     /// Removes the credential from a text.

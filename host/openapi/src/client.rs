@@ -2,10 +2,12 @@
 
 use crate::operation::{Credential, Operation, Place};
 use crate::request::{Draft, encoded};
+use crate::routes::Routes;
+use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use manes_engine::gate::GatePass;
-use manes_manifest::{Manifest, OpenApiSection, SecretValue};
+use manes_manifest::{Manifest, SecretValue};
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{Request, Response, StatusCode, Url};
 use serde_json::{Value as Json, json};
@@ -22,6 +24,8 @@ pub(crate) enum CallError {
     Invalid(String),
     /// The server has refused the call.
     Failed(String),
+    /// Status 409, with which servers also say that they still work on a request with this key.
+    Conflict(String),
     /// The call has not reached the server, or its rate limit lasts too long.
     Unavailable(String),
     /// The call may have taken effect.
@@ -44,6 +48,7 @@ pub(crate) struct Call<'a> {
 pub(crate) struct Client {
     http: reqwest::Client,
     base: Url,
+    routes: Routes,
     key: Option<SecretValue>,
     headers: HeaderMap,
     /// The credentials in each form in which a server may repeat them, the longest first.
@@ -59,8 +64,35 @@ fn basic(key: &str) -> String {
     })
 }
 
+/// A credential as requests have it, and as libraries for addresses and for JSON write it.
+fn spellings(credential: &str) -> Vec<String> {
+    let mut all = vec![
+        credential.to_owned(),
+        basic(credential),
+        encoded(credential),
+    ];
+    let escapes = [
+        ("/", "\\/"),
+        ("+", "\\u002B"),
+        ("=", "\\u003d"),
+        ("%2F", "%2f"),
+        ("%2B", "%2b"),
+        ("%3D", "%3d"),
+    ];
+    for (plain, escaped) in escapes {
+        let more: Vec<_> = all
+            .iter()
+            .filter(|text| text.contains(plain))
+            .map(|text| text.replace(plain, escaped))
+            .collect();
+        all.extend(more);
+    }
+    all
+}
+
 impl Client {
-    pub(crate) fn new(manifest: &Manifest, section: &OpenApiSection) -> Result<Self, String> {
+    pub(crate) fn new(manifest: &Manifest, spec: &Spec) -> Result<Self, String> {
+        let section = &spec.section;
         let base = Url::parse(&section.url).ok().filter(|url| {
             ["http", "https"].contains(&url.scheme()) && !url.authority().contains('@')
         });
@@ -71,22 +103,8 @@ impl Client {
             .transpose()?;
         let mut secrets = Vec::from_iter(key.clone());
         let headers = manifest.headers(&section.headers, &mut secrets)?;
-        // A short last part, such as the password `x`, is no secret, and would be found everywhere.
-        let parts = secrets.iter().map(SecretValue::reveal).flat_map(|whole| {
-            whole
-                .rsplit([' ', ':'])
-                .find(|part| part.len() >= 8)
-                .into_iter()
-                .chain([whole])
-        });
-        let forms = parts.flat_map(|text| {
-            [
-                text.to_owned(),
-                encoded(text),
-                basic(text),
-                text.replace('/', "\\/"),
-            ]
-        });
+        secrets.extend(key.as_ref().and_then(SecretValue::token));
+        let forms = secrets.iter().flat_map(|secret| spellings(secret.reveal()));
         let mut secrets: Vec<SecretValue> = forms.map(SecretValue::new).collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
         let http = manes_tls::http_client()
@@ -98,14 +116,15 @@ impl Client {
         Ok(Self {
             http: http.build().map_err(|error| error.to_string())?,
             base: base.ok_or("`url` is not an address such as https://shop.example.com/v1; a password belongs into `key`")?,
-            key,
+routes: Routes::of(spec),
+key,
             headers,
             secrets,
         })
     }
 
     fn request(&self, call: &Call<'_>) -> Result<Request, String> {
-        let mut draft = Draft::new(call.operation, &call.arguments)?;
+        let mut draft = Draft::new(call.operation, &call.arguments, &self.routes)?;
         draft.set(Place::Header, "accept", "application/json, */*;q=0.5")?;
         if let Some(key) = call.key {
             draft.set(Place::Header, "idempotency-key", key)?;
@@ -115,7 +134,12 @@ impl Client {
             &call.operation.credential,
         ) {
             (None, _) => {}
-            (Some(key), Credential::Bearer) => {
+            (Some(key), Credential::BearerOrBasic) if key.contains(':') => draft.set(
+                Place::Header,
+                "authorization",
+                &format!("Basic {}", basic(key)),
+            )?,
+            (Some(key), Credential::Bearer | Credential::BearerOrBasic) => {
                 draft.set(Place::Header, "authorization", &format!("Bearer {key}"))?
             }
             (Some(key), Credential::Basic) => draft.set(
@@ -171,6 +195,7 @@ impl Client {
             .unwrap_or_default();
         let why = format!("HTTP {status} {body}").trim_end().to_owned();
         Err(match status.as_u16() {
+            409 => CallError::Conflict(why),
             429 => CallError::Unavailable(why),
             // A server can answer a write that it has performed with a redirect, and a gateway with any error of its own.
             302 | 303 | 500.. => CallError::Unanswered(why),

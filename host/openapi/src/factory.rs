@@ -2,7 +2,8 @@
 
 use crate::client::{Call, CallError, Client};
 use crate::operation::Operation;
-use crate::spec::{Spec, fields};
+use crate::schema::fields_below;
+use crate::spec::Spec;
 use manes_engine::gate::Gate;
 use manes_engine::provider::{
     BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
@@ -77,7 +78,7 @@ impl OpenApiFactory {
         let effects = claims.fold(EffectClaims::default(), EffectClaims::and);
         let tool = |(name, operation): (&String, &Operation)| json!({ "name": name, "description": operation.description, "parameters": operation.schema.to_string() });
         let api = Arc::new(Api {
-            client: Client::new(manifest, section)?,
+            client: Client::new(manifest, &spec)?,
             tools: operations.iter().map(tool).collect(),
             operations,
         });
@@ -106,6 +107,12 @@ fn rules(manifest: &Manifest) -> impl Iterator<Item = &Rule> {
 /// Checks the operations and arguments that rules and budgets name. With a slip, they would grant or limit nothing.
 fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), String> {
     let entries = spec.entries();
+    let mut listed = spec.section.reads.iter().chain(&spec.section.repeats);
+    if let Some(name) = listed.find(|name| !entries.keys().any(|known| matches_text(name, known))) {
+        return Err(format!(
+            "{name:?} in `reads` or `repeats` matches no operation"
+        ));
+    }
     let budgets = manifest
         .agent
         .values()
@@ -115,7 +122,7 @@ fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), Str
         .filter_map(Budget::target)
         .map(|target| (target, Vec::new()));
     for (tool, arguments) in rules(manifest)
-        .map(|rule| (rule.name(), rule.argument_names().collect()))
+        .map(|rule| (rule.name(), rule.argument_paths().collect()))
         .chain(budgets)
     {
         let Some((_, name)) = tool
@@ -136,14 +143,18 @@ fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), Str
             .clone()
             .and_then(|entry| Operation::new(spec, entry));
         let operation = operation.map_err(|why| format!("{name} cannot be a tool: {why}"))?;
-        let known: Vec<&str> = fields(&operation.schema, "/properties")
-            .map(|(name, _)| name.as_str())
-            .collect();
-        if let Some(argument) = arguments.iter().find(|argument| !known.contains(argument)) {
-            return Err(format!(
-                "{name} has no argument {argument}; there are: {}",
-                known.join(", ")
-            ));
+        for (field, above) in arguments
+            .iter()
+            .flat_map(|path| (1..=path.len()).filter_map(|length| path.get(..length)?.split_last()))
+        {
+            let known = fields_below(&operation.schema, above);
+            // An object without declared fields may have any.
+            if !known.contains(&field.as_str()) && (above.is_empty() || !known.is_empty()) {
+                return Err(format!(
+                    "{name} has no argument or field {field}; there are: {}",
+                    known.join(", ")
+                ));
+            }
         }
     }
     Ok(())
@@ -199,7 +210,15 @@ impl ApiInstance {
         let result = match called.await {
             Ok(output) => json!({ "ok": output }),
             Err(CallError::Invalid(why)) => json!({ "err": { "invalid": why } }),
-            Err(CallError::Failed(why)) => json!({ "err": { "failed": why } }),
+            // The first request may have taken effect, or may still be under way. After an error, the model would send a new one.
+            Err(CallError::Conflict(why) | CallError::Unavailable(why))
+                if is_write && call.is_repeated =>
+            {
+                return Err(ProviderFailure::Unknown(why));
+            }
+            Err(CallError::Failed(why) | CallError::Conflict(why)) => {
+                json!({ "err": { "failed": why } })
+            }
             Err(CallError::Unanswered(why)) if is_write => {
                 return Err(ProviderFailure::Unknown(why));
             }

@@ -5,7 +5,7 @@
 //! | `factory` | creates a capability for each section, with the operations that rules name |
 //! | `spec` | reads the file, and names its operations |
 //! | `operation`, `schema` | the arguments of one operation, and their schema |
-//! | `request` | turns arguments into a request |
+//! | `request`, `routes` | turns arguments into a request |
 //! | `client` | adds the credential, sends the request, and judges its response |
 //!
 //! Invariant: the manifest alone decides where a request goes. Neither the file nor an argument can change the server, and no
@@ -15,6 +15,7 @@ mod client;
 mod factory;
 mod operation;
 mod request;
+mod routes;
 mod schema;
 mod spec;
 

@@ -2,7 +2,7 @@
 
 use crate::schema::standalone;
 use crate::spec::{Entry, Spec, fields, plain, text};
-use reqwest::Method;
+use reqwest::{Method, Url};
 use serde_json::{Map, Value as Json, json};
 
 /// The argument with the body.
@@ -24,6 +24,8 @@ pub struct Operation {
     /// The path with names in braces.
     pub(crate) path: String,
     pub(crate) parameters: Vec<Parameter>,
+    /// The names in the query of the section's `url`.
+    pub(crate) fixed: Vec<String>,
     pub(crate) body: Option<Body>,
     pub(crate) credential: Credential,
 }
@@ -78,6 +80,8 @@ pub(crate) enum BodyKind {
 pub(crate) enum Credential {
     Bearer,
     Basic,
+    /// The operation takes both, and a key with a colon is a user with a password.
+    BearerOrBasic,
     Named(Place, String),
 }
 
@@ -115,6 +119,7 @@ impl BodyKind {
     fn of(media_type: &str) -> Option<Self> {
         match media_type.split(';').next()?.trim() {
             "application/x-www-form-urlencoded" => Some(Self::Form),
+            kind if kind.ends_with("ndjson") => Some(Self::Text),
             kind if kind.ends_with("json") || kind == "*/*" => Some(Self::Json),
             kind => (kind.starts_with("text/") || kind.ends_with("xml")).then_some(Self::Text),
         }
@@ -122,21 +127,23 @@ impl BodyKind {
 }
 
 impl Credential {
-    /// The first scheme of the operation, or else of the file. A user and a password are the last choice.
+    /// The first alternative of the operation, or else of the file, for which one key is enough.
     fn of(spec: &Spec, operation: &Json) -> Self {
-        let demanded = operation
+        let listed = operation
             .get("security")
             .or_else(|| spec.root.get("security"))
             .and_then(Json::as_array);
-        let demanded: Vec<&String> = demanded
-            .into_iter()
-            .flatten()
-            .flat_map(|all| fields(all, ""))
-            .map(|(name, _)| name)
-            .collect();
-        let schemes = fields(&spec.root, "/components/securitySchemes")
-            .filter(|(name, _)| demanded.is_empty() || demanded.contains(name));
-        let schemes = schemes.filter_map(|(_, scheme)| spec.resolved(scheme).ok());
+        let mut alternatives: Vec<&Json> = listed.into_iter().flatten().collect();
+        alternatives.sort_by_key(|all| fields(all, "").count());
+        let defined = spec
+            .root
+            .pointer("/components/securitySchemes")
+            .unwrap_or(&Json::Null);
+        if alternatives.is_empty() {
+            alternatives.push(defined);
+        }
+        let names = alternatives.into_iter().flat_map(|all| fields(all, ""));
+        let schemes = names.filter_map(|(name, _)| spec.resolved(defined.get(name)?).ok());
         let places = schemes.map(|scheme| {
             match Place::of(scheme).filter(|_| text(scheme, "type") == "apiKey") {
                 Some(place) => Self::Named(place, text(scheme, "name").to_owned()),
@@ -145,8 +152,12 @@ impl Credential {
             }
         });
         let is_set = |place: &Self| matches!(place, Self::Named(Place::Header, name) if has_header(spec, name));
+        let places: Vec<Self> = places.filter(|place| !is_set(place)).collect();
+        if places.contains(&Self::Bearer) && places.contains(&Self::Basic) {
+            return Self::BearerOrBasic;
+        }
         places
-            .filter(|place| !is_set(place))
+            .into_iter()
             .min_by_key(|place| *place == Self::Basic)
             .unwrap_or(Self::Bearer)
     }
@@ -224,6 +235,11 @@ impl Operation {
             // Files tell several operations on one path apart by a fragment.
             path: entry.path.split('#').next().unwrap_or_default().to_owned(),
             parameters: Vec::new(),
+            fixed: Url::parse(&spec.section.url)
+                .iter()
+                .flat_map(Url::query_pairs)
+                .map(|(name, _)| name.into_owned())
+                .collect(),
             body: None,
             credential: Credential::of(spec, entry.own),
         };
@@ -231,7 +247,7 @@ impl Operation {
         if let Some(body) = entry
             .own
             .get("requestBody")
-            .filter(|_| !operation.method.is_safe())
+            .filter(|body| !operation.method.is_safe() || is_required(body))
         {
             operation.add_body(spec, spec.resolved(body)?, &mut arguments)?;
         }
@@ -311,6 +327,7 @@ impl Operation {
             || OWN_HEADERS
                 .split(' ')
                 .any(|own| is_same(Place::Header, own))
+            || self.fixed.iter().any(|own| is_same(Place::Query, own))
             || (place == Place::Header && has_header(spec, name))
         {
             return Ok(());

@@ -1,7 +1,8 @@
 //! Turns the arguments of a call into a request. An argument stays one value in its own place, whatever characters it has.
 
 use crate::operation::{BODY, Body, BodyKind, Credential, Operation, Parameter, Place, Style};
-use crate::spec::fields;
+use crate::routes::Routes;
+use crate::schema::fields_below;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Request, Url};
@@ -68,6 +69,9 @@ fn add_pairs(
     style: Style,
 ) -> Result<(), String> {
     match (style, value) {
+        // For rules, these values are missing.
+        (_, Json::Null) => {}
+        (Style::Joined(_), Json::Array(items)) if items.is_empty() => {}
         (Style::Exploded, Json::Array(items)) => pairs.extend(
             items
                 .iter()
@@ -96,18 +100,23 @@ fn add_pairs(
     Ok(())
 }
 
-/// A name as the most lenient servers read it: in any case, and without what follows in brackets.
+/// A name as the most lenient servers read it: in any case, with `_` for dots, and without what follows in brackets.
 fn stem(name: &str) -> String {
     name.split(['[', ']'])
         .find(|part| !part.is_empty())
         .unwrap_or_default()
         .trim()
         .to_lowercase()
+        .replace(['.', ' '], "_")
 }
 
 impl Draft {
     /// The request for arguments that match the schema of the operation.
-    pub(crate) fn new(operation: &Operation, arguments: &Json) -> Result<Self, String> {
+    pub(crate) fn new(
+        operation: &Operation,
+        arguments: &Json,
+        routes: &Routes,
+    ) -> Result<Self, String> {
         let (path, query) = operation
             .path
             .split_once('?')
@@ -131,6 +140,7 @@ impl Draft {
         {
             return Err("a part of the path cannot be . or ..".to_owned());
         }
+        routes.check(operation, &decoded)?;
         if let (Some(body), Some(value)) = (&operation.body, arguments.get(BODY)) {
             draft.set(Place::Header, CONTENT_TYPE.as_str(), &body.media_type)?;
             draft.body =
@@ -220,16 +230,10 @@ impl Draft {
     }
 }
 
-/// Checks a field of an argument that gets a pair of its own in the query or the form. If the file does not name the field, it must
+/// Checks a field of a body, or of an object in the query. Many servers merge these fields with the parameters. If the file does not name the field, it must
 /// not pass for something that rules have checked under another name, or change the method.
 fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(), String> {
-    let declared = || {
-        fields(
-            &operation.schema,
-            &format!("/properties/{argument}/properties"),
-        )
-        .map(|(name, _)| name.as_str())
-    };
+    let declared = fields_below(&operation.schema, &[argument]);
     let credential = match &operation.credential {
         Credential::Named(_, name) => name,
         _ => "access_token",
@@ -238,8 +242,21 @@ fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(),
         .parameters
         .iter()
         .map(|parameter| parameter.name.as_str());
-    let mut taken = declared().chain(others).chain([credential, "_method"]);
-    match declared().all(|name| name != field) && taken.any(|name| stem(name) == stem(field)) {
+    let mut taken = declared
+        .iter()
+        .copied()
+        .chain(others)
+        .chain(operation.fixed.iter().map(String::as_str))
+        .chain([credential, "_method"]);
+    let is_json = argument == BODY
+        && operation
+            .body
+            .as_ref()
+            .is_some_and(|body| body.kind == BodyKind::Json);
+    let is_ambiguous = !is_json && field.contains(['[', ']', '.', ' ']);
+    match !declared.contains(&field)
+        && (is_ambiguous || taken.any(|name| stem(name) == stem(field)))
+    {
         true => Err(format!(
             "the field {field:?} would be taken for another parameter"
         )),
@@ -248,13 +265,15 @@ fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(),
 }
 
 fn content(operation: &Operation, body: &Body, value: &Json) -> Result<String, String> {
+    for (field, _) in value.as_object().into_iter().flatten() {
+        check_field(operation, BODY, field)?;
+    }
     match body.kind {
         BodyKind::Json => Ok(value.to_string()),
         BodyKind::Text => Ok(as_text(value)),
         BodyKind::Form => {
             let mut pairs = Vec::new();
             for (field, item) in value.as_object().ok_or("a form must be an object")? {
-                check_field(operation, BODY, field)?;
                 add_pairs(
                     &mut pairs,
                     field,

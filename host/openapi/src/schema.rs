@@ -1,6 +1,6 @@
 //! Makes the schema of a tool independent of its file.
 
-use crate::spec::{Spec, fields};
+use crate::spec::{Spec, fields, text};
 use manes_engine::tool_schema::inner_schemas;
 use serde_json::{Map, Value as Json, json};
 
@@ -49,25 +49,81 @@ pub(crate) fn standalone(spec: &Spec, mut schema: Json) -> Result<Json, String> 
     Ok(schema)
 }
 
+/// A schema with all that it includes through references into `root`, and through these keywords.
+fn parts<'a>(root: &'a Json, schema: &'a Json, keywords: &[&str]) -> Vec<&'a Json> {
+    let (mut found, mut open) = (Vec::<&Json>::new(), vec![schema]);
+    while let Some(part) = open.pop() {
+        if found.iter().any(|known| std::ptr::eq(*known, part)) {
+            continue;
+        }
+        found.push(part);
+        open.extend(
+            text(part, "$ref")
+                .strip_prefix('#')
+                .and_then(|path| root.pointer(path)),
+        );
+        for inner in keywords.iter().filter_map(|keyword| part.get(keyword)) {
+            open.extend(
+                inner
+                    .as_array()
+                    .map_or(std::slice::from_ref(inner), Vec::as_slice),
+            );
+        }
+    }
+    found
+}
+
+/// The names of the fields that the schema of a tool has below a path. As in rules, a list stands for its items.
+pub(crate) fn fields_below<'a>(schema: &'a Json, path: &[impl AsRef<str>]) -> Vec<&'a str> {
+    let inside = |outer| {
+        parts(schema, outer, &["allOf", "anyOf", "items"])
+            .into_iter()
+            .flat_map(|part| fields(part, "/properties"))
+    };
+    let mut found: Vec<_> = inside(schema).collect();
+    for step in path {
+        found = found
+            .into_iter()
+            .filter(|(name, _)| *name == step.as_ref())
+            .flat_map(|(_, field)| inside(field))
+            .collect();
+    }
+    found.into_iter().map(|(name, _)| name.as_str()).collect()
+}
+
+fn remove_fields(schema: &mut Json, names: &[String]) {
+    if let Some(Json::Object(properties)) = schema.get_mut("properties") {
+        properties.retain(|name, _| !names.contains(name));
+    }
+    if let Some(Json::Array(required)) = schema.get_mut("required") {
+        required.retain(|name| names.iter().all(|other| name != other));
+    }
+    if let Some(Json::Array(parts)) = schema.get_mut("allOf") {
+        parts.iter_mut().for_each(|part| remove_fields(part, names));
+    }
+}
+
 impl Collector<'_> {
     fn adapt(&mut self, schema: &mut Json) {
-        let is_marked = |field: &Json| field.get("readOnly") == Some(&json!(true));
-        let of_server = fields(schema, "/properties").filter(|(_, field)| {
-            is_marked(field) || self.spec.resolved(field).is_ok_and(is_marked)
-        });
-        let of_server: Vec<String> = of_server.map(|(name, _)| name.clone()).collect();
+        let is_marked = |field| {
+            parts(&self.spec.root, field, &["allOf"])
+                .iter()
+                .any(|part| part.get("readOnly") == Some(&json!(true)))
+        };
+        let all = parts(&self.spec.root, schema, &["allOf"])
+            .into_iter()
+            .flat_map(|part| fields(part, "/properties"));
+        let of_server: Vec<String> = all
+            .filter(|(_, field)| is_marked(field))
+            .map(|(name, _)| name.clone())
+            .collect();
+        remove_fields(schema, &of_server);
         let Some(keywords) = schema.as_object_mut() else {
             return;
         };
         keywords.retain(|keyword, _| {
             !keyword.starts_with("x-") && !SURPLUS.contains(&keyword.as_str())
         });
-        if let Some(Json::Object(properties)) = keywords.get_mut("properties") {
-            properties.retain(|name, _| !of_server.contains(name));
-        }
-        if let Some(Json::Array(required)) = keywords.get_mut("required") {
-            required.retain(|name| of_server.iter().all(|other| name != other));
-        }
         // Alternatives often overlap, because their authors rely on a discriminator.
         if let Some(alternatives) = keywords.shift_remove("oneOf") {
             keywords.entry("anyOf").or_insert(alternatives);

@@ -65,6 +65,7 @@ impl Request {
             number: self.number,
             agent_call: call.record.agent_call(),
             key: self.key,
+            is_repeated: call.record.earlier.is_some(),
             effect: call.record.effect,
             allowance: call.reservation.allowance,
             pass: self.pass,

@@ -133,6 +133,8 @@ pub struct ProviderCall<'a> {
     pub agent_call: u64,
     /// The idempotency key of a write: equal in all attempts of an event.
     pub key: Option<Digest>,
+    /// True if the call was made before, and may have taken effect then.
+    pub is_repeated: bool,
     /// The effect of the call.
     pub effect: Effect,
     /// What the budgets grant to the call.

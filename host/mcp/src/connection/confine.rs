@@ -24,14 +24,16 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// The first version of Landlock that controls all ways to change the content of a file. Linux 6.2 has it.
 const NEEDED: ABI = ABI::V3;
 /// System calls that reach other processes, their keys or the kernel, or that would get around the filter.
-const REFUSED: [i64; 17] = [
+const REFUSED: [i64; 23] = [
     libc::SYS_add_key,
     libc::SYS_bpf,
+    libc::SYS_fanotify_init,
     libc::SYS_finit_module,
     libc::SYS_init_module,
     libc::SYS_io_uring_setup,
     libc::SYS_kexec_load,
     libc::SYS_keyctl,
+    libc::SYS_msgctl,
     libc::SYS_msgrcv,
     libc::SYS_msgsnd,
     libc::SYS_open_by_handle_at,
@@ -41,7 +43,11 @@ const REFUSED: [i64; 17] = [
     libc::SYS_process_vm_writev,
     libc::SYS_ptrace,
     libc::SYS_request_key,
+    libc::SYS_semctl,
+    libc::SYS_semop,
+    libc::SYS_semtimedop,
     libc::SYS_shmat,
+    libc::SYS_shmctl,
 ];
 /// Some kernels for x86-64 have each call a second time, with this bit in its number.
 const X32: i64 = 0x4000_0000;
@@ -67,7 +73,7 @@ impl Confinement {
     ) -> Result<Self, String> {
         let needed = needs::to_start(
             &section.command,
-            &manifest.folder,
+            &section.start_folder(&manifest.folder),
             &manifest.writable_directories(),
         );
         let ledger = manifest

@@ -11,7 +11,7 @@ const SYSTEM: &str = "/bin /lib /lib64 /sbin /usr/bin /usr/lib /usr/lib64 /usr/l
     /etc/os-release /etc/passwd /etc/pki/ca-trust /etc/pki/tls/certs /etc/pki/tls/openssl.cnf /etc/resolv.conf /etc/services /etc/ssl/certs \
     /etc/ssl/openssl.cnf /etc/timezone";
 /// The endings of the arguments that are code.
-const SCRIPTS: [&str; 9] = ["cjs", "jar", "js", "mjs", "php", "py", "rb", "sh", "ts"];
+const SCRIPTS: [&str; 8] = ["cjs", "js", "mjs", "php", "py", "rb", "sh", "ts"];
 
 /// The existing paths that `command` needs if it runs in `folder`, without links. Nothing follows from a file in one of the
 /// `writable` folders, because a program could turn it into a link to anything.
@@ -43,7 +43,14 @@ pub(super) fn to_start(command: &[String], folder: &Path, writable: &[PathBuf]) 
         .skip(1)
         .map(|argument| folder.join(argument))
         .find(is_script);
-    let files = [program, interpreter, script]
+    // Package managers also write launchers in shell, which do not name the real interpreter.
+    let is_package = |file: &&PathBuf| file.iter().any(|step| step == "node_modules");
+    let node = program
+        .as_ref()
+        .filter(is_package)
+        .and_then(|_| executable("node", folder));
+    let python = program.as_deref().and_then(base_python);
+    let files = [program, interpreter, script, node, python]
         .into_iter()
         .flatten()
         .filter(is_trusted);
@@ -80,9 +87,23 @@ fn interpreter(script: &Path) -> Option<String> {
         .map(str::to_owned)
 }
 
+/// The interpreter of the virtual environment that has this program.
+fn base_python(program: &Path) -> Option<PathBuf> {
+    let settings = std::fs::read_to_string(program.parent()?.with_file_name("pyvenv.cfg")).ok()?;
+    let home = settings
+        .lines()
+        .find_map(|line| line.strip_prefix("home = "))?;
+    Some(Path::new(home).join("python3"))
+}
+
 /// A file with the libraries of its installation or its virtual environment, and with the packages that Node.js would find.
 fn with_libraries(file: &Path) -> Vec<PathBuf> {
     let mut paths = vec![file.to_owned()];
+    paths.extend(
+        file.ancestors()
+            .filter(|folder| folder.ends_with("node_modules"))
+            .map(Path::to_owned),
+    );
     if let Some(bin) = file.parent().filter(|folder| folder.ends_with("bin")) {
         paths.extend(["lib", "lib64", "pyvenv.cfg"].map(|name| bin.with_file_name(name)));
     }

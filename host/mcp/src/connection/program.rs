@@ -41,7 +41,7 @@ impl Program {
         let mut command = Command::new(program);
         command
             .args(arguments)
-            .current_dir(&address.folder)
+            .current_dir(address.section.start_folder(&address.folder))
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .envs(variables.map(|(name, value)| (name, value.reveal())))

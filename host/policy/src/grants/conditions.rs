@@ -182,6 +182,11 @@ impl Conditions {
         paths.flatten().map(String::as_str)
     }
 
+    /// The paths of all conditions.
+    pub fn paths(&self) -> impl Iterator<Item = &[String]> {
+        self.all.iter().map(|condition| condition.path.as_slice())
+    }
+
     /// Whether a value meets the conditions. Its sources are not known.
     #[must_use]
     pub fn hold_for(&self, value: &Json) -> bool {

@@ -49,6 +49,11 @@ impl Rule {
         self.conditions.argument_names()
     }
 
+    /// The same with the fields inside these arguments.
+    pub fn argument_paths(&self) -> impl Iterator<Item = &[String]> {
+        self.conditions.paths()
+    }
+
     /// Whether people have to approve the calls.
     #[must_use]
     pub const fn needs_approval(&self) -> bool {

@@ -90,6 +90,25 @@ fn a_program_does_not_start_with_the_hosts_own_folders_or_without_landlock() {
     for command in [manes(&greedy, "tools"), ask(&greedy, "a")] {
         command.refuses(1, &["would give access to"]);
     }
+    for (section, what) in [
+        ("[secret.a]\nfile = \"docs/a\"", "a secret"),
+        (
+            "[secret.a]\ncommand = [\"sh\", \"docs/a\"]",
+            "code that runs",
+        ),
+    ] {
+        let keys = format!(
+            "{}\n{section}",
+            FOLDERS.replace("\"read\"", "\"read-write\"")
+        );
+        manes(&desk(&model, &keys), "tools").refuses(1, &[what]);
+    }
+    let inside = desk(&model, "directories = []\ncwd = \"docs\"");
+    let errors = manes(&inside, "tools").exits(1).stderr;
+    assert!(
+        errors.contains("docs/prober.py") || errors.contains(UNENFORCED),
+        "{errors}"
+    );
     let desk = desk(&model, FOLDERS);
     // For the programs of this thread, the kernel has no Landlock.
     let without = std::thread::spawn(move || {

@@ -74,6 +74,18 @@ fn arguments_stay_text_and_the_credential_stays_hidden() {
             json!({ "id": "7/../../admin" }),
             "cannot be . or ..",
         ),
+        ("orders_get", json!({ "id": "Export" }), "another operation"),
+        ("orders_get", json!({ "id": "7/card" }), "another operation"),
+        (
+            "put_orders_id",
+            json!({ "id": "7", "body": { "NOTE": "a" } }),
+            "another parameter",
+        ),
+        (
+            "refund",
+            json!({ "body": { "amount": 1, "_method": "DELETE" } }),
+            "another parameter",
+        ),
         ("orders_get", json!({ "id": "" }), "cannot be empty"),
         (
             "orders_get",
@@ -110,10 +122,10 @@ fn arguments_stay_text_and_the_credential_stays_hidden() {
 
 #[test]
 fn a_write_outwaits_a_rate_limit_and_is_repeated_after_an_error_only_if_the_section_allows_it() {
-    for (more, requests) in [("", 2), ("repeats = [\"refund\"]", 3)] {
+    for (more, requests) in [("", 2), ("repeats = [\"refund\"]", 4)] {
         let (model, shop) = (
             caller(),
-            Mock::new(|request| Reply::json([429, 502, 201][request.number], "{}")),
+            Mock::new(|request| Reply::json([429, 502, 409, 201][request.number], "{}")),
         );
         let desk = desk(&model, &shop, "\"shop/refund if body.amount <= 50\"", more);
         assert!(
@@ -132,7 +144,7 @@ fn a_write_outwaits_a_rate_limit_and_is_repeated_after_an_error_only_if_the_sect
         );
         assert_eq!(
             (ran.code == Some(0), &keys),
-            (requests == 3, &vec![keys[0].clone(); requests]),
+            (requests == 4, &vec![keys[0].clone(); requests]),
             "{}",
             ran.stderr
         );
@@ -213,6 +225,10 @@ fn slips_in_rules_and_files_are_named() {
     for (rule, words) in [
         ("shop/refnud", "refund"),
         ("shop/refund if amount? <= 5", "there are: body"),
+        (
+            "shop/refund if body.before.ammount? <= 5",
+            "there are: amount",
+        ),
         ("shop/upload", "multipart"),
     ] {
         ask(&desk(&model, &shop, &format!("{rule:?}"), ""), "a")
@@ -221,7 +237,7 @@ fn slips_in_rules_and_files_are_named() {
     let desk = desk(&model, &shop, "", "");
     let listed = manes(&desk, "tools").ok();
     assert!(
-        listed.stdout.lines().count() == 3 && listed.stderr.contains("shop/upload is not a tool")
+        listed.stdout.lines().count() == 5 && listed.stderr.contains("shop/upload is not a tool")
     );
     for (content, words) in [
         ("swagger: '2.0'", "convert it"),

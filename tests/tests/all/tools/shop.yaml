@@ -20,8 +20,10 @@ paths:
       requestBody:
         content:
           application/x-www-form-urlencoded:
-            schema: { properties: { note: {}, lines: {} } }
+            schema: { allOf: [{ properties: { note: {}, lines: {} } }] }
             encoding: { lines: { style: deepObject } }
+  /orders/{id}/card: { get: {} }
+  /orders/export: { get: {} }
   /refunds:
     post:
       operationId: refund

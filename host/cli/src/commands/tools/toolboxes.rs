@@ -52,7 +52,7 @@ pub(super) async fn list(
     Ok(lists)
 }
 
-/// A toolbox with its settings, its variables, and those of its folders that exist. No ledger keeps its calls, so it can only read.
+/// A toolbox with its settings, its variables, and its folders if all of them exist. No ledger keeps its calls, so it can only read.
 fn reading(
     manifest: &Manifest,
     name: &str,
@@ -66,13 +66,13 @@ fn reading(
         .collect();
     let folders = directories
         .iter()
-        .filter_map(|grant| GrantedFolder::open(grant.clone(), &manifest.folder).ok());
+        .map(|grant| GrantedFolder::open(grant.clone(), &manifest.folder));
     ComponentCapability {
         name: name.to_owned(),
         deployment: component.digest,
         component,
         claims: EffectClaims::default(),
-        folders: Arc::new(folders.collect()),
+        folders: Arc::new(folders.collect::<Result<_, _>>().unwrap_or_default()),
         grants: Arc::new(Grants {
             directories,
             ..Grants::default()
