@@ -7,6 +7,7 @@ use crate::progress::Progress;
 use crate::shared::StandbyRole;
 use crate::{paths, private, shared};
 use manes_build::builder;
+use manes_documents::DocumentsFactory;
 use manes_engine::engine::{Compiler, EngineError, WasmEngine};
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
@@ -183,7 +184,7 @@ pub(crate) async fn idle_host(global: &Global, role: Option<StandbyRole>) -> any
     };
     PreparedManifest::glance(&manifest, &own)
         .map_err(|error| with_manifest_line(&manifest, error))?;
-    start(global, Arc::new(manifest), own, role).await
+    Box::pin(start(global, Arc::new(manifest), own, role)).await
 }
 
 async fn start(
@@ -244,7 +245,8 @@ async fn start(
             .with_providers(providers)
             .with_native(services().models.clone())
             .with_native(services().mcp.clone())
-            .with_native(services().apis.clone()),
+            .with_native(services().apis.clone())
+            .with_native(services().documents.clone()),
     )
     .await;
     started.map_err(|error| with_manifest_line(&manifest, error))
@@ -262,6 +264,7 @@ pub(crate) struct Services {
     pub(crate) models: Arc<ModelFactory>,
     pub(crate) mcp: Arc<McpFactory>,
     pub(crate) apis: Arc<OpenApiFactory>,
+    pub(crate) documents: Arc<DocumentsFactory>,
 }
 
 static SERVICES: OnceLock<Services> = OnceLock::new();
@@ -275,6 +278,10 @@ pub(crate) fn services() -> &'static Services {
         )),
         mcp: Arc::new(paths::home().map(McpFactory::with_home).unwrap_or_default()),
         apis: Arc::default(),
+        documents: Arc::new(DocumentsFactory {
+            home: paths::home().ok(),
+            program: paths::own_executable().unwrap_or_default(),
+        }),
     })
 }
 

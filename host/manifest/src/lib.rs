@@ -6,6 +6,7 @@
 mod component;
 mod confinement;
 pub mod did_you_mean;
+mod documents;
 mod front_door;
 mod lock;
 mod model;
@@ -29,6 +30,7 @@ pub use services::{
 };
 
 pub use confinement::ProgramDirectory;
+pub use documents::DocumentsSection;
 pub use model::{ModelPrice, ModelSection};
 pub use native::NativeCapabilities;
 pub use openapi::OpenApiSection;
@@ -135,6 +137,9 @@ pub struct Manifest {
     /// [Web APIs](tools.md#web-apis) by name. Each operation is a tool `NAME/OPERATION`.
     #[schemars(transform = schema::named)]
     pub openapi: BTreeMap<String, OpenApiSection>,
+    /// [Folders of documents](documents.md) by name. Each has the tool `NAME/search`.
+    #[schemars(transform = schema::named)]
+    pub documents: BTreeMap<String, DocumentsSection>,
     /// Tools for clients of the Model Context Protocol, by name. `manes mcp` and the route `/v1/mcp` offer them. A call starts a flow, and its
     /// results are the answer.
     #[schemars(transform = schema::named)]
@@ -620,6 +625,7 @@ impl Manifest {
         self.check_components()
             .and_then(|()| self.check_services())
             .and_then(|()| self.check_apis())
+            .and_then(|()| self.check_documents())
             .and_then(|()| self.check_workflows())
             .map_err(|(place, message)| (path(&place), message))
     }
@@ -906,6 +912,7 @@ impl Manifest {
                     || self.capability.contains_key(server)
                     || self.mcp.contains_key(server)
                     || self.openapi.contains_key(server)
+                    || self.documents.contains_key(server)
             }
             None => name.contains('*') || name == DEFAULT_MODEL || self.model.contains_key(name),
         };
@@ -938,7 +945,9 @@ impl Manifest {
                 let missing = match name.split_once('/') {
                     Some(("people", group)) => format!("[people.{group}]"),
                     Some((server, _)) => {
-                        format!("[openapi.{server}], [capability.{server}] or [mcp.{server}]")
+                        format!(
+                            "[documents.{server}], [openapi.{server}], [capability.{server}] or [mcp.{server}]"
+                        )
                     }
                     None => format!("[model.{name}]; a tool has the name SERVER/TOOL"),
                 };

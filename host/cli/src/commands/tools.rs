@@ -10,7 +10,7 @@ use crate::{build, context, paths, render};
 use manes_mcp::{AcceptedTools, ToolChange};
 use manes_openapi::Spec;
 use manes_runtime::host::ProtectedFolders;
-use manes_runtime::manifest::{Manifest, McpSection, OpenApiSection};
+use manes_runtime::manifest::{DocumentsSection, Manifest, McpSection, OpenApiSection};
 use serde::Serialize;
 
 /// Number of characters of a description in the list.
@@ -65,6 +65,9 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
     for (server, section) in &manifest.openapi {
         lists.push(of_api(&manifest, server, section).await);
     }
+    for (server, section) in &manifest.documents {
+        lists.push(of_documents(&manifest, server, section).await);
+    }
     let (mut tools, mut is_complete) = (Vec::new(), true);
     for list in lists {
         match list {
@@ -81,7 +84,7 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
         print(&tools);
         if tools.is_empty() && is_complete {
             print_note!(
-                "the manifest has no tools; add a toolbox as [capability.NAME], or [mcp.NAME] or [openapi.NAME]"
+                "the manifest has no tools; add a toolbox as [capability.NAME], or [mcp.NAME], [openapi.NAME] or [documents.NAME]"
             );
         }
     }
@@ -132,6 +135,28 @@ async fn of_api(
         }
     }
     Ok(tools)
+}
+
+async fn of_documents(
+    manifest: &Manifest,
+    server: &str,
+    section: &DocumentsSection,
+) -> Result<Vec<ToolView>, String> {
+    let indexing = Progress::begin("indexing the documents");
+    let omissions = context::services()
+        .documents
+        .omissions(manifest, section)
+        .await;
+    drop(indexing);
+    for omission in omissions.map_err(|why| format!("[documents.{server}]: {why:#}"))? {
+        print_note!("the index of {server} lacks {omission}");
+    }
+    Ok(vec![ToolView::new(
+        server,
+        manes_documents::TOOL,
+        &manes_documents::description(server),
+        manes_documents::parameters(),
+    )])
 }
 
 fn print(tools: &[ToolView]) {

@@ -250,6 +250,11 @@ fn services(
             None if let Some(api) = manifest.and_then(|manifest| manifest.openapi.get(&name)) => {
                 text += &format!("\n{}", text::table(&format!("openapi.{name}"), api));
             }
+            None if let Some(folder) =
+                manifest.and_then(|manifest| manifest.documents.get(&name)) =>
+            {
+                text += &format!("\n{}", text::table(&format!("documents.{name}"), folder));
+            }
             None => missing.push(format!("[mcp.{name}]")),
         }
     }

@@ -133,6 +133,7 @@ fn compare(
         ("model", ours.model != theirs.model),
         ("mcp", ours.mcp != theirs.mcp),
         ("openapi", ours.openapi != theirs.openapi),
+        ("documents", ours.documents != theirs.documents),
         ("secret", ours.secret != theirs.secret),
         ("people", ours.people != theirs.people),
         ("schedule", ours.schedule != theirs.schedule),

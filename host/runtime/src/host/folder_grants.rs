@@ -35,12 +35,17 @@ pub struct ProtectedFolders {
 }
 
 impl ProtectedFolders {
-    /// Checks the folders of MCP programs, for a command that starts them without a host.
+    /// Checks the folders of MCP programs and toolboxes, for a command that starts them without a host.
     ///
     /// # Errors
     /// The first folder that cannot be granted.
     pub fn check_servers(&self, manifest: &Manifest) -> Result<(), HostError> {
-        check(manifest, &BTreeMap::new(), self)
+        // A toolbox may list its tools without a folder that is still missing.
+        let of_toolboxes = manifest
+            .capability
+            .keys()
+            .filter_map(|name| Some((name.clone(), open(manifest, name).ok()?)));
+        check(manifest, &of_toolboxes.collect(), self)
     }
 }
 
@@ -164,18 +169,42 @@ pub(super) fn check(
         return Ok(());
     }
     let kept = protected_paths(manifest, own);
+    let code = manifest
+        .unconfined_code()
+        .into_iter()
+        .map(|path| ProtectedPath::new(path, "code that runs with your rights", true));
+    let secrets = manifest
+        .secret
+        .values()
+        .filter_map(|secret| secret.file.as_ref());
+    let from_servers: Vec<_> = code
+        .chain(secrets.map(|file| ProtectedPath::new(manifest.resolve(file), "a secret", false)))
+        .collect();
     for (name, folder) in &all {
+        let mut kept = kept.iter().chain(
+            from_servers
+                .iter()
+                .filter(|_| of_servers.contains_key(*name)),
+        );
         let host = folder.grant.host();
         let around = all
             .iter()
             .find(|(_, other)| is_writable(other) && folder.place.is_below(&other.place));
+        let searched = manifest.documents.iter().find(|(_, section)| {
+            is_writable(folder)
+                && FolderLocation::of(&manifest.resolve(&section.directory)).is_below(&folder.place)
+        });
         let why = if let Some((writer, other)) = around {
             let around = other.grant.host();
             format!(
                 "{host} lies in {around}, where {writer} may write and could replace it with \
                  another folder; grant the same folder to both, or a folder outside {around}"
             )
-        } else if let Some(kept) = kept.iter().find(|kept| kept.is_exposed_by(folder)) {
+        } else if let Some((searched, _)) = searched {
+            format!(
+                "{name} could replace the folder of [documents.{searched}] with another one; grant that folder itself, or move it out of {host}"
+            )
+        } else if let Some(kept) = kept.find(|kept| kept.is_exposed_by(folder)) {
             let path = kept.path.display();
             let what = kept.what;
             let access = folder.grant.access();

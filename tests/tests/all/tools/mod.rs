@@ -4,6 +4,7 @@
 //! the calls that a test chooses, against servers and files of the test.
 
 mod confined;
+mod documents;
 mod login;
 mod openapi;
 

@@ -51,6 +51,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("flow", "`[flow.\"TOPIC\"]`"),
         ("mcp", "`[mcp.NAME]`"),
         ("openapi", "`[openapi.NAME]`"),
+        ("documents", "`[documents.NAME]`"),
         ("expose", "`[expose.NAME]`"),
         ("secret", "`[secret.NAME]`"),
     ] {

@@ -104,7 +104,8 @@ impl CaseRunner {
             entropy: Arc::new(SeededEntropy::new(1)),
             network: Arc::new(wire.clone()),
         };
-        let CaseHost { host, script } = self.start(case, manifest, system, false).await?;
+        let CaseHost { host, script } =
+            Box::pin(self.start(case, manifest, system, false)).await?;
         let mut people = People::of(case);
         let played = submit(&host, case, &mut people).await;
         host.stop().await?;
@@ -151,7 +152,7 @@ impl CaseRunner {
             TempDir::new().context("failed to create a folder for the agents' directories")?;
         let manifest = self.staged(case, scratch.path())?;
         let started = self.start(case, manifest, System::real(), true);
-        let CaseHost { host, .. } = started.await?;
+        let CaseHost { host, .. } = Box::pin(started).await?;
         let evaluated = evaluate_events(&host, case, time_max).await;
         match &evaluated {
             Ok(CaseEvaluation {
@@ -166,10 +167,18 @@ impl CaseRunner {
     async fn start(
         &self,
         case: &TestCase,
-        manifest: Manifest,
+        mut manifest: Manifest,
         system: System,
         reads_are_real: bool,
     ) -> anyhow::Result<CaseHost> {
+        if !reads_are_real {
+            // No MCP program starts, so its folders need not exist.
+            manifest
+                .mcp
+                .values_mut()
+                .filter_map(|server| server.directories.as_mut())
+                .for_each(Vec::clear);
+        }
         let prepared = PreparedManifest::compile(&self.wasm, &manifest)
             .map_err(|error| context::with_manifest_line(&manifest, error))?;
         // The answers of a script are the same in each run.
@@ -190,7 +199,8 @@ impl CaseRunner {
             script = script.with_real_reads();
             prepared = prepared
                 .with_native(context::services().mcp.clone())
-                .with_native(context::services().apis.clone());
+                .with_native(context::services().apis.clone())
+                .with_native(context::services().documents.clone());
         }
         let script = Arc::new(script);
         let ledger: Arc<dyn Ledger> = Arc::new(EmbeddedLedger::in_memory(system.clone())?);

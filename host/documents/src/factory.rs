@@ -1,0 +1,108 @@
+//! Creates a capability that exports `manes:tools/toolbox` for each `[documents.NAME]`.
+
+use crate::folder::{Folder, Omission};
+use crate::index::{Index, SharedIndex};
+use crate::tool::{SearchTool, TOOL, warning};
+use anyhow::{Context as _, Result, ensure};
+use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::providers::toolbox;
+use manes_manifest::{DocumentsSection, Manifest, NativeCapabilities};
+use manes_policy::classifier::Effect;
+use manes_policy::grants::EffectClaims;
+use manes_policy::wildcard::matches_text;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// Indexes the folders of each manifest that a host applies.
+#[derive(Debug)]
+pub struct DocumentsFactory {
+    /// `MANES_HOME`, which has the indexes.
+    pub home: Option<PathBuf>,
+    /// A program that calls [`serve_pdf`](crate::serve_pdf) if its argument is `read-pdf`.
+    pub program: PathBuf,
+}
+
+impl DocumentsFactory {
+    /// Brings the index of a section up to date, and returns what it lacks.
+    ///
+    /// # Errors
+    /// The folder or the index cannot be used.
+    pub async fn omissions(
+        &self,
+        manifest: &Manifest,
+        section: &DocumentsSection,
+    ) -> Result<Vec<Omission>> {
+        self.index(manifest, section)
+            .await?
+            .with(Index::refresh)
+            .await
+    }
+
+    async fn index(&self, manifest: &Manifest, section: &DocumentsSection) -> Result<SharedIndex> {
+        let store = self
+            .home
+            .as_ref()
+            .context("the index needs a place; set MANES_HOME")?
+            .join("documents");
+        let (folder, program) = (
+            Folder::new(manifest, &section.directory)?,
+            self.program.clone(),
+        );
+        tokio::task::spawn_blocking(move || Index::open(&store, folder, program))
+            .await?
+            .map(SharedIndex::new)
+    }
+
+    async fn capability(
+        &self,
+        manifest: &Manifest,
+        name: &str,
+        section: &DocumentsSection,
+    ) -> Result<NativeCapability> {
+        let rules = manifest.agent.values().flat_map(|agent| &agent.tools);
+        for (server, tool) in rules.filter_map(|rule| rule.name().split_once('/')) {
+            ensure!(
+                server != name || matches_text(tool, TOOL),
+                "there is no tool {name}/{tool}; write {name}/{TOOL}"
+            );
+        }
+        let index = self.index(manifest, section).await?;
+        if let Some(warning) = warning(&index.with(Index::refresh).await?) {
+            tracing::warn!(target: "manes::manifest", "[documents.{name}]: {warning}");
+        }
+        let own = name.to_owned();
+        let capability =
+            NativeCapability::new(name, toolbox()?.into(), move |_, interfaces| SearchTool {
+                name: own.clone(),
+                index: index.clone(),
+                interfaces,
+            });
+        Ok(capability
+            .with_version(&serde_json::to_string(section)?)
+            .with_effects(EffectClaims::new([(
+                &*format!("toolbox.{TOOL}"),
+                Effect::Read,
+            )]))
+            .with_own_deadline())
+    }
+}
+
+impl NativeCapabilities for DocumentsFactory {
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        _imports: &'a BTreeSet<String>,
+    ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
+        Box::pin(async move {
+            let mut servers: Vec<Arc<dyn ProviderFactory>> = Vec::new();
+            for (name, section) in &manifest.documents {
+                let server = self.capability(manifest, name, section).await;
+                servers.push(Arc::new(
+                    server.map_err(|why| format!("[documents.{name}]: {why:#}"))?,
+                ));
+            }
+            Ok(servers)
+        })
+    }
+}

@@ -1,0 +1,25 @@
+//! Folders of documents as tools: `[documents.NAME]`.
+//!
+//! | module | responsibility |
+//! |---|---|
+//! | `factory` | creates a capability for each section |
+//! | `tool` | answers a search |
+//! | `folder` | lists and opens the files |
+//! | `document`, `markup`, `pdf` | turn a file into passages |
+//! | `index`, `words` | keep the passages in SQLite, and find them by their words |
+//!
+//! Invariant: each file of a folder is in the index, or has an [`Omission`] that says why not.
+
+mod document;
+mod factory;
+mod folder;
+mod index;
+mod markup;
+mod pdf;
+mod tool;
+mod words;
+
+pub use factory::DocumentsFactory;
+pub use folder::Omission;
+pub use pdf::serve as serve_pdf;
+pub use tool::{TOOL, description, parameters};

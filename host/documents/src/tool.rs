@@ -1,0 +1,114 @@
+//! The tool `NAME/search`.
+
+use crate::folder::Omission;
+use crate::index::{Index, Passage, SharedIndex};
+use anyhow::Result;
+use manes_engine::provider::{BoxFuture, NativeInterfaces, Provider, ProviderAnswer, ProviderCall};
+use manes_format::value::Value;
+use serde_json::{Value as Json, json};
+
+/// The name of the tool.
+pub const TOOL: &str = "search";
+const LIMIT_DEFAULT: usize = 5;
+/// The most omissions that a warning names.
+const NAMED_MAX: usize = 3;
+
+/// What a model reads about the tool of the section `name`.
+#[must_use]
+pub fn description(name: &str) -> String {
+    format!("Searches the documents in {name:?}.\nReturns the best passages, each with its source.")
+}
+
+/// The JSON schema of the arguments.
+#[must_use]
+pub fn parameters() -> Json {
+    json!({
+        "type": "object",
+        "properties": {
+            "query": { "type": "string", "minLength": 1, "maxLength": 1000, "description": "A question, or words that the passage may have." },
+            "limit": { "type": "integer", "minimum": 1, "maximum": 20, "default": LIMIT_DEFAULT, "description": "The most passages to return." },
+        },
+        "required": ["query"],
+        "additionalProperties": false,
+    })
+}
+
+/// One sentence about the files that a search misses.
+pub(crate) fn warning(omissions: &[Omission]) -> Option<String> {
+    let mut unexpected = omissions.iter().filter(|omission| !omission.is_expected());
+    let named =
+        Vec::from_iter(unexpected.by_ref().take(NAMED_MAX).map(ToString::to_string)).join(". ");
+    (!named.is_empty()).then(|| match unexpected.count() {
+        0 => format!("Not searched: {named}."),
+        more => format!("Not searched: {named}. `manes tools` lists {more} more."),
+    })
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct SearchTool {
+    pub(crate) name: String,
+    pub(crate) index: SharedIndex,
+    pub(crate) interfaces: NativeInterfaces,
+}
+
+impl SearchTool {
+    /// The call path has checked the arguments against the schema.
+    async fn search(&self, arguments: &str) -> Result<Json> {
+        let arguments: Json = serde_json::from_str(arguments)?;
+        let query = arguments
+            .get("query")
+            .and_then(Json::as_str)
+            .unwrap_or_default()
+            .to_owned();
+        let limit = arguments
+            .get("limit")
+            .and_then(Json::as_f64)
+            .map_or(LIMIT_DEFAULT, |limit| limit as usize);
+        let warnings = Vec::from_iter(warning(&self.index.with(Index::refresh).await?));
+        let passages = self
+            .index
+            .with(move |index| index.search(&query, limit))
+            .await?;
+        Ok(output(&passages, &warnings))
+    }
+
+    async fn answer(&self, call: ProviderCall<'_>) -> ProviderAnswer {
+        let [_, Value::String(arguments), _] = call.args.as_slice() else {
+            let tool = json!({ "name": TOOL, "description": description(&self.name), "parameters": parameters().to_string() });
+            return self.interfaces.answer(call.function, &json!([tool])).into();
+        };
+        let result = match self.search(arguments).await {
+            Ok(output) => json!({ "ok": output }),
+            Err(why) => json!({ "err": { "unavailable": format!("{why:#}") } }),
+        };
+        self.interfaces.answer(call.function, &result).into()
+    }
+}
+
+fn output(passages: &[Passage], warnings: &[String]) -> Json {
+    let quoted = passages.iter().map(
+        |Passage {
+             file,
+             section,
+             text,
+         }| match section.is_empty() {
+            true => format!("[{file}]\n{text}"),
+            false => format!("[{file}, {section}]\n{text}"),
+        },
+    );
+    let none = passages
+        .is_empty()
+        .then(|| "No passage matches. Try other words.".to_owned());
+    let text = Vec::from_iter(quoted.chain(none).chain(warnings.iter().cloned())).join("\n\n");
+    json!({ "text": text, "data": json!({ "passages": passages, "warnings": warnings }).to_string() })
+}
+
+impl Provider for SearchTool {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        Box::pin(self.answer(call))
+    }
+
+    fn share(&self) -> Option<Box<dyn Provider>> {
+        Some(Box::new(self.clone()))
+    }
+}

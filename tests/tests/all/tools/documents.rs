@@ -1,0 +1,217 @@
+use super::{call, caller, replay_without};
+use crate::cli::desk::Desk;
+use crate::models::mock::{Mock, ask, clerk};
+use crate::users::manes;
+use serde_json::json;
+use std::fs;
+use std::os::unix::fs::symlink;
+
+fn desk(model: &Mock, role: &str, more: &str) -> Desk {
+    let desk = clerk(&[
+        "tools = [\"book/search\"]",
+        role,
+        &model.section(""),
+        "[documents.book]\ndirectory = \"shelf/book\"",
+        more,
+    ]);
+    fs::create_dir_all(desk.folder().join("shelf/book/old")).unwrap();
+    desk
+}
+
+fn save(desk: &Desk, name: &str, content: impl AsRef<[u8]>) {
+    fs::write(desk.folder().join("shelf/book").join(name), content).unwrap();
+}
+
+fn search(desk: &Desk, query: &str) -> String {
+    call(desk, "book/search", &json!({ "query": query, "limit": 1 }))
+}
+
+/// A PDF with these operators on its pages. It has the font `/F`, and the form `/X`, which draws itself.
+fn pdf(pages: &[&str]) -> String {
+    let stream = |keys: &str, text: &str| {
+        format!(
+            "<<{keys}/Length {}>>\nstream\n{text}\nendstream",
+            text.len()
+        )
+    };
+    let kids =
+        Vec::from_iter((0..pages.len()).map(|page| format!("{} 0 R", 5 + 2 * page))).join(" ");
+    let mut objects = vec![
+        "<</Type/Catalog/Pages 2 0 R>>".to_owned(),
+        format!(
+            "<</Type/Pages/Kids[{kids}]/Count {}/MediaBox[0 0 600 800]/Resources<</Font<</F 3 0 R>>/XObject<</X 4 0 R>>>>>>",
+            pages.len()
+        ),
+        "<</Type/Font/Subtype/Type1/BaseFont/Helvetica>>".to_owned(),
+        stream("/Subtype/Form", "/X Do"),
+    ];
+    for page in pages {
+        objects.push(format!(
+            "<</Type/Page/Parent 2 0 R/Contents {} 0 R>>",
+            objects.len() + 2
+        ));
+        objects.push(stream("", page));
+    }
+    let (mut body, mut table, size) = ("%PDF-1.4\n".to_owned(), String::new(), objects.len() + 1);
+    for (number, object) in (1..).zip(objects) {
+        table += &format!("{:010} 00000 n \n", body.len());
+        body += &format!("{number} 0 obj\n{object}\nendobj\n");
+    }
+    format!(
+        "{body}xref\n0 {size}\n0000000000 65535 f \n{table}trailer\n<</Size {size}/Root 1 0 R>>\nstartxref\n{}\n%%EOF",
+        body.len()
+    )
+}
+
+#[test]
+fn files_are_found_as_people_save_them_and_as_they_change() {
+    let model = caller();
+    let desk = desk(&model, "", "");
+    save(
+        &desk,
+        "a.md",
+        "\u{feff}# Money\r\nRefunds take a week.\r\n# Other\r\nNothing.",
+    );
+    save(
+        &desk,
+        "old/b.TXT",
+        Vec::from_iter(
+            "\u{feff}Grüße aus Köln"
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes),
+        ),
+    );
+    save(&desk, "c.txt", b"The caf\xe9 takes 5 \x80.");
+    save(
+        &desk,
+        "d.html",
+        "<script>a<b; canary</script><h1>Post</h1><p><b>P</b>arcels &amp;\n letters",
+    );
+    save(
+        &desk,
+        "e.pdf",
+        pdf(&[
+            "BT /F 12 Tf (Cover) Tj ET",
+            "BT /F 12 Tf (Warranties last) Tj ET",
+        ]),
+    );
+    save(
+        &desk,
+        "f.txt",
+        "é".repeat(40_000) + " certiﬁ-\ncate 可以退款吗",
+    );
+    save(&desk, "g.htm", b"<meta charset='windows-1251'>\xec\xe8\xf0");
+    let _host = desk.up();
+    let none = "No passage matches. Try other words.";
+    for (query, found) in [
+        (
+            "a \"refund* NOT (",
+            "[a.md, Money]\n# Money\nRefunds take a week.",
+        ),
+        ("koln", "[old/b.TXT]\nGrüße aus Köln"),
+        ("café", "[c.txt]\nThe café takes 5 €."),
+        ("parcel", "[d.html, Post]\nPost\nParcels & letters"),
+        ("warranty", "[e.pdf, page 2]\nWarranties last"),
+        ("certificates", "[f.txt]\ncertiﬁ-\ncate 可以退款吗"),
+        ("退款", "[f.txt]\ncertiﬁ-\ncate 可以退款吗"),
+        ("Мир", "[g.htm]\nмир"),
+        ("?", none),
+    ] {
+        assert_eq!(search(&desk, query), found);
+    }
+    save(&desk, "a.md", "No refunding.");
+    fs::remove_dir_all(desk.folder().join("shelf/book/old")).unwrap();
+    assert_eq!(search(&desk, "refund"), "[a.md]\nNo refunding.");
+    assert_eq!(search(&desk, "week koln canary"), none);
+}
+
+#[test]
+fn everything_that_the_index_lacks_is_named() {
+    let model = caller();
+    let desk = desk(&model, "", "[secret.key]\nfile = \"shelf/book/key.txt\"");
+    for name in [
+        "key.txt",
+        "../outside.txt",
+        ".draft.md",
+        "word.docx",
+        "wrong.pdf",
+    ] {
+        save(&desk, name, "yellow canary");
+    }
+    save(&desk, "binary.txt", [1, 0, 2]);
+    fs::create_dir(desk.folder().join("shelf/other")).unwrap();
+    save(&desk, "../other/a.txt", "yellow canary");
+    save(&desk, "russian.txt", b"\xec\xe8\xf0");
+    save(
+        &desk,
+        "scan.pdf",
+        pdf(&[
+            "",
+            "BT /Missing 12 Tf (a) Tj ET",
+            "BT /F 12 Tf (Yellow pages) Tj ET",
+        ]),
+    );
+    save(&desk, "endless.pdf", pdf(&["/X Do"]));
+    for (name, target) in [
+        ("link.txt", "../outside.txt"),
+        ("up", "../other"),
+        ("loop", "."),
+        ("lost.md", "gone"),
+    ] {
+        symlink(target, desk.folder().join("shelf/book").join(name)).unwrap();
+    }
+    let listed = manes(&desk, "tools --json").exits(0);
+    assert_eq!(listed.json()[0]["name"], json!("book/search"));
+    for (file, why) in [
+        ("key.txt", "it is a secret"),
+        (".draft.md", "it is hidden"),
+        ("word.docx", "its type"),
+        ("wrong.pdf", "it is damaged"),
+        ("binary.txt", "it has binary"),
+        ("russian.txt", "some characters"),
+        ("scan.pdf", "no readable text on page 1, 2;"),
+        ("endless.pdf", ""),
+        ("link.txt", "it is a link out"),
+        ("up", "it is a link out"),
+        ("loop", "it is a link to"),
+        ("lost.md", "No such file"),
+    ] {
+        assert!(
+            listed.stderr.contains(&format!("{file:?}: {why}")),
+            "{file}: {}",
+            listed.stderr
+        );
+    }
+    let found = call(&desk, "book/search", &json!({ "query": "yellow" }));
+    assert!(
+        found.starts_with("[scan.pdf, page 3]\nYellow pages\n\nNot searched: ")
+            && found.ends_with("8 more."),
+        "{found}"
+    );
+    fs::remove_dir_all(desk.folder().join("shelf")).unwrap();
+    replay_without(&desk, "canary");
+}
+
+#[test]
+fn mistakes_in_the_manifest_are_refused() {
+    let model = caller();
+    let desk = desk(&model, "", "");
+    let manifest = fs::read_to_string(desk.manifest()).unwrap();
+    let writer = format!(
+        "[capability.writer]\ncomponent = {:?}\ndirectories = [{{ host = \"shelf\", guest = \"/books\", access = \"read-write\" }}]\n[documents",
+        crate::cli::desk::component("shelf")
+    );
+    for (right, wrong, why) in [
+        ("book/search", "book/find", "write book/search"),
+        ("shelf/book", "missing", "missing is not a folder"),
+        ("[documents", &writer, "could replace"),
+    ] {
+        desk.write_manifest(&manifest.replace(right, wrong));
+        let ran = ask(&desk, "book/search {}").run();
+        assert!(
+            ran.code != Some(0) && ran.stderr.contains(why),
+            "{why}: {}",
+            ran.stderr
+        );
+    }
+}
