@@ -2,15 +2,18 @@
 
 use crate::folder::{Folder, Omission};
 use crate::index::{Index, SharedIndex};
+use crate::meaning::Meaning;
 use crate::tool::{SearchTool, TOOL, warning};
 use anyhow::{Context as _, Result, ensure};
 use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
 use manes_engine::providers::toolbox;
+use manes_engine::spending::CostRange;
+use manes_llm::Embedder;
 use manes_manifest::{DocumentsSection, Manifest, NativeCapabilities};
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_policy::wildcard::matches_text;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -59,6 +62,7 @@ impl DocumentsFactory {
         manifest: &Manifest,
         name: &str,
         section: &DocumentsSection,
+        model: Option<Arc<Embedder>>,
     ) -> Result<NativeCapability> {
         let rules = manifest.agent.values().flat_map(|agent| &agent.tools);
         for (server, tool) in rules.filter_map(|rule| rule.name().split_once('/')) {
@@ -71,12 +75,18 @@ impl DocumentsFactory {
         if let Some(warning) = warning(&index.with(Index::refresh).await?) {
             tracing::warn!(target: "manes::manifest", "[documents.{name}]: {warning}");
         }
+        let meaning = model.map(|model| Arc::new(Meaning::new(model, index.clone())));
+        let priced = meaning.clone();
         let own = name.to_owned();
         let capability =
-            NativeCapability::new(name, toolbox()?.into(), move |_, interfaces| SearchTool {
-                name: own.clone(),
-                index: index.clone(),
-                interfaces,
+            NativeCapability::new(name, toolbox()?.into(), move |guest, interfaces| {
+                SearchTool {
+                    name: own.clone(),
+                    index: index.clone(),
+                    meaning: meaning.clone(),
+                    guest: guest.clone(),
+                    interfaces,
+                }
             });
         Ok(capability
             .with_version(&serde_json::to_string(section)?)
@@ -84,6 +94,11 @@ impl DocumentsFactory {
                 &*format!("toolbox.{TOOL}"),
                 Effect::Read,
             )]))
+            .with_cost(move |args| {
+                priced
+                    .as_ref()
+                    .map_or(CostRange::NOTHING, |meaning| meaning.cost(args))
+            })
             .with_own_deadline())
     }
 }
@@ -95,9 +110,22 @@ impl NativeCapabilities for DocumentsFactory {
         _imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
         Box::pin(async move {
+            // Sections with the same model share its queue.
+            let mut models = BTreeMap::new();
+            for name in BTreeSet::from_iter(
+                manifest
+                    .documents
+                    .values()
+                    .flat_map(|section| &section.model),
+            ) {
+                models.insert(name, Arc::new(Embedder::new(manifest, name).await?));
+            }
             let mut servers: Vec<Arc<dyn ProviderFactory>> = Vec::new();
             for (name, section) in &manifest.documents {
-                let server = self.capability(manifest, name, section).await;
+                let model = section.model.as_ref().and_then(|model| models.get(model));
+                let server = self
+                    .capability(manifest, name, section, model.cloned())
+                    .await;
                 servers.push(Arc::new(
                     server.map_err(|why| format!("[documents.{name}]: {why:#}"))?,
                 ));

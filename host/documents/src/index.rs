@@ -2,10 +2,11 @@
 
 use crate::document::{Document, passages};
 use crate::folder::{Folder, Omission};
+use crate::vectors::{Vector, Vectors, fuse};
 use crate::words;
 use anyhow::{Context as _, Result};
 use manes_format::ids::Digest;
-use rusqlite::{Connection, TransactionBehavior, params};
+use rusqlite::{Connection, OptionalExtension as _, TransactionBehavior, params};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -16,7 +17,9 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 /// A part of the file's name. It must change with the tables, and with the way in which files become passages.
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+/// The passages that each kind of search contributes to the ranking.
+const CANDIDATES: usize = 50;
 /// The time to wait for another process that writes.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(120);
 const TABLES: &str = "
@@ -24,9 +27,11 @@ const TABLES: &str = "
     PRAGMA synchronous = NORMAL;
     CREATE TABLE IF NOT EXISTS files(name TEXT PRIMARY KEY, stamp TEXT NOT NULL, loss TEXT) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS passages(
-        id INTEGER PRIMARY KEY AUTOINCREMENT, file TEXT NOT NULL, section TEXT NOT NULL, text TEXT NOT NULL
+        id INTEGER PRIMARY KEY AUTOINCREMENT, file TEXT NOT NULL, section TEXT NOT NULL, text TEXT NOT NULL, digest BLOB NOT NULL
     );
     CREATE INDEX IF NOT EXISTS by_file ON passages(file);
+    CREATE INDEX IF NOT EXISTS by_digest ON passages(digest);
+    CREATE TABLE IF NOT EXISTS vectors(digest BLOB NOT NULL, model TEXT NOT NULL, vector BLOB NOT NULL, UNIQUE(digest, model));
     CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(
         text, content='', contentless_delete=1, tokenize='porter unicode61 remove_diacritics 2'
     );
@@ -41,7 +46,8 @@ pub(crate) struct Passage {
 
 #[derive(Debug)]
 pub(crate) struct Index {
-    database: Connection,
+    pub(crate) database: Connection,
+    pub(crate) vectors: Vectors,
     folder: Folder,
     /// Reads PDFs.
     program: PathBuf,
@@ -73,6 +79,7 @@ impl Index {
         })?;
         Ok(Self {
             database,
+            vectors: Vectors::default(),
             folder,
             program,
         })
@@ -80,6 +87,7 @@ impl Index {
 
     /// Reads new and changed files, and forgets removed ones. Returns everything that the index lacks.
     pub(crate) fn refresh(&mut self) -> Result<Vec<Omission>> {
+        let changes = self.database.total_changes();
         let (files, mut omissions) = self.folder.list()?;
         let mut known: BTreeMap<String, (String, Option<String>)> = self
             .database
@@ -95,6 +103,12 @@ impl Index {
         }
         for file in known.keys() {
             self.replace(file, None)?;
+        }
+        if changes != self.database.total_changes() {
+            self.database.execute(
+                "DELETE FROM vectors WHERE digest NOT IN (SELECT digest FROM passages)",
+                [],
+            )?;
         }
         omissions.sort();
         Ok(omissions)
@@ -134,12 +148,14 @@ impl Index {
                 "INSERT INTO files VALUES (?, ?, ?)",
                 params![file, stamp, document.loss],
             )?;
-            let mut add = change.prepare_cached("INSERT INTO passages VALUES (NULL, ?, ?, ?)")?;
+            let mut add =
+                change.prepare_cached("INSERT INTO passages VALUES (NULL, ?, ?, ?, ?)")?;
             let mut add_words =
                 change.prepare_cached("INSERT INTO words(rowid, text) VALUES (?, ?)")?;
             for (section, text) in &document.sections {
                 for text in passages(text) {
-                    let id = add.insert([file, section, text])?;
+                    let digest = Digest::of(format!("{section} {text}").as_bytes());
+                    let id = add.insert(params![file, section, text, digest.0])?;
                     add_words.execute(params![
                         id,
                         words::searchable(&format!("{file} {section} {text}"))
@@ -151,13 +167,18 @@ impl Index {
     }
 
     /// The best passages for a query, best first.
-    pub(crate) fn search(&self, query: &str, limit: usize) -> Result<Vec<Passage>> {
+    pub(crate) fn search(
+        &self,
+        query: &str,
+        vector: Option<&Vector>,
+        limit: usize,
+    ) -> Result<Vec<Passage>> {
         let reading = self.database.unchecked_transaction()?;
         let ids: Vec<i64> = reading
             .prepare_cached(
                 "SELECT rowid FROM words WHERE words MATCH ? ORDER BY bm25(words) LIMIT ?",
             )?
-            .query_map(params![words::any_of(query), limit], |row| row.get(0))?
+            .query_map(params![words::any_of(query), CANDIDATES], |row| row.get(0))?
             .collect::<Result<_, _>>()?;
         let mut read =
             reading.prepare_cached("SELECT file, section, text FROM passages WHERE id = ?")?;
@@ -170,7 +191,15 @@ impl Index {
                 })
             })
         };
-        Ok(ids.into_iter().map(passage).collect::<Result<_, _>>()?)
+        let nearest = vector
+            .map(|vector| self.vectors.nearest(vector, CANDIDATES))
+            .unwrap_or_default();
+        // A passage may have been removed since its vector was loaded.
+        Ok(fuse([ids, nearest], limit)
+            .into_iter()
+            .map(passage)
+            .filter_map(|read| read.optional().transpose())
+            .collect::<Result<_, _>>()?)
     }
 }
 

@@ -7,6 +7,7 @@
 //! | `folder` | lists and opens the files |
 //! | `document`, `markup`, `pdf` | turn a file into passages |
 //! | `index`, `words` | keep the passages in SQLite, and find them by their words |
+//! | `meaning`, `vectors` | get embeddings from a model, and find passages by them |
 //!
 //! Invariant: each file of a folder is in the index, or has an [`Omission`] that says why not.
 
@@ -15,8 +16,10 @@ mod factory;
 mod folder;
 mod index;
 mod markup;
+mod meaning;
 mod pdf;
 mod tool;
+mod vectors;
 mod words;
 
 pub use factory::DocumentsFactory;

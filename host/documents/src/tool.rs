@@ -2,10 +2,15 @@
 
 use crate::folder::Omission;
 use crate::index::{Index, Passage, SharedIndex};
+use crate::meaning::{Account, Meaning};
 use anyhow::Result;
-use manes_engine::provider::{BoxFuture, NativeInterfaces, Provider, ProviderAnswer, ProviderCall};
+use manes_engine::provider::{
+    BoxFuture, GuestContext, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
+};
+use manes_engine::spending::CallCost;
 use manes_format::value::Value;
 use serde_json::{Value as Json, json};
+use std::sync::Arc;
 
 /// The name of the tool.
 pub const TOOL: &str = "search";
@@ -48,12 +53,14 @@ pub(crate) fn warning(omissions: &[Omission]) -> Option<String> {
 pub(crate) struct SearchTool {
     pub(crate) name: String,
     pub(crate) index: SharedIndex,
+    pub(crate) meaning: Option<Arc<Meaning>>,
+    pub(crate) guest: GuestContext,
     pub(crate) interfaces: NativeInterfaces,
 }
 
 impl SearchTool {
     /// The call path has checked the arguments against the schema.
-    async fn search(&self, arguments: &str) -> Result<Json> {
+    async fn search(&self, arguments: &str, account: &mut Account<'_>) -> Result<Json> {
         let arguments: Json = serde_json::from_str(arguments)?;
         let query = arguments
             .get("query")
@@ -64,10 +71,14 @@ impl SearchTool {
             .get("limit")
             .and_then(Json::as_f64)
             .map_or(LIMIT_DEFAULT, |limit| limit as usize);
-        let warnings = Vec::from_iter(warning(&self.index.with(Index::refresh).await?));
+        let mut warnings = Vec::from_iter(warning(&self.index.with(Index::refresh).await?));
+        let vector = match &self.meaning {
+            Some(meaning) => meaning.prepare(&query, account, &mut warnings).await?,
+            None => None,
+        };
         let passages = self
             .index
-            .with(move |index| index.search(&query, limit))
+            .with(move |index| index.search(&query, vector.as_ref(), limit))
             .await?;
         Ok(output(&passages, &warnings))
     }
@@ -77,11 +88,22 @@ impl SearchTool {
             let tool = json!({ "name": TOOL, "description": description(&self.name), "parameters": parameters().to_string() });
             return self.interfaces.answer(call.function, &json!([tool])).into();
         };
-        let result = match self.search(arguments).await {
+        let mut account = Account {
+            guest: &self.guest,
+            allowance: call.allowance,
+            tokens: 0,
+        };
+        let result = match self.search(arguments, &mut account).await {
             Ok(output) => json!({ "ok": output }),
             Err(why) => json!({ "err": { "unavailable": format!("{why:#}") } }),
         };
-        self.interfaces.answer(call.function, &result).into()
+        ProviderAnswer {
+            outcome: self.interfaces.answer(call.function, &result),
+            notes: None,
+            cost: Some(self.meaning.as_ref().map_or(CallCost::NOTHING, |meaning| {
+                meaning.model.cost(account.tokens)
+            })),
+        }
     }
 }
 

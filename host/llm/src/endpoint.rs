@@ -3,6 +3,7 @@
 //! Answers are streamed. So a server that stops in the middle is noticed early, and people see the text while
 //! it arrives.
 
+mod embed;
 mod other;
 
 use crate::dialect::{Dialect, Format};
@@ -233,10 +234,17 @@ impl Connection {
 
     async fn send(
         &self,
-        mut request: WireRequest,
+        request: WireRequest,
         answer: &mut Received,
         listener: Listener<'_>,
     ) -> Result<(), EndpointError> {
+        let read = request.read;
+        let response = self.post(request).await?;
+        self.receive(response, read, answer, listener).await
+    }
+
+    /// Sends a request, and returns the beginning of a successful response.
+    async fn post(&self, mut request: WireRequest) -> Result<Response, EndpointError> {
         let mut address = self.address(&request.path);
         if let Some((name, value)) = request.query {
             address.query_pairs_mut().append_pair(name, value);
@@ -274,7 +282,7 @@ impl Connection {
                 &body,
             ));
         }
-        self.receive(response, request.read, answer, listener).await
+        Ok(response)
     }
 
     async fn receive(

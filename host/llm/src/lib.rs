@@ -5,6 +5,7 @@
 //! | `provider` | answers the calls of agents |
 //! | `model` | one model: retries, fallbacks and time limits |
 //! | `model::cost` | prices, and the tokens that a budget leaves to an answer |
+//! | `embedder` | a model that turns texts into vectors |
 //! | `endpoint` | one request to a server |
 //! | `service` | the providers that `uses` can name |
 //! | `dialect`, `concession` | the details in which servers of one format differ |
@@ -28,6 +29,7 @@ mod breaker;
 mod calls;
 mod concession;
 mod dialect;
+mod embedder;
 mod endpoint;
 mod error;
 mod formats;
@@ -46,6 +48,7 @@ mod service;
 mod setup;
 mod types;
 
+pub use embedder::{EmbedError, Embedder};
 pub use setup::ModelFactory;
 
 /// Settings for property tests that give the same cases in each run.

@@ -31,7 +31,7 @@ const SCRIPT: &str = "script:";
 const BUILT_IN: &str = "script";
 
 /// The requests at once for a server that runs on one machine. It refuses none, and answers each more slowly.
-const LOCAL_CONCURRENCY: u32 = 4;
+pub(crate) const LOCAL_CONCURRENCY: u32 = 4;
 
 /// Creates the models of each manifest that a host applies.
 #[derive(Debug, Default)]
@@ -71,10 +71,7 @@ impl ModelFactory {
         for (name, section) in sections {
             let credential = credentials(manifest, &section).map_err(|why| at(&name, &why))?;
             settings.push((section.clone(), credential.clone()));
-            // Scripts and servers without a credential cost nothing.
-            let is_free =
-                credential.key.is_none() && !section.headers.values().any(VariableValue::is_secret);
-            let price = section.price.or(is_free.then(ModelPrice::default));
+            let price = price(&section, &credential);
             let (source, label, content) = source(manifest, &section, credential)
                 .await
                 .map_err(|why| at(&name, &why))?;
@@ -199,8 +196,15 @@ impl NativeCapabilities for ModelFactory {
     }
 }
 
-fn at(name: &str, why: &str) -> String {
+pub(crate) fn at(name: &str, why: &str) -> String {
     format!("[model.{name}]: {why}")
+}
+
+/// Scripts and servers without a credential cost nothing.
+pub(crate) fn price(section: &ModelSection, credentials: &Credentials) -> Option<ModelPrice> {
+    let is_free =
+        credentials.key.is_none() && !section.headers.values().any(VariableValue::is_secret);
+    section.price.or(is_free.then(ModelPrice::default))
 }
 
 /// Warns of each model on a server whose calls a budget in dollars cannot count.
@@ -233,7 +237,10 @@ fn missing_prices(manifest: &Manifest, models: &ModelSet) -> BTreeSet<String> {
 }
 
 /// Reads the values of a section that may come from secrets.
-fn credentials(manifest: &Manifest, section: &ModelSection) -> Result<Credentials, String> {
+pub(crate) fn credentials(
+    manifest: &Manifest,
+    section: &ModelSection,
+) -> Result<Credentials, String> {
     let key = key(manifest, section)?;
     let mut secrets: Vec<SecretValue> = key.iter().cloned().collect();
     let mut read = |value: &VariableValue| manifest.variable(value, &mut secrets);

@@ -12,13 +12,26 @@ pub struct DocumentsSection {
     /// The folder with the Markdown, text, HTML and PDF files. Its subfolders count too.
     #[schemars(extend("examples" = ["handbook"]))]
     pub directory: PathBuf,
+    /// The name of a `[model.NAME]` that makes embeddings. With it, the search also finds passages by their meaning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["embeddings"]))]
+    pub model: Option<String>,
 }
 
 impl Manifest {
     pub(super) fn check_documents(&self) -> Result<(), ([&str; 3], String)> {
-        for name in self.documents.keys() {
+        for (name, section) in &self.documents {
             let at = |key| move |message| (["documents", name.as_str(), key], message);
             check_name(name).map_err(at("directory"))?;
+            if let Some(model) = section
+                .model
+                .as_ref()
+                .filter(|model| !self.model.contains_key(*model))
+            {
+                return Err(at("model")(format!(
+                    "the manifest has no section [model.{model}]"
+                )));
+            }
             if self.capability.contains_key(name)
                 || self.agent.contains_key(name)
                 || self.mcp.contains_key(name)

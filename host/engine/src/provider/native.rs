@@ -5,6 +5,7 @@ use super::{
 };
 use crate::gate::Gate;
 use crate::interface::Interface;
+use crate::spending::CostRange;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
@@ -44,6 +45,7 @@ impl NativeInterfaces {
     }
 }
 
+type Cost = dyn Fn(&[Value]) -> CostRange + Send + Sync;
 type Create = dyn Fn(&GuestContext) -> Box<dyn Provider> + Send + Sync;
 
 /// A native capability. `create` makes the instance for one guest.
@@ -54,6 +56,7 @@ pub struct NativeCapability {
     effects: EffectClaims,
     has_own_deadline: bool,
     gate: Option<Gate>,
+    cost: Box<Cost>,
     is_only_on_leader: bool,
     create: Box<Create>,
 }
@@ -73,6 +76,7 @@ impl NativeCapability {
             effects: EffectClaims::default(),
             has_own_deadline: false,
             gate: None,
+            cost: Box::new(|_| CostRange::NOTHING),
             is_only_on_leader: false,
             create: Box::new(move |guest| Box::new(create(guest, known.clone()))),
         }
@@ -103,6 +107,16 @@ impl NativeCapability {
     #[must_use]
     pub const fn with_own_deadline(mut self) -> Self {
         self.has_own_deadline = true;
+        self
+    }
+
+    /// Its calls use a model. `cost` gets the arguments of the agent's call.
+    #[must_use]
+    pub fn with_cost(
+        mut self,
+        cost: impl Fn(&[Value]) -> CostRange + Send + Sync + 'static,
+    ) -> Self {
+        self.cost = Box::new(cost);
         self
     }
 
@@ -149,6 +163,10 @@ impl ProviderFactory for NativeCapability {
 
     fn has_own_deadline(&self, _args: &[Value]) -> bool {
         self.has_own_deadline
+    }
+
+    fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
+        (self.cost)(args)
     }
 
     fn gate(&self, _args: &[Value]) -> Option<Gate> {

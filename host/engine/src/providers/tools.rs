@@ -11,6 +11,7 @@ use crate::provider::{
     GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity,
 };
+use crate::spending::CostRange;
 use crate::tool_schema;
 use futures_util::future::BoxFuture;
 use manes_format::ids::{Digest, hash};
@@ -132,6 +133,11 @@ impl ProviderFactory for ToolCapability {
     fn has_own_deadline(&self, args: &[Value]) -> bool {
         self.server(args)
             .is_some_and(|server| server.has_own_deadline(args))
+    }
+
+    fn cost(&self, function: &FunctionId, args: &[Value]) -> CostRange {
+        self.server(args)
+            .map_or(CostRange::NOTHING, |server| server.cost(function, args))
     }
 
     fn gate(&self, args: &[Value]) -> Option<Gate> {

@@ -37,7 +37,7 @@ pub(crate) type Reader = fn(&mut Received, &Json) -> Result<(), EndpointError>;
 
 impl WireRequest {
     /// A request with a bearer token. Fields of `body` that are null or an empty list are left out.
-    fn new(path: impl Into<String>, body: Json, read: Reader) -> Self {
+    pub(crate) fn new(path: impl Into<String>, body: Json, read: Reader) -> Self {
         Self {
             path: path.into(),
             query: None,

@@ -227,13 +227,18 @@ fn services(
     let models = agents
         .values()
         .flat_map(|agent| agent.least.grants().models);
-    let models: BTreeSet<String> = models
+    let mut models: BTreeSet<String> = models
         .map(|rule| rule.name().to_owned())
         .filter(|name| !name.contains('/'))
         .collect();
     let is_capability = |name: &String| capabilities.iter().any(|body| body.name == *name);
     let mut servers = tool_servers(agents);
     servers.retain(|name| !is_capability(name));
+    models.extend(
+        servers
+            .iter()
+            .filter_map(|name| manifest?.documents.get(name)?.model.clone()),
+    );
     let mut text = String::new();
     let mut missing = Vec::new();
     for name in models {

@@ -1,6 +1,6 @@
 use super::{call, caller, replay_without};
 use crate::cli::desk::Desk;
-use crate::models::mock::{Mock, ask, clerk};
+use crate::models::mock::{Mock, Reply, Request, ask, clerk};
 use crate::users::manes;
 use serde_json::json;
 use std::fs;
@@ -204,6 +204,16 @@ fn mistakes_in_the_manifest_are_refused() {
     for (right, wrong, why) in [
         ("book/search", "book/find", "write book/search"),
         ("shelf/book", "missing", "missing is not a folder"),
+        (
+            "shelf/book\"",
+            "shelf/book\"\nmodel = \"e\"",
+            "no section [model.e]",
+        ),
+        (
+            "shelf/book\"",
+            "shelf/book\"\nmodel = \"e\"\n[model.e]\nuses = \"script\"",
+            "makes no embeddings",
+        ),
         ("[documents", &writer, "could replace"),
     ] {
         desk.write_manifest(&manifest.replace(right, wrong));
@@ -213,5 +223,108 @@ fn mistakes_in_the_manifest_are_refused() {
             "{why}: {}",
             ran.stderr
         );
+    }
+}
+
+fn inputs(request: &Request) -> Vec<String> {
+    serde_json::from_value(request.body["input"].clone()).unwrap()
+}
+
+/// The answer of a model that knows one synonym, in reverse order. Each byte is half a token.
+fn embeddings(request: &Request) -> Reply {
+    let texts = inputs(request);
+    let item = |(index, text): (usize, &String)| json!({ "index": index, "embedding": [0.1, if text.contains("Refund") || text.contains("money") { 1 } else { -1 }] });
+    let data = Vec::from_iter(texts.iter().enumerate().rev().map(item));
+    match texts.concat() {
+        all if all.contains("poison") => Reply::error(400, "not with the key canary-key"),
+        all if all.contains("nonsense") => Reply::json(200, json!({ "data": [] })),
+        all => Reply::json(
+            200,
+            json!({ "data": data, "usage": { "total_tokens": all.len() / 2 } }),
+        ),
+    }
+}
+
+fn desk_with(model: &Mock, embedder: &Mock, role: &str) -> Desk {
+    let section = embedder.model(
+        "e",
+        "openai/e",
+        "key = \"secret:e\"\nprice = { input = 1000, output = 0 }",
+    );
+    let desk = desk(
+        model,
+        role,
+        &format!("model = \"e\"\n{section}[secret.e]\nfile = \"key\""),
+    );
+    fs::write(desk.folder().join("key"), "canary-key").unwrap();
+    desk
+}
+
+#[test]
+fn a_passage_is_embedded_once_and_words_remain_if_the_model_fails() {
+    let model = caller();
+    let embedder = Mock::new(|request| match request.number {
+        0 => Reply::error(429, "slow down"),
+        1 => Reply::error(500, "sorry"),
+        _ => embeddings(request),
+    });
+    let desk = desk_with(&model, &embedder, "");
+    save(&desk, "a.md", "# A\nParcels\n# B\nRefunds");
+    assert_eq!(search(&desk, "money back"), "[a.md, B]\n# B\nRefunds");
+    let host = desk.up();
+    save(&desk, "a.md", "# A\nLetters\n# B\nRefunds");
+    assert_eq!(search(&desk, "money back"), "[a.md, B]\n# B\nRefunds");
+    assert_eq!(inputs(&embedder.requests()[5]), ["A # A\nLetters"]);
+    save(&desk, "a.md", "# A\npoison\n# C\nRefund");
+    for (query, start) in [
+        (
+            "money",
+            "[a.md, C]\n# C\nRefund\n\nSearched 1 of the passages only by words",
+        ),
+        ("poison", "[a.md, A]\n# A\npoison\n\nSearched only by words"),
+        (
+            "refund nonsense",
+            "[a.md, C]\n# C\nRefund\n\nSearched only by words",
+        ),
+    ] {
+        let found = search(&desk, query);
+        assert!(found.starts_with(start), "{found}");
+    }
+    host.terminate();
+    drop(embedder);
+    replay_without(&desk, "canary");
+}
+
+#[test]
+fn embeddings_stay_within_a_budget_across_restarts() {
+    for budget in ["2000 tokens", "$2"] {
+        let (model, embedder) = (caller(), Mock::new(embeddings));
+        let desk = desk_with(
+            &model,
+            &embedder,
+            &format!("budget = [\"{budget} of book/search per month\"]"),
+        );
+        save(
+            &desk,
+            "a.txt",
+            String::from_iter((0..2000).map(|number| format!("Rule {number}. "))),
+        );
+        for _ in 0..3 {
+            let found = search(&desk, "1999");
+            assert!(
+                found.contains("Rule 1999") && found.contains("the budget leaves no room"),
+                "{found}"
+            );
+        }
+        let long = "x".repeat(1000);
+        let refusal = [search(&desk, &long), search(&desk, &long)].concat();
+        assert!(refusal.contains("per month"), "{refusal}");
+        let bytes: usize = embedder
+            .requests()
+            .iter()
+            .flat_map(inputs)
+            .map(|text| text.len())
+            .sum();
+        assert!((1000..=2000).contains(&(bytes / 2)), "{bytes}");
     }
 }

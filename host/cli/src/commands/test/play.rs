@@ -104,8 +104,7 @@ impl CaseRunner {
             entropy: Arc::new(SeededEntropy::new(1)),
             network: Arc::new(wire.clone()),
         };
-        let CaseHost { host, script } =
-            Box::pin(self.start(case, manifest, system, false)).await?;
+        let CaseHost { host, script } = Box::pin(self.start(case, manifest, system, false)).await?;
         let mut people = People::of(case);
         let played = submit(&host, case, &mut people).await;
         host.stop().await?;

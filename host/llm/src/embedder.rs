@@ -1,0 +1,165 @@
+//! A model that turns texts into vectors: its queue, retries and cost.
+
+use crate::breaker::Breaker;
+use crate::endpoint::Endpoint;
+use crate::error::EndpointError;
+use crate::model::{FIRST_WAIT, TRIES_MAX};
+use crate::received::TOKEN_BYTES;
+use crate::setup::{LOCAL_CONCURRENCY, at, credentials, price};
+use manes_engine::gate::Gate;
+use manes_engine::provider::GuestContext;
+use manes_engine::spending::CallCost;
+use manes_format::ids::Digest;
+use manes_manifest::{Manifest, ModelPrice};
+use serde_json::json;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// An embedding model from `[model.NAME]`.
+#[derive(Debug)]
+pub struct Embedder {
+    /// Only vectors of models with the same identity can be compared.
+    pub identity: Digest,
+    endpoint: Endpoint,
+    path: &'static str,
+    price: Option<ModelPrice>,
+    patience: Duration,
+    gate: Gate,
+    breaker: Breaker,
+}
+
+/// Why there are no vectors.
+#[derive(Debug)]
+pub struct EmbedError {
+    pub reason: String,
+    /// True if the server has refused this request, and may accept fewer or other texts.
+    pub is_refusal: bool,
+}
+
+impl Embedder {
+    /// Creates the model with this name.
+    ///
+    /// # Errors
+    /// Its section is invalid, or cannot make embeddings.
+    pub async fn new(manifest: &Manifest, name: &str) -> Result<Self, String> {
+        let section = manifest
+            .model
+            .get(name)
+            .ok_or_else(|| at(name, "the section is missing"))?;
+        let unfit = || {
+            at(
+                name,
+                "this provider makes no embeddings; use openai, gemini, ollama, or a server that is compatible with OpenAI",
+            )
+        };
+        if section.uses.starts_with("script") {
+            return Err(unfit());
+        }
+        if !section.fallback.is_empty() {
+            return Err(at(
+                name,
+                "remove `fallback`, because the embeddings of two models cannot be compared",
+            ));
+        }
+        let credentials = credentials(manifest, section).map_err(|why| at(name, &why))?;
+        let price = price(section, &credentials);
+        let endpoint = Endpoint::new(section, credentials)
+            .await
+            .map_err(|why| at(name, &why))?;
+        let patience = Duration::from_secs(section.timeout_s());
+        let most = section.concurrency.or(section
+            .uses
+            .starts_with("ollama/")
+            .then_some(LOCAL_CONCURRENCY));
+        Ok(Self {
+            identity: Digest::of(
+                json!([section.uses, section.url, section.extra_body])
+                    .to_string()
+                    .as_bytes(),
+            ),
+            path: endpoint.embeddings_path().ok_or_else(unfit)?,
+            gate: Gate::new(&format!("model.{name}"), most.unwrap_or(u32::MAX), patience),
+            breaker: Breaker::default(),
+            endpoint,
+            price,
+            patience,
+        })
+    }
+
+    /// The cost of this many tokens.
+    #[must_use]
+    pub fn cost(&self, tokens: u64) -> CallCost {
+        CallCost {
+            tokens,
+            money: self
+                .price
+                .map(|price| (price.input * tokens as f64).ceil() as u64),
+        }
+    }
+
+    /// Returns a vector for each text, and adds what its requests have used to `tokens`.
+    ///
+    /// # Errors
+    /// The server refuses the request, or fails repeatedly.
+    pub async fn embed(
+        &self,
+        texts: &[String],
+        guest: &GuestContext,
+        tokens: &mut u64,
+    ) -> Result<Vec<Vec<f32>>, EmbedError> {
+        let estimate = texts
+            .iter()
+            .map(|text| (text.len() as u64).div_ceil(TOKEN_BYTES))
+            .sum();
+        let attempt = guest.journal.subject();
+        let mut pass = self
+            .gate
+            .enter(
+                &attempt.agent,
+                &attempt.shared.slot,
+                &guest.host.quotas.descriptors,
+            )
+            .await;
+        let mut tries = 0;
+        loop {
+            self.breaker.check().map_err(|reason| EmbedError {
+                reason,
+                is_refusal: false,
+            })?;
+            let error = match timeout(self.patience, self.endpoint.embed(self.path, texts)).await {
+                Ok(Ok((vectors, counted))) => {
+                    self.breaker.succeeded();
+                    pass.answered();
+                    *tokens = tokens.saturating_add(if counted == 0 { estimate } else { counted });
+                    return Ok(vectors);
+                }
+                Ok(Err(error)) => error,
+                Err(_) => EndpointError::interrupted("no answer within `timeout_s`"),
+            };
+            if error.is_rate_limit() && pass.refused(error.retry_after).await {
+                continue;
+            }
+            if error.may_pass {
+                self.breaker.failed(&error.reason);
+            }
+            if error.may_have_cost {
+                *tokens = tokens.saturating_add(estimate);
+            }
+            let wait = error.retry_after.unwrap_or(FIRST_WAIT * 2_u32.pow(tries));
+            tries += 1;
+            // The budgets have room for only one request that costs something.
+            if !error.may_pass
+                || error.may_have_cost
+                || error.is_rate_limit()
+                || tries == TRIES_MAX
+                || wait > self.patience
+            {
+                return Err(EmbedError {
+                    reason: error.with_advice(),
+                    is_refusal: !error.may_pass && !error.may_have_cost,
+                });
+            }
+            sleep(wait).await;
+        }
+    }
+}
