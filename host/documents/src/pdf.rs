@@ -75,12 +75,13 @@ pub fn serve() -> io::Result<()> {
 }
 
 fn pages() -> Result<Pages> {
-    let mut pdf =
+    let pdf =
         pdf_extract::Document::load_from(io::stdin()).context("it is damaged, or not a PDF")?;
-    if pdf.is_encrypted() {
-        pdf.decrypt("")
-            .context("it has a password; save it without one")?;
-    }
+    // Loading decrypts a file that opens without a password.
+    ensure!(
+        !pdf.is_encrypted() || pdf.encryption_state.is_some(),
+        "it has a password; save it without one"
+    );
     let page = |number| {
         let mut text = String::new();
         let read = catch_unwind(AssertUnwindSafe(|| {
