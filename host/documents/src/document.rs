@@ -73,7 +73,10 @@ fn guess_encoding(bytes: &[u8]) -> &'static Encoding {
     let is_damaged_utf8 =
         count(|chunk| !chunk.valid().is_ascii()) * 2 > count(|chunk| !chunk.invalid().is_empty());
     // Other scripts have few Latin letters. Read as UTF-8, their loss is reported.
-    let is_latin = bytes.iter().filter(|byte| !byte.is_ascii()).count() * 3 < bytes.len();
+    let is_latin = bytes.iter().filter(|byte| !byte.is_ascii()).count() * 3 < bytes.len()
+        && !bytes
+            .windows(5)
+            .any(|run| run.iter().all(|byte| *byte >= 0xc0));
     let guess = if is_latin && !is_damaged_utf8 {
         WINDOWS_1252
     } else {

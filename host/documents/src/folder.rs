@@ -45,6 +45,16 @@ impl Folder {
     pub(crate) fn new(manifest: &Manifest, directory: &Path) -> Result<Self> {
         let real = |path: &Path| manifest.resolve(path).canonicalize().ok();
         let root = real(directory).filter(|root| root.is_dir());
+        // As for granted folders: a link in a project that someone else has written could lead anywhere.
+        let path = manifest.resolve(directory);
+        let mut own_steps = path
+            .ancestors()
+            .take_while(|step| step.starts_with(&manifest.folder) && *step != manifest.folder);
+        ensure!(
+            !own_steps.any(|step| step.components().as_path().is_symlink()),
+            "{} leads through a link; write its target in `directory`",
+            directory.display()
+        );
         Ok(Self {
             root: root.with_context(|| {
                 format!("{} is not a folder; check `directory`", directory.display())
@@ -52,7 +62,7 @@ impl Folder {
             secrets: manifest
                 .secret
                 .values()
-                .filter_map(|secret| real(secret.file.as_ref()?))
+                .filter_map(|secret| Some(manifest.resolve(secret.file.as_ref()?)))
                 .collect(),
         })
     }
@@ -130,8 +140,23 @@ impl Folder {
             real.starts_with(&self.root),
             "it is a link out of the folder; copy its target instead"
         );
+        let mut steps = real.strip_prefix(&self.root)?.iter();
         ensure!(
-            !self.secrets.iter().any(|secret| secret == real),
+            !steps.any(|step| step.as_encoded_bytes().starts_with(b".")),
+            "it is a link to a hidden file"
+        );
+        // A secret can have several names, and can be replaced while the host runs.
+        let id = |path: &Path| {
+            path.metadata()
+                .ok()
+                .map(|status| (status.dev(), status.ino()))
+        };
+        ensure!(
+            !self
+                .secrets
+                .iter()
+                .filter_map(|secret| id(secret))
+                .any(|secret| Some(secret) == id(real)),
             "it is a secret"
         );
         Ok(())

@@ -5,8 +5,9 @@ use pulldown_cmark::{Event, Options, Parser, Tag};
 
 const HEADING_CHARS_MAX: usize = 100;
 /// The elements that can begin inside a word.
-const INLINE: [&str; 13] = [
-    "a", "abbr", "b", "code", "em", "font", "i", "mark", "small", "span", "strong", "u", "wbr",
+const INLINE: [&str; 14] = [
+    "a", "abbr", "b", "code", "em", "font", "i", "mark", "small", "span", "strong", "sub", "u",
+    "wbr",
 ];
 
 pub(crate) fn markdown(text: &str) -> Vec<(String, String)> {

@@ -44,8 +44,8 @@ pub(crate) fn warning(omissions: &[Omission]) -> Option<String> {
     let named =
         Vec::from_iter(unexpected.by_ref().take(NAMED_MAX).map(ToString::to_string)).join(". ");
     (!named.is_empty()).then(|| match unexpected.count() {
-        0 => format!("Not searched: {named}."),
-        more => format!("Not searched: {named}. `manes tools` lists {more} more."),
+        0 => format!("Not fully searched: {named}."),
+        more => format!("Not fully searched: {named}. `manes tools` lists {more} more."),
     })
 }
 

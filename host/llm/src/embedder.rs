@@ -156,7 +156,7 @@ impl Embedder {
             {
                 return Err(EmbedError {
                     reason: error.with_advice(),
-                    is_refusal: !error.may_pass && !error.may_have_cost,
+                    is_refusal: !error.may_pass && matches!(error.status, Some(400 | 413 | 422)),
                 });
             }
             sleep(wait).await;

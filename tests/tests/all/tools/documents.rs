@@ -169,8 +169,8 @@ fn everything_that_the_index_lacks_is_named() {
         ("wrong.pdf", "it is damaged"),
         ("binary.txt", "it has binary"),
         ("russian.txt", "some characters"),
-        ("scan.pdf", "no readable text on page 1, 2;"),
-        ("endless.pdf", ""),
+        ("scan.pdf", "text is missing on page 1, 2;"),
+        ("endless.pdf", "it is damaged or too complex"),
         ("link.txt", "it is a link out"),
         ("up", "it is a link out"),
         ("loop", "it is a link to"),
@@ -184,7 +184,7 @@ fn everything_that_the_index_lacks_is_named() {
     }
     let found = call(&desk, "book/search", &json!({ "query": "yellow" }));
     assert!(
-        found.starts_with("[scan.pdf, page 3]\nYellow pages\n\nNot searched: ")
+        found.starts_with("[scan.pdf, page 3]\nYellow pages\n\nNot fully searched: ")
             && found.ends_with("8 more."),
         "{found}"
     );
@@ -327,4 +327,37 @@ fn embeddings_stay_within_a_budget_across_restarts() {
             .sum();
         assert!((1000..=2000).contains(&(bytes / 2)), "{bytes}");
     }
+}
+
+#[test]
+fn no_other_name_makes_a_secret_searchable_and_no_line_of_a_pdf_is_lost_unnoticed() {
+    let model = caller();
+    let desk = desk(&model, "", "[secret.a]\nfile = \"shelf/key\"");
+    let path = |name: &str| desk.folder().join("shelf").join(name);
+    save(&desk, "../key", "third canary");
+    save(&desk, ".env", "third canary");
+    fs::hard_link(path("key"), path("book/copy.txt")).unwrap();
+    symlink(".env", path("book/env.txt")).unwrap();
+    save(
+        &desk,
+        "lines.pdf",
+        pdf(&[
+            "BT /F 12 Tf 20 TL 9 700 Td (First) Tj (Second) ' 0 0 (Third) \" ET",
+            "BT /F 12 Tf (Before) Tj } (After) Tj ET",
+        ]),
+    );
+    let found = search(&desk, "third");
+    for words in [
+        "Second",
+        "Third",
+        "missing on page 2;",
+        "it is a secret",
+        "link to a hidden",
+    ] {
+        assert!(found.contains(words), "{words}: {found}");
+    }
+    replay_without(&desk, "canary");
+    fs::rename(path("book"), path("moved")).unwrap();
+    symlink("moved", path("book")).unwrap();
+    ask(&desk, "a").refuses(1, &["through a link"]);
 }
