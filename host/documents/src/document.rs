@@ -1,6 +1,8 @@
 //! Turns a file into passages.
 
-use crate::{markup, pdf};
+pub(crate) mod pdf;
+
+use crate::markup;
 use anyhow::{Result, bail, ensure};
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 use std::fs::File;

@@ -5,7 +5,7 @@
 //! | `factory` | creates a capability for each section |
 //! | `tool` | answers a search |
 //! | `folder` | lists and opens the files |
-//! | `document`, `markup`, `pdf` | turn a file into passages |
+//! | `document`, `markup`, `document::pdf` | turn a file into passages |
 //! | `index`, `words` | keep the passages in SQLite, and find them by their words |
 //! | `meaning`, `vectors` | get embeddings from a model, and find passages by them |
 //!
@@ -17,12 +17,11 @@ mod folder;
 mod index;
 mod markup;
 mod meaning;
-mod pdf;
 mod tool;
 mod vectors;
 mod words;
 
+pub use document::pdf::serve as serve_pdf;
 pub use factory::DocumentsFactory;
 pub use folder::Omission;
-pub use pdf::serve as serve_pdf;
 pub use tool::{TOOL, description, parameters};

@@ -112,14 +112,7 @@ impl ModelFactory {
         }
         let mut interfaces = parse_wit(WIT).map_err(|error| error.to_string())?;
         interfaces.retain(|name, _| unversioned(name) == MODELS);
-        for started in manes_engine::interface::started_functions() {
-            if let Some(interface) = interfaces.get_mut(&started.id.interface) {
-                interface
-                    .functions
-                    .entry(started.id.name.clone())
-                    .or_insert_with(|| started.clone());
-            }
-        }
+        manes_engine::interface::offer_started(&mut interfaces);
         let capability = Arc::new(ModelCapability {
             interfaces: Arc::new(interfaces),
             effects: EffectClaims::default(),

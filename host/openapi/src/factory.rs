@@ -63,7 +63,7 @@ impl OpenApiFactory {
         let spec = Spec::read(manifest, section).await?;
         check_names(manifest, name, &spec)?;
         // Each attempt lists the tools, and a file can have thousands.
-        let granted = spec.operations(|operation| {
+        let granted = Operation::all(&spec, |operation| {
             rules(manifest).any(|rule| rule.matches(&format!("{name}/{operation}")))
         });
         let operations: BTreeMap<_, _> = granted

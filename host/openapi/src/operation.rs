@@ -4,6 +4,7 @@ use crate::schema::standalone;
 use crate::spec::{Entry, Spec, fields, plain, text};
 use reqwest::{Method, Url};
 use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
 
 /// The argument with the body.
 pub(crate) const BODY: &str = "body";
@@ -212,6 +213,20 @@ impl Arguments {
 }
 
 impl Operation {
+    /// The operations whose names are wanted, or the reasons why they cannot be tools.
+    pub fn all(
+        spec: &Spec,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> BTreeMap<String, Result<Self, String>> {
+        let entries = spec
+            .entries()
+            .into_iter()
+            .filter(|(name, _)| is_wanted(name));
+        entries
+            .map(|(name, entry)| (name, entry.and_then(|entry| Self::new(spec, entry))))
+            .collect()
+    }
+
     pub(crate) fn new(spec: &Spec, entry: Entry<'_>) -> Result<Self, String> {
         let method: Method = entry
             .method

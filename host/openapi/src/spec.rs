@@ -1,6 +1,5 @@
 //! A file in OpenAPI 3.0 or 3.1. Published files have mistakes, so it is read field by field, and a mistake costs only its operation.
 
-use crate::operation::Operation;
 use manes_format::ids::Digest;
 use manes_manifest::{Manifest, OpenApiSection};
 use percent_encoding::percent_decode_str;
@@ -117,20 +116,6 @@ impl Spec {
             }
         }
         Err("its references form a circle".to_owned())
-    }
-
-    /// The operations whose names are wanted, or the reasons why they cannot be tools.
-    pub fn operations(
-        &self,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> BTreeMap<String, Result<Operation, String>> {
-        let entries = self
-            .entries()
-            .into_iter()
-            .filter(|(name, _)| is_wanted(name));
-        entries
-            .map(|(name, entry)| (name, entry.and_then(|entry| Operation::new(self, entry))))
-            .collect()
     }
 
     /// All operations by name. A name never depends on the order in the file, because rules refer to it.

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use manes_api::FlowView;
 use manes_engine::event::EventContent;
 use manes_engine::gate::Gate;
-use manes_engine::interface::parse_wit;
+use manes_engine::interface::{offer_started, parse_wit};
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFactory,
@@ -81,7 +81,8 @@ impl NativeCapabilities for Outside {
                 .with_gate(Gate::new(name, 8, Duration::MAX));
             Arc::new(capability) as Arc<dyn ProviderFactory>
         };
-        let model = parse_wit(include_str!("../../../wit/llm/llm.wit")).expect("the contract");
+        let mut model = parse_wit(include_str!("../../../wit/llm/llm.wit")).expect("the contract");
+        offer_started(&mut model);
         let tools = || toolbox().expect("the contract");
         let all = vec![
             native("llm", model),

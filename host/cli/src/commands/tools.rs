@@ -8,7 +8,7 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{build, context, paths, render};
 use manes_mcp::{AcceptedTools, ToolChange};
-use manes_openapi::Spec;
+use manes_openapi::{Operation, Spec};
 use manes_runtime::host::ProtectedFolders;
 use manes_runtime::manifest::{DocumentsSection, Manifest, McpSection, OpenApiSection};
 use serde::Serialize;
@@ -123,7 +123,7 @@ async fn of_api(
     section: &OpenApiSection,
 ) -> Result<Vec<ToolView>, String> {
     let mut tools = Vec::new();
-    for (name, operation) in Spec::read(manifest, section).await?.operations(|_| true) {
+    for (name, operation) in Operation::all(&Spec::read(manifest, section).await?, |_| true) {
         match operation {
             Ok(operation) => tools.push(ToolView::new(
                 server,

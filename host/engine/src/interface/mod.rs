@@ -3,7 +3,7 @@
 mod started;
 mod wit;
 
-pub use started::started_functions;
+pub use started::offer_started;
 pub(crate) use started::{CallForm, add_started};
 pub use wit::{WitError, parse_wit};
 

@@ -51,9 +51,16 @@ static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
     }
 });
 
-/// The functions whose calls can be started. Some of them are in no WIT, so their providers take the types from here.
-pub fn started_functions() -> impl Iterator<Item = &'static InterfaceFunction> {
-    CONTRACT.started.values()
+/// Adds to the interfaces of a provider the functions that can only be started, and so are not in their WIT.
+pub fn offer_started(offered: &mut BTreeMap<String, Interface>) {
+    for started in CONTRACT.started.values() {
+        if let Some(interface) = offered.get_mut(&started.id.interface) {
+            interface
+                .functions
+                .entry(started.id.name.clone())
+                .or_insert_with(|| started.clone());
+        }
+    }
 }
 
 /// The way in which an imported function takes part in a call.

@@ -1,6 +1,6 @@
 //! Reads a PDF in a process of its own, because a damaged file can make the parser panic, loop, or overflow its stack.
 
-use crate::document::Document;
+use super::Document;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use pdf_extract::content::{Content, Operation};
 use pdf_extract::{ObjectId, PlainTextOutput, output_doc_page};
