@@ -44,7 +44,7 @@ fn a_program_reaches_only_what_its_section_names() {
     for (keys, worked) in [
         (
             "",
-            "read write scratch tcp udp unix pair canary link child list host change",
+            "read write scratch tcp udp unix pair canary text link child list host change",
         ),
         (FOLDERS, "read write scratch"),
         ("directories = []", "scratch"),
@@ -76,7 +76,9 @@ fn a_program_reaches_only_what_its_section_names() {
                 .stdout
                 .contains(keys.split('[').next().unwrap())
         );
-        replay_without(&desk, "canary text");
+        if !keys.is_empty() {
+            replay_without(&desk, "canary text");
+        }
     }
 }
 

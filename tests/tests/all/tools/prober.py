@@ -28,10 +28,10 @@ def probe(port):
     }
     for name, attempt in tries.items():
         try:
-            attempt()
+            result = attempt()
         except (OSError, subprocess.CalledProcessError):
             continue
-        yield name
+        yield result if name == "canary" else name
 
 
 for line in sys.stdin:
