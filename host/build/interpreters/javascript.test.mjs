@@ -1,0 +1,89 @@
+// Run in this folder: node --test
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { CallError } from '../../../sdk-guest/js/index.js';
+import { mock } from '../../../sdk-guest/js/testing.js';
+
+// This folder is no project, so Node cannot find the package `manes` by its name.
+const sdk = new URL('../../../sdk-guest/js', import.meta.url);
+const source = readFileSync(new URL('javascript.js', import.meta.url), 'utf8').replace(
+  /from 'manes(\/\w+)?'/g,
+  (_, module = '/index') => `from "${sdk}${module}.js"`,
+);
+const { default: toolbox } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+const run = (code) => toolbox.call('javascript', { code });
+
+const LONG = `long/${'x'.repeat(70)}`;
+const GRANTED = ['shop/echo', 'my-shop/get.order', 'a/same', 'b/same', LONG];
+const RESULTS = [
+  ["process.stdout.write('a')\n1 + 1", 'a\n2'],
+  ['let [x] = [1]', '(no output; log what you need)'],
+  ['```js\nconst x = 2; x * 3; // six\n```', '6'],
+  ['if (true) return 1\n2', '1'],
+  ['let n = 0\nfor (const x of [1, 2]) { n += x }\n({ n })', '{"n":3}'],
+  ["for (const x of [1, 2])\n  console.log('%d!', x)", '1!\n2!'],
+  ["const a = 1\n{ a, b: [NaN, 2n, new Map([[1, new Set('x')]])] }", '{"a":1,"b":[NaN,2,{1:["x"]}]}'],
+  ['if (require.main === module) { print(1); process.exit(0) }\nprint(2)', '1'],
+  ['tools.shop.echo({ n: 1 }).n + (await tools.shop__echo({ n: 2 })).n', '3'],
+  ['await Promise.all([1, 2].map(async n => (await tools.echo({ n })).n))', '[1,2]'],
+  ['tools.bank__pay().catch((error) => error instanceof ToolError && error.code)', 'denied'],
+  ['const f = async () => { throw 1 }\ntry { await f() } catch (error) { print(error) }', '1'],
+  ['const f = async x => x ? await x : 0\nawait f(1)\nawait f(2) * await f(3) / 2', '3'],
+  ['class A { n = 1; f = async () => this.n; async g() { return await this.f() } }\nnew A().g()', '1'],
+  ['(async function () { return await arguments[0] })(7)', '7'],
+  ["/await [/'(]/.source + ' async ' + `await ${await 1}${`${{ await: 2 }.await}`}`", "await [/'(] async await 12"],
+  ['[9e6, 1e6].forEach(async (ms) => print(await new Promise((f) => setTimeout(f, ms, ms / 1e6))))', '1\n9'],
+  ['let n = 0; const id = setInterval(() => (++n > 2 ? clearInterval(id) : print(n)), 9e6)', '1\n2'],
+  [
+    'async function* f(n) { yield await n; yield* f(n + 1) }\nfor await (const n of f(1)) if (n > 2) break; else print(n)',
+    '1\n2',
+  ],
+  ['a: for await (const n of [1, Promise.resolve(2)]) { print(n); continue a }', '1\n2'],
+];
+const ERRORS = [
+  ['print(1)\nasync function f() {\n  await 1; null.x\n}\nf(); 2', /^1\nTypeError: .*\n {2}line 3: await 1; null.x$/],
+  ['await tools.bank.pay()', /^ToolError: bank\/pay: denied: no grant\n {2}line 1/],
+  ['tools.same()', /several tools; you have tools\["a\/same"\], tools\["b\/same"\]\n/],
+  ['tools.echo(1)', /name the arguments/],
+  ['import fs from "fs"', /no modules/],
+  ['const f = async () => { await g(', /^SyntaxError/],
+  ['throw { n: 1 }', /^Uncaught {"n":1}$/],
+  ['await new Promise(() => {})', /nothing resolves/],
+];
+
+let listings = 0;
+mock('manes/tools', {
+  available() {
+    listings += 1;
+    return GRANTED.map((name) => ({ name }));
+  },
+  call(name, given) {
+    if (!GRANTED.includes(name)) throw new CallError('denied', 'no grant');
+    return { text: name === 'shop/echo' ? JSON.stringify(given) : name, data: given.data };
+  },
+});
+
+for (const [code, expected] of RESULTS) test(code, async () => assert.equal(await run(code), expected));
+for (const [code, message] of ERRORS) test(code, () => assert.rejects(run(code), { name: 'Reject', message }));
+
+test('no native async function is left, which Node would run but the engine would not', async () => {
+  const forms = 'async x => x, async function* () {}, { async f() {} }.f, { async *[0]() {} }[0]';
+  assert.equal(await run(`new Set([${forms}].map((f) => f.constructor.name))`), '["Function"]');
+});
+
+test('tools are listed once, and only to find a name', async () => {
+  listings = 0;
+  assert.equal(await run('tools["a/same"]({ data: [1] })'), '[1]');
+  assert.equal(listings, 0);
+  const code = `print(tools.my_shop__get_order(), tools.long__${'x'.repeat(49)}_0123abcd())`;
+  assert.equal(await run(code), `my-shop/get.order ${LONG}`);
+  assert.equal(listings, 1);
+});
+
+test('long output keeps both ends', async () => {
+  const text = await run('print("first", "€".repeat(99999)); "last"');
+  assert.ok(Buffer.byteLength(text) <= 32 * 1024);
+  assert.match(text, /^first €+\n\[\d+ characters were cut.*\n€+\nlast$/);
+});
