@@ -4,14 +4,16 @@
 //
 // The component OUT.wasm has the engine and the libraries, and stays as it is while they do. The user's
 // own code goes to OUT.program, and OUT.inputs lists the files on which that depends.
-// TOOLCHAIN and FOLDER are the same as for `index.js`.
+// TOOLCHAIN and FOLDER are the same as for `index.js`. With the FUNCTION `<mcp>`, the source is an MCP
+// server, and the component is a toolbox.
 //
 // Progress goes to standard output. Errors go to standard error, and the exit code is then 1.
 
 import { realpathSync, writeFileSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { buildComponent } from './program/component.js';
-import { dataFiles } from './program/data.js';
+import { dataFiles, packageFiles } from './program/data.js';
+import { checkInstalled, packageAround } from './program/installed.js';
 import { bundleOwnCode, withoutComments } from './program/own.js';
 import { checkModule } from './program/secrets.js';
 import { openToolchain } from './program/toolchain.js';
@@ -19,17 +21,19 @@ import { openToolchain } from './program/toolchain.js';
 const PROGRAM_MIB_MAX = 4;
 
 const [source, name, out, toolchain, folder] = process.argv.slice(2);
-const tools = openToolchain(resolve(toolchain));
+const tools = openToolchain(resolve(toolchain), name === '<mcp>');
 
 try {
   const main = realpathSync(source);
   const { libraries, modules, ...own } = await bundleOwnCode(tools, main, name);
   for (const path of modules) checkModule(path, main);
-  const readsFiles = libraries.some(({ path }) => /^node:fs\b/.test(path));
-  const { files, leftOut, inputs } = dataFiles(
-    main,
-    readsFiles ? await withoutComments(tools, modules) : {},
-  );
+  const installed = tools.isServer ? packageAround(main) : undefined;
+  const readers = tools.isServer ? /^node:(fs|module)\b/ : /^node:fs\b/;
+  const readsFiles = libraries.some(({ path }) => readers.test(path));
+  const code = readsFiles ? await withoutComments(tools, modules) : {};
+  const { files, leftOut, inputs } = installed
+    ? packageFiles(installed, code)
+    : dataFiles(main, code);
   for (const [file, reason] of Object.entries(leftOut))
     console.log(`leaving out ${file}, as ${reason}`);
   for (const file of Object.keys(files)) console.log(`including ${file}`);
@@ -40,7 +44,8 @@ try {
         'move large data into a package, or get it from a tool',
     );
   }
-  await buildComponent(tools, libraries, folder, out);
+  if (installed) checkInstalled(modules);
+  await buildComponent(tools, libraries, folder, out, installed ? checkInstalled : undefined);
   writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
   const lines = new Set([...modules, ...inputs].map((path) => `${resolve(path)}\n`));
   writeFileSync(out.replace(/(\.wasm)?$/, '.inputs'), [...lines].join(''));

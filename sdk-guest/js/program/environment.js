@@ -2,16 +2,18 @@
 
 import { getEnvironment } from './host.js';
 import { isBuilding, noteUse } from './snapshot.js';
+import { isServer } from './source.js';
 
 /** Clients refuse to start without a key. The host has the real one. */
 const PLACEHOLDER = 'manes-adds-the-key';
 const PROVIDERS =
   'ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GROQ MISTRAL OPENAI OPENROUTER TOGETHER XAI';
+const KEYS = PROVIDERS.split(' ').map((name) => `${name}_API_KEY`);
 
 /** @type {Record<string | symbol, string | undefined>} */
 const variables = {
   NODE_ENV: 'production',
-  ...Object.fromEntries(PROVIDERS.split(' ').map((name) => [`${name}_API_KEY`, PLACEHOLDER])),
+  ...Object.fromEntries(KEYS.map((key) => [key, PLACEHOLDER])),
   DOTENV_CONFIG_QUIET: 'true',
   LANGCHAIN_TRACING_V2: 'false',
   LANGSMITH_TRACING: 'false',
@@ -33,6 +35,7 @@ function current(name) {
       noteUse(`the variable ${name}`);
   } else if (!isRead) {
     isRead = true;
+    if (isServer()) for (const key of KEYS) delete variables[key];
     Object.assign(variables, Object.fromEntries(getEnvironment()));
   }
   return variables;

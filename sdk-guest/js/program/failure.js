@@ -1,7 +1,7 @@
 // Stack traces, and the failure that the host gets for an uncaught exception.
 
+import { outages } from '#models';
 import { CallError, failure, isFailure, Reject } from '../errors.js';
-import { outages } from './models.js';
 import { arrivals, placeAt, program } from './source.js';
 
 /** The name that the engine gives to evaluated code. */
@@ -24,14 +24,18 @@ export function prepareStackTrace(error, sites) {
 /** @param {unknown} error Returns the `failure` of `manes:agent/types`. */
 export function failureOf(error) {
   if (!(error instanceof Error) || isFailure(error)) return failure(error);
-  const chain = causes(error);
-  const outage = chain.map(outageOf).find(Boolean);
+  const outage = causes(error).map(outageOf).find(Boolean);
   if (outage) return failure(outage);
+  return failure(new Reject(described(error)));
+}
 
+/** @param {Error} error Returns one line with its causes and its place in the user's code. */
+export function described(error) {
+  const chain = causes(error);
   let text = `${error.name === 'Error' ? error.constructor.name : error.name}: ${error.message}`;
   for (const { message } of chain) if (!text.includes(message)) text += `; caused by: ${message}`;
   const place = String(error.stack).match(/^ {4}at .* \((.+:\d+)\)$/m)?.[1] ?? arrivals.get(error);
-  return failure(new Reject(`${text} (${place ?? program.source})`));
+  return `${text} (${place ?? program.source})`;
 }
 
 /** @param {Error} error Returns it with all exceptions that have led to it. */

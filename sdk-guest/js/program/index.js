@@ -13,6 +13,7 @@ import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
 import { unhandled } from './promise.js';
+import { reportRejections } from './rejections.js';
 import { collected, draftOf } from './result.js';
 import { endBuild } from './snapshot.js';
 import { evaluate, isScript, program, ROOT } from './source.js';
@@ -111,13 +112,4 @@ function run(started) {
   if (!exited?.code) return exited?.output;
   const reason = exited.output && `: ${exited.output}`;
   throw new Reject(`${program.source} ended with the exit code ${exited.code}${reason}`);
-}
-
-/** As in Node, a rejection without a handler is an uncaught exception. */
-function reportRejections() {
-  for (const [promise, reason] of unhandled) {
-    unhandled.delete(promise);
-    if (!process.emit('unhandledRejection', reason, promise)) throw reason;
-    runJobs();
-  }
 }

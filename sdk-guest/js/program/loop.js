@@ -43,6 +43,8 @@ export const whenEnded = (id) =>
     watch(id, () => resolve(unwatch(id)));
   });
 
+export const hasOpenCalls = () => watched.size > 0;
+
 /** Returns whether Node would keep the process alive. */
 export const hasWork = () =>
   watched.size > 0 || [...timers.values()].some((timer) => timer.hasRef());

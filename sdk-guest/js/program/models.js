@@ -25,6 +25,12 @@ export const outages = [];
 /** @type {Map<string, string> | undefined} The manifest's names for the program's models. */
 let names;
 
+/** @type {(request: Request, content: string | Uint8Array) => Promise<Response> | undefined} */
+export function answerOfModel(request, content) {
+  const forModel = modelRequest(request, content);
+  return forModel && askModel(forModel, request.signal);
+}
+
 /**
  * Returns the request for the host, if an HTTP request asks a model.
  *
@@ -32,7 +38,7 @@ let names;
  * @param {string | Uint8Array} content
  * @returns {ModelRequest | undefined}
  */
-export function modelRequest({ method, url, headers }, content) {
+function modelRequest({ method, url, headers }, content) {
   const [path] = url.split(/[?#]/);
   const [format] = FORMATS.find(([, ending]) => path.endsWith(ending)) ?? [];
   if (method !== 'POST' || !format) return undefined;
@@ -62,7 +68,7 @@ export function modelRequest({ method, url, headers }, content) {
  * @param {Request['signal']} signal
  * @returns {Promise<Response>}
  */
-export const askModel = ({ isStreamed, ...request }, signal) =>
+const askModel = ({ isStreamed, ...request }, signal) =>
   new Promise((resolve, reject) => {
     const id = relay.start(request);
     /** @type {ReadableStreamDefaultController<Uint8Array> | undefined} */

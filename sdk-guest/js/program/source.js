@@ -5,7 +5,7 @@ import { loaded } from './libraries.js';
 /**
  * @typedef {object} Program
  * @property {string} source The path of the main file in the project.
- * @property {string} name The function to call, or `__main__`.
+ * @property {string} name The function to call, `__main__` for a script, or `<mcp>` for a server.
  * @property {import('./input.js').Parameter} [parameter] What the function takes.
  * @property {string} code An expression: an async function that runs the modules.
  * @property {string[]} sources The paths of the modules.
@@ -20,6 +20,7 @@ export const ROOT = '/app';
 export const program = { source: '', name: '', code: '', sources: [], lines: [], files: {} };
 
 export const isScript = () => program.name === '__main__';
+export const isServer = () => program.name === '<mcp>';
 
 /** @param {number} line A line of the code, from 1. Returns a text such as `agent.ts:12`. */
 export function placeAt(line) {
@@ -49,7 +50,7 @@ const awaited = new Proxy(
 /** @param {string} path Returns `import.meta` for this file. */
 function meta(path) {
   const filename = `${ROOT}/${path}`;
-  const main = isScript() && path === program.source;
+  const main = (isScript() || isServer()) && path === program.source;
   return {
     filename,
     dirname: filename.replace(/\/[^/]*$/, ''),

@@ -19,6 +19,8 @@ class Output extends EventEmitter {
   constructor(fd) {
     super();
     this.fd = fd;
+    /** @type {(lines: string) => void} */
+    this.deliver = log[fd === 1 ? 'info' : 'warn'];
   }
 
   /**
@@ -45,7 +47,7 @@ class Output extends EventEmitter {
     const text = this.take();
     if (!text) return;
     this.logged = text;
-    log[this.fd === 1 ? 'info' : 'warn'](text);
+    this.deliver(text);
   }
 }
 

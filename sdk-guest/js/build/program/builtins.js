@@ -16,15 +16,16 @@ const ELSEWHERE = {
 /** The folder from which the code of `builtinText` imports. */
 export const RUNTIME = join(SDK, 'program');
 
-/** @type {(name: string) => string | undefined} */
-export function implementationOf(name) {
-  const file = `./node/${name.replace('/', '-')}.js`;
-  return existsSync(join(RUNTIME, file)) ? file : ELSEWHERE[name];
+/** @type {(name: string, isServer: boolean) => string | undefined} */
+export function implementationOf(name, isServer) {
+  const file = ELSEWHERE[name] ?? `./node/${name.replace('/', '-')}.js`;
+  const choices = isServer ? [`./${join('server', file)}`, file] : [file];
+  return choices.find((choice) => existsSync(join(RUNTIME, choice))) ?? ELSEWHERE[name];
 }
 
-/** @param {string} name Returns the code of the module `node:NAME`. */
-export function builtinText(name) {
-  const file = implementationOf(name);
+/** @type {(name: string, isServer: boolean) => string} Returns the code of the module `node:NAME`. */
+export function builtinText(name, isServer) {
+  const file = implementationOf(name, isServer);
   // Libraries test what these have before they use it.
   const functions = ['events', 'process'].includes(name) ? [] : functionsOf(name);
   const own = file ? `require('${file}')` : '{}';

@@ -18,8 +18,9 @@ const LOCK_FILES = ['package-lock.json', 'pnpm-lock.yaml', 'yarn.lock', 'bun.loc
  * @param {Library[]} libraries
  * @param {string} folder It has `world.wit`, and takes all generated files.
  * @param {string} out
+ * @param {(inputs: string[]) => void} [check] Throws if the libraries must not have one of these files.
  */
-export async function buildComponent(tools, libraries, folder, out) {
+export async function buildComponent(tools, libraries, folder, out, check) {
   const stamp = `${out}.libraries`;
   if (existsSync(out) && existsSync(stamp)) {
     const [digest, ...files] = readFileSync(stamp, 'utf8').split('\n');
@@ -29,6 +30,7 @@ export async function buildComponent(tools, libraries, folder, out) {
   if (names.size > 0) console.log(`preparing ${[...names].join(', ')}; later builds reuse them`);
 
   const { code, imports, inputs } = await bundleLibraries(tools, libraries);
+  check?.(inputs);
   const world = join(folder, 'world.wit');
   const files = [
     world,

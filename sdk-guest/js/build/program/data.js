@@ -17,7 +17,7 @@ const FOREIGN = /^\.|^node_modules$|^manes\.toml$/;
  * @param {Record<string, string>} modules The code of the user's modules by their paths, without comments.
  */
 export function dataFiles(main, modules) {
-  const named = namedFiles(modules);
+  const named = namedFiles('.', modules);
   const ignored = ignoredByGit(main, named);
   const inputs = named.flatMap(rulesFor);
   /** @type {Record<string, string>} */
@@ -37,8 +37,15 @@ export function dataFiles(main, modules) {
   return { files, leftOut, inputs };
 }
 
-/** @param {Record<string, string>} modules Symbolic links are not followed. */
-function namedFiles(modules) {
+/** @type {typeof dataFiles} An installed package gets the files of its own folder, and none of the project. */
+export function packageFiles(folder, modules) {
+  const inputs = namedFiles(folder, modules);
+  const files = Object.fromEntries(inputs.map((path) => [path, readFileSync(path, 'utf8')]));
+  return { files, leftOut: {}, inputs };
+}
+
+/** @type {(root: string, modules: Record<string, string>) => string[]} Symbolic links are not followed. */
+function namedFiles(root, modules) {
   const code = Object.values(modules).join('\n');
   /** @type {(pattern: RegExp) => string[]} */
   const all = (pattern) => code.match(pattern) ?? [];
@@ -64,5 +71,5 @@ function namedFiles(modules) {
         ? [join(folder, name)]
         : [];
     });
-  return search('.');
+  return search(root);
 }

@@ -19,17 +19,19 @@ const quote = JSON.stringify;
  * @param {Library[]} libraries
  * @returns {Promise<{ code: string, imports: string[], inputs: string[] }>}
  */
-export async function bundleLibraries({ esbuild, folder }, libraries) {
+export async function bundleLibraries({ esbuild, folder, isServer }, libraries) {
+  const contents = entryText(libraries, isServer);
   const { outputFiles, metafile } = await esbuild.build({
     ...BUNDLING,
-    stdin: { contents: entryText(libraries), resolveDir: RUNTIME, sourcefile: 'entry.mjs' },
+    conditions: [...BUNDLING.conditions, ...(isServer ? ['manes-server'] : [])],
+    stdin: { contents, resolveDir: RUNTIME, sourcefile: 'entry.mjs' },
     define: {
       'process.env.NODE_ENV': '"production"',
       'import.meta.url': '"file:///app/node_modules/library.js"',
       __dirname: '"/app/node_modules"',
       __filename: '"/app/node_modules/library.js"',
     },
-    plugins: [modules(folder), adapters],
+    plugins: [modules(folder, isServer), adapters],
   });
   // The engine keeps the text of each function.
   const shorter = {
@@ -56,12 +58,16 @@ export async function bundleLibraries({ esbuild, folder }, libraries) {
 const withEngineGenerators = (code) =>
   code.replace(/async function\* ?\(\) \{\n\s*\}/g, '(0, eval)("(async function* () {})")');
 
-/** @param {Library[]} libraries */
-function entryText(libraries) {
+/** @type {(libraries: Library[], isServer: boolean) => string} */
+function entryText(libraries, isServer) {
   const items = libraries.map(({ key, path, isRequired }) => {
     const load = `async () => ${isRequired ? 'require' : 'import'}(${quote(path)})`;
     return `{ key: ${quote(key)}, isLate: manesLate.includes(${quote(key)}), load: ${load} }`;
   });
+  if (isServer) {
+    return `import { exportServer } from './server/index.js';
+      export const { capability, toolbox, program } = exportServer([${items.join(', ')}]);`;
+  }
   return `import { exportProgram } from './index.js';
     export const { handler, program } = exportProgram([${items.join(', ')}]);`;
 }
@@ -70,9 +76,9 @@ function entryText(libraries) {
  * A module that cannot work throws when it is loaded. That fails the build if a library needs it, and does
  * no harm if it is optional.
  *
- * @type {(toolchain: string) => import('esbuild').Plugin}
+ * @type {(toolchain: string, isServer: boolean) => import('esbuild').Plugin}
  */
-const modules = (toolchain) => ({
+const modules = (toolchain, isServer) => ({
   name: 'manes',
   setup(build) {
     build.onResolve({ filter: /^(manes|wasi):/ }, ({ path }) => ({
@@ -86,18 +92,15 @@ const modules = (toolchain) => ({
       if (pluginData === PLAIN) return undefined;
       if (isBuiltin(path)) return { path: path.replace(/^node:/, ''), namespace: 'node' };
       const isPolyfill = (resolveDir + sep).startsWith(RUNTIME + sep);
-      const { file, problem } = await findModule(build, {
-        path,
-        kind,
-        resolveDir: isPolyfill ? toolchain : resolveDir,
-      });
+      const wanted = { path, kind, resolveDir: isPolyfill ? toolchain : resolveDir };
+      const { file, problem } = await findModule(build, wanted, isServer);
       if (problem && isPolyfill)
         return { errors: [{ text: `the toolchain lacks ${path}; remove ${toolchain}` }] };
       if (problem) return { path: problem, namespace: 'impossible' };
       return file ? { path: file } : undefined;
     });
     build.onLoad({ filter: /^/, namespace: 'node' }, ({ path }) => ({
-      contents: builtinText(path),
+      contents: builtinText(path, isServer),
       resolveDir: RUNTIME,
     }));
     build.onLoad({ filter: /^/, namespace: 'impossible' }, ({ path }) => throwing(path));

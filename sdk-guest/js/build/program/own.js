@@ -38,7 +38,7 @@ export async function bundleOwnCode(tools, main, name) {
       'process.env.NODE_ENV': 'process.env.NODE_ENV',
     },
     sourcemap: 'inline',
-    plugins: [linkLibraries(libraries), ownFiles(main, ending)],
+    plugins: [linkLibraries(libraries, tools.isServer), ownFiles(main, ending)],
   });
   const { code, map } = await tools.esbuild.transform(outputFiles[0].text, {
     ...LOWERING,
@@ -84,9 +84,9 @@ export async function withoutComments({ esbuild }, modules) {
  * @param {string} main
  * @param {string} name
  */
-async function accessTo({ esbuild }, main, name) {
+async function accessTo({ esbuild, isServer }, main, name) {
   const run = `import ${quote(main)};`;
-  if (name === '__main__') return { entry: run, ending: '' };
+  if (isServer || name === '__main__') return { entry: run, ending: '' };
   const imported = {
     entry: `import { ${name} as entry } from ${quote(main)}; __manes.entry = entry;`,
     ending: '',
@@ -138,8 +138,8 @@ const ownFiles = (main, ending) => ({
   },
 });
 
-/** @type {(libraries: Map<string, Library>) => import('esbuild').Plugin} Replaces each library by a link to it. */
-const linkLibraries = (libraries) => ({
+/** @type {(libraries: Map<string, Library>, isServer: boolean) => import('esbuild').Plugin} Replaces each library by a link to it. */
+const linkLibraries = (libraries, isServer) => ({
   name: 'manes',
   setup(build) {
     build.onResolve({ filter: /^/, namespace: 'imported' }, ({ path }) => ({
@@ -149,8 +149,8 @@ const linkLibraries = (libraries) => ({
     build.onResolve({ filter: /^[@#\w]/ }, async (wanted) => {
       if (wanted.pluginData === PLAIN) return undefined;
       const { file, problem, isMissing } = isBuiltin(wanted.path)
-        ? findBuiltin(wanted.path)
-        : await findModule(build, wanted);
+        ? findBuiltin(wanted.path, isServer)
+        : await findModule(build, wanted, isServer);
       // The bundler allows a missing package inside of `try`.
       if (isMissing && wanted.kind !== 'import-statement') return undefined;
       if (problem) return { errors: [{ text: problem }] };
@@ -177,10 +177,15 @@ const linkLibraries = (libraries) => ({
 const isLibrary = (file) =>
   isBuiltin(file) || file.startsWith(SDK + sep) || file.split(sep).includes('node_modules');
 
-/** @type {(specifier: string) => Awaited<ReturnType<typeof findModule>>} */
-function findBuiltin(specifier) {
+/** @type {(specifier: string, isServer: boolean) => Awaited<ReturnType<typeof findModule>>} */
+function findBuiltin(specifier, isServer) {
   const name = specifier.replace(/^node:/, '');
-  if (implementationOf(name)) return { file: `node:${name}` };
+  if (implementationOf(name, isServer)) return { file: `node:${name}` };
+  // A server may need the module only for another transport, or for one of its tools.
+  if (isServer) {
+    console.log(`the sandbox does not have node:${name}, so each call of it will fail`);
+    return { file: `node:${name}` };
+  }
   const reason = knownReason(`node:${name}`);
   const advice = reason ? `, because ${reason}` : '; use a package that also works in a browser';
   return { problem: `the sandbox does not have node:${name}${advice}` };

@@ -52,12 +52,14 @@ export const PLAIN = Symbol('plain');
  *
  * @param {import('esbuild').PluginBuild} build
  * @param {{ path: string, kind: string, resolveDir: string }} wanted
+ * @param {boolean} isServer
  * @returns {Promise<{ file?: string, problem?: string, isMissing?: boolean }>}
  */
-export async function findModule(build, { path, kind, resolveDir }) {
+export async function findModule(build, { path, kind, resolveDir }, isServer) {
   const name = packageOf(path);
   const folder = name === 'manes' ? SDK : folderOf(name, resolveDir);
   const reason = folder && (knownReason(name) ?? (isNative(folder) && NATIVE));
+  if (isServer && reason === SERVER) return { file: join(SDK, 'program/server/listener.js') };
   if (reason) return { problem: `${name} cannot work in the sandbox, because ${reason}` };
 
   const found = await build.resolve(path, {

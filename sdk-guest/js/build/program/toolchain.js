@@ -18,11 +18,15 @@ import { fileURLToPath } from 'node:url';
 
 export const SDK = resolve(fileURLToPath(import.meta.url), '../../..');
 
-/** @param {string} folder */
-export function openToolchain(folder) {
+/**
+ * @param {string} folder
+ * @param {boolean} isServer Whether it builds an MCP server.
+ */
+export function openToolchain(folder, isServer = false) {
   const require = createRequire(join(folder, 'package.json'));
   return {
     folder,
+    isServer,
     esbuild: require('esbuild'),
     /** @type {(options: object) => Promise<{ component: Buffer }>} */
     componentize: (options) => require('componentize-qjs').componentize(options),

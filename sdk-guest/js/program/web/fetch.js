@@ -1,9 +1,9 @@
 // `fetch`, on the started calls of the host.
 
+import { answerOfModel } from '#models';
 import { call } from '../../errors.js';
 import { http } from '../host.js';
 import { abandon, whenEnded } from '../loop.js';
-import { askModel, modelRequest } from '../models.js';
 import { isBuilding, noteUse } from '../snapshot.js';
 import { bytesOf } from './blob.js';
 import { Body } from './body.js';
@@ -37,9 +37,9 @@ export async function fetch(...given) {
   const content = await Body.take(request);
   request.signal.throwIfAborted();
   if (request.url.startsWith('data:')) return dataResponse(request.url);
-  const forModel = modelRequest(request, content);
-  if (!forModel) return follow(request, bytesOf(content));
-  return Object.assign(await askModel(forModel, request.signal), { url: request.url });
+  const answer = answerOfModel(request, content);
+  if (!answer) return follow(request, bytesOf(content));
+  return Object.assign(await answer, { url: request.url });
 }
 
 /**
