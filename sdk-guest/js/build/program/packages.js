@@ -60,6 +60,8 @@ export async function findModule(build, { path, kind, resolveDir }, isServer) {
   const folder = name === 'manes' ? SDK : folderOf(name, resolveDir);
   const reason = folder && (knownReason(name) ?? (isNative(folder) && NATIVE));
   if (isServer && reason === SERVER) return { file: join(SDK, 'program/server/listener.js') };
+  if (isServer && path === 'node-fetch')
+    return { file: join(SDK, 'program/server/node-fetch.cjs') };
   if (reason) return { problem: `${name} cannot work in the sandbox, because ${reason}` };
 
   const found = await build.resolve(path, {
@@ -77,5 +79,8 @@ export async function findModule(build, { path, kind, resolveDir }, isServer) {
   if (path === '@langchain/langgraph' || path === 'langchain') {
     return { file: join(dirname(found.path), kind === 'require-call' ? 'index.cjs' : 'index.js') };
   }
+  // Version 2 of the MCP SDK refuses the standard streams in its entry for workers.
+  if (isServer && path === '@modelcontextprotocol/server/_shims')
+    return { file: found.path.replace('shimsWorkerd', 'shimsNode') };
   return { file: found.path };
 }

@@ -26,6 +26,16 @@ export function exportServer(libraries) {
     },
     // What a server says about its tools is not trusted. The manifest names those that only read.
     capability: { effects: () => [] },
-    toolbox: { listTools: client.listTools.bind(client), callTool: client.callTool.bind(client) },
+    toolbox: {
+      listTools() {
+        try {
+          return client.listTools();
+        } catch (/** @type {any} */ error) {
+          // This function can only trap. The engine then prints what was thrown, where a stack would be noise.
+          throw error.message;
+        }
+      },
+      callTool: client.callTool.bind(client),
+    },
   };
 }
