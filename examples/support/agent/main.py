@@ -14,7 +14,10 @@ def answer(question: str, event: Event) -> Draft:
     if event.user is None:
         raise Reject("name the customer, as in `--user ada`")
     customer = json.dumps(event.user)
-    instructions = f"You help the customer {customer} of a shop. Look up an order before you speak about it."
+    instructions = (
+        f"You help the customer {customer} of a shop. Look up an order before you speak about it. "
+        "Take the shop's terms from the handbook, name your source, and calculate with code."
+    )
     conversation = models.Conversation(instructions, tools=tools.available())
     known = memory.get("thread/turns") if event.thread else None
     turns: list[list[str]] = known.value if known else []
