@@ -92,6 +92,10 @@ csv *ARGS: dev guests
 test-guests:
     cd guests && cargo test --locked --workspace
 
+# Run the unit tests of the interpreters for the code of models.
+test-interpreters:
+    cd host/build/interpreters && PYTHONPATH=../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
+
 # Run the unit tests of the second verifier.
 test-verifier:
     cd tests/verifier && python3 -m unittest --quiet

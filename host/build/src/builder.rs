@@ -1,10 +1,11 @@
 //! Builds the components of a manifest, one after the other.
 
 use crate::compile;
+use crate::interpreters::Interpreter;
 use crate::language::Language;
 use crate::lock::lock;
 use crate::sdk;
-use crate::sources::{BuildMethod, BuildRecord, BuildTarget, Sources, outdated};
+use crate::sources::{BuildMethod, BuildRecord, BuildTarget, Sources, outdated, targets};
 use anyhow::{Context as _, Result, anyhow};
 use manes_manifest::{BUILD_FOLDER, Manifest, ROLE_COMPONENT, WORKFLOW_COMPONENT};
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use tokio::process::Command;
 /// A build failed.
 pub async fn refresh(manifest: &Manifest, home: &Path, report: impl Fn(&str)) -> Result<()> {
     write_own_components(manifest)?;
+    write_interpreters(manifest, home, &report).await?;
     if outdated(manifest, home).is_empty() {
         return Ok(());
     }
@@ -43,6 +45,24 @@ pub fn write_own_components(manifest: &Manifest) -> Result<()> {
         if used.any(|files| files.component == Path::new(path)) {
             write_component(&manifest.resolve(Path::new(path)), component)?;
         }
+    }
+    Ok(())
+}
+
+/// Copies the interpreters for the code of models into the project, and builds them if this machine has not done so.
+async fn write_interpreters(
+    manifest: &Manifest,
+    home: &Path,
+    report: &impl Fn(&str),
+) -> Result<()> {
+    for interpreter in Interpreter::outdated(manifest, home) {
+        let _lock = lock(&interpreter.project, report).await?;
+        if !interpreter.built.is_file() {
+            let project = interpreter.write_project()?;
+            build_locked(&project, home, targets(&project), report).await?;
+        }
+        write_component(&interpreter.wanted, &std::fs::read(&interpreter.built)?)?;
+        interpreter.note_copy()?;
     }
     Ok(())
 }
@@ -71,6 +91,7 @@ pub async fn build(
     targets: Vec<BuildTarget>,
     report: impl Fn(&str),
 ) -> Result<()> {
+    write_interpreters(manifest, home, &report).await?;
     let _lock = lock(&manifest.resolve(Path::new(BUILD_FOLDER)), &report).await?;
     build_locked(manifest, home, targets, &report).await
 }
@@ -130,7 +151,10 @@ async fn build_locked(
                         let grants = manifest.grants(name).unwrap_or_default();
                         let has_some = !grants.directories.is_empty()
                             || (!grants.env.is_empty() && function.is_none());
-                        if has_some && !language.has_files() {
+                        if has_some
+                            && !manifest.sandboxed_mcp.contains_key(name)
+                            && !language.has_files()
+                        {
                             report(&format!(
                                 "`directories` and `env` of {name} have no effect, because components in \
                                  {title} see no files and no environment; use a tool or `config`"

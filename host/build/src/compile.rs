@@ -42,6 +42,11 @@ impl<'a> SourceBuild<'a> {
         let BuildMethod::Source(source) = &target.method else {
             bail!("{} is built by a command", target.name);
         };
+        if let Some(name) = crate::sources::package::name(source) {
+            bail!(
+                "node_modules has no package {name} with one program; run `npm install {name}`, and write no version in `source`. If the package has several programs, write the path of one"
+            );
+        }
         if source.is_dir() {
             bail!(
                 "{} is a folder; write the path of the main source file in `source` of {}",
@@ -94,7 +99,7 @@ impl<'a> SourceBuild<'a> {
     fn world(&self, imports: Imports<'_>) -> Result<World> {
         let own = self.interfaces();
         match self.is_program {
-            true => World::of_interpreter(imports, own.as_deref()),
+            true => World::of_interpreter(self.is_agent, imports, own.as_deref()),
             false => World::new(self.is_agent, imports, own.as_deref()),
         }
     }

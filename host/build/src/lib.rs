@@ -8,6 +8,7 @@ mod compile;
 mod encode;
 pub mod existing;
 pub mod imports;
+pub mod interpreters;
 pub mod language;
 mod lock;
 pub mod project;

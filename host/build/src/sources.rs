@@ -4,12 +4,13 @@
 //! each source. A component is out of date if a source has another content than in the record. The
 //! time of a file only saves reading it.
 
+pub(crate) mod package;
 pub(crate) mod program;
 
 use crate::language::Language;
 use ignore::{DirEntry, WalkBuilder};
 use manes_format::ids::Digest;
-use manes_manifest::{BUILD_FOLDER, ComponentFiles, Manifest};
+use manes_manifest::{BUILD_FOLDER, ComponentFiles, MCP_FUNCTION, Manifest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
@@ -80,12 +81,22 @@ impl BuildTarget {
         let command = files
             .build
             .map(|build| BuildMethod::Command(build.to_owned()));
-        let source = files
+        let package = files
             .source
-            .map(|source| BuildMethod::Source(manifest.resolve(source)));
+            .and_then(package::name)
+            .filter(|_| files.function == Some(MCP_FUNCTION));
+        let source = files.source.map(|source| {
+            BuildMethod::Source(match package {
+                Some(name) => {
+                    package::program(name, &manifest.folder).unwrap_or_else(|| source.to_owned())
+                }
+                None => manifest.resolve(source),
+            })
+        });
         let method = source.or(command)?;
         let project = match &method {
             BuildMethod::Command(_) => manifest.folder.clone(),
+            BuildMethod::Source(_) if package.is_some() => manifest.folder.clone(),
             BuildMethod::Source(source) if files.function.is_some() => {
                 program::project_of(source, &manifest.folder)
             }

@@ -118,15 +118,26 @@ impl World {
         Self::with(WORLD, items, own, is_included)
     }
 
-    /// The world of the interpreter of a program.
+    /// The world of the interpreter of a program, which is an agent or an MCP server.
     ///
     /// # Errors
     /// The project's own WIT is invalid.
-    pub(crate) fn of_interpreter(imports: Imports<'_>, own: Option<&Path>) -> Result<Self> {
+    pub(crate) fn of_interpreter(
+        is_agent: bool,
+        imports: Imports<'_>,
+        own: Option<&Path>,
+    ) -> Result<Self> {
         let mut items = imports.items();
-        items.push(
-            "include manes:agent/agent@0.1.0; export manes:program/program@0.1.0;".to_owned(),
-        );
+        let contract = match is_agent {
+            true => "include manes:agent/agent@0.1.0;",
+            false => {
+                "include manes:agent/provider@0.1.0; export manes:tools/toolbox@0.1.0; \
+                import wasi:filesystem/types@0.2.12; import wasi:filesystem/preopens@0.2.12;"
+            }
+        };
+        items.push(format!("{contract} export manes:program/program@0.1.0;"));
+        // The project's interfaces belong to its other components.
+        let own = own.filter(|_| is_agent);
         if let Imports::All = imports {
             items.push("import wasi:cli/environment@0.2.12;".to_owned());
         }

@@ -4,6 +4,7 @@ use crate::exit::{CommandExit, coded};
 use crate::output::print_note;
 use crate::{paths, render};
 use manes_build::builder;
+use manes_build::interpreters::Interpreter;
 use manes_build::sources::{self, BuildTarget, Sources};
 use manes_build::toolchain::{InstalledToolchain, Toolchain};
 use manes_runtime::manifest::Manifest;
@@ -19,7 +20,7 @@ pub(crate) fn sources(manifest: &Manifest) -> Sources {
 /// Builds the components that are missing, or whose sources changed.
 pub(crate) async fn refresh(manifest: &Manifest) -> anyhow::Result<()> {
     let home = paths::home()?;
-    install_missing(&sources::outdated(manifest, &home), &home).await?;
+    install_missing(manifest, &sources::outdated(manifest, &home), &home).await?;
     let built = builder::refresh(manifest, &home, |line| print_note!("{line}")).await;
     built.map_err(failed)
 }
@@ -27,7 +28,7 @@ pub(crate) async fn refresh(manifest: &Manifest) -> anyhow::Result<()> {
 /// Builds components, also if they are up to date.
 pub(crate) async fn build(manifest: &Manifest, targets: Vec<BuildTarget>) -> anyhow::Result<()> {
     let home = paths::home()?;
-    install_missing(&targets, &home).await?;
+    install_missing(manifest, &targets, &home).await?;
     let built = builder::build(manifest, &home, targets, |line| print_note!("{line}")).await;
     built.map_err(failed)
 }
@@ -38,8 +39,18 @@ fn failed(error: anyhow::Error) -> anyhow::Error {
 
 /// Installs the tools that the builds need, if the user agrees. Without a terminal it does nothing, and the
 /// build reports the missing tools.
-async fn install_missing(targets: &[BuildTarget], home: &Path) -> anyhow::Result<()> {
-    let languages = targets.iter().filter_map(BuildTarget::language);
+async fn install_missing(
+    manifest: &Manifest,
+    targets: &[BuildTarget],
+    home: &Path,
+) -> anyhow::Result<()> {
+    let interpreters = Interpreter::outdated(manifest, home)
+        .into_iter()
+        .filter(|interpreter| !interpreter.built.is_file());
+    let languages = targets
+        .iter()
+        .filter_map(BuildTarget::language)
+        .chain(interpreters.map(|interpreter| interpreter.language));
     let toolchains: BTreeSet<Toolchain> = languages.map(Toolchain::of).collect();
     let mut missing = Vec::new();
     for toolchain in toolchains {

@@ -16,7 +16,7 @@ use manes_ledger::keystore::Keystore;
 use manes_ledger::{
     EmbeddedLedger, Ledger, LedgerOptions, LedgerReader, OpenError, RollbackPolicy,
 };
-use manes_llm::ModelFactory;
+use manes_llm::{EmbedderFactory, ModelFactory};
 use manes_mcp::McpFactory;
 use manes_openapi::OpenApiFactory;
 use manes_runtime::host::{Host, HostError, PreparedManifest, ProtectedFolders};
@@ -244,6 +244,7 @@ async fn start(
             .with_own(own)
             .with_providers(providers)
             .with_native(services().models.clone())
+            .with_embedders(Arc::new(EmbedderFactory))
             .with_native(services().mcp.clone())
             .with_native(services().apis.clone())
             .with_native(services().documents.clone()),

@@ -490,7 +490,12 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         .as_ref()
         .and_then(|notes| notes.get("model")?.as_str());
     let model = model.map(|model| style.dim(&format!("  model {}", plain(model))));
-    let outcome = outcome + &model.unwrap_or_default();
+    let warning = call
+        .notes
+        .as_ref()
+        .and_then(|notes| notes.get("warning")?.as_str());
+    let warning = warning.map(|warning| style.bad(&format!("  {}", plain(warning))));
+    let outcome = outcome + &model.unwrap_or_default() + &warning.unwrap_or_default();
     let (function, args) = match tool(call) {
         Some((name, arguments)) => (plain(name), excerpt(&plain(arguments))),
         None => (call.function.clone(), json(&call.args)),

@@ -9,8 +9,6 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-/// About 200 tokens of English. Small embedding models read only 256.
-const PASSAGE_BYTES_MAX: usize = 800;
 const FILE_MIB_MAX: u64 = 128;
 
 /// The text of a file.
@@ -87,20 +85,4 @@ fn guess_encoding(bytes: &[u8]) -> &'static Encoding {
     label
         .and_then(|label| Encoding::for_label(label.as_bytes()))
         .unwrap_or(guess)
-}
-
-/// Splits a text, if possible between paragraphs or sentences.
-pub(crate) fn passages(text: &str) -> impl Iterator<Item = &str> {
-    let mut rest = text.trim();
-    std::iter::from_fn(move || {
-        let (most, beyond) = rest.split_at(rest.floor_char_boundary(PASSAGE_BYTES_MAX));
-        let ends = ["\n\n", ".\n", ". ", "。", "\n", " "].into_iter();
-        let end = ends
-            .filter_map(|end| Some(most.rfind(end)? + end.len()))
-            .find(|end| *end > PASSAGE_BYTES_MAX / 3);
-        let (passage, after) =
-            rest.split_at(end.filter(|_| !beyond.is_empty()).unwrap_or(most.len()));
-        rest = after.trim_start();
-        (!passage.is_empty()).then(|| passage.trim_end())
-    })
 }

@@ -2,17 +2,19 @@
 
 use crate::folder::{Folder, Omission};
 use crate::index::{Index, SharedIndex};
-use crate::meaning::Meaning;
 use crate::tool::{SearchTool, TOOL, warning};
 use anyhow::{Context as _, Result, ensure};
+use manes_engine::embedding::Embedder;
 use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
 use manes_engine::providers::toolbox;
 use manes_engine::spending::CostRange;
-use manes_llm::Embedder;
-use manes_manifest::{DocumentsSection, Manifest, NativeCapabilities};
+use manes_format::value::Value;
+use manes_llm::EmbedderFactory;
+use manes_manifest::{DocumentsSection, EmbeddingModels as _, Manifest, NativeCapabilities};
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_policy::wildcard::matches_text;
+use manes_search::Meaning;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -36,10 +38,7 @@ impl DocumentsFactory {
         manifest: &Manifest,
         section: &DocumentsSection,
     ) -> Result<Vec<Omission>> {
-        self.index(manifest, section)
-            .await?
-            .with(Index::refresh)
-            .await
+        self.index(manifest, section).await?.refresh().await
     }
 
     async fn index(&self, manifest: &Manifest, section: &DocumentsSection) -> Result<SharedIndex> {
@@ -62,7 +61,7 @@ impl DocumentsFactory {
         manifest: &Manifest,
         name: &str,
         section: &DocumentsSection,
-        model: Option<Arc<Embedder>>,
+        model: Option<Arc<dyn Embedder>>,
     ) -> Result<NativeCapability> {
         let rules = manifest.agent.values().flat_map(|agent| &agent.tools);
         for (server, tool) in rules.filter_map(|rule| rule.name().split_once('/')) {
@@ -72,10 +71,13 @@ impl DocumentsFactory {
             );
         }
         let index = self.index(manifest, section).await?;
-        if let Some(warning) = warning(&index.with(Index::refresh).await?) {
+        if let Some(warning) = warning(&index.refresh().await?) {
             tracing::warn!(target: "manes::manifest", "[documents.{name}]: {warning}");
         }
-        let meaning = model.map(|model| Arc::new(Meaning::new(model, index.clone())));
+        if let Some(model) = &section.model {
+            warn_of_budgets(manifest, name, model);
+        }
+        let meaning = model.map(|model| Arc::new(Meaning::new(model)));
         let priced = meaning.clone();
         let own = name.to_owned();
         let capability =
@@ -95,11 +97,30 @@ impl DocumentsFactory {
                 Effect::Read,
             )]))
             .with_cost(move |args| {
+                let arguments = args.last().and_then(Value::as_str).unwrap_or_default();
                 priced
                     .as_ref()
-                    .map_or(CostRange::NOTHING, |meaning| meaning.cost(args))
+                    .map_or(CostRange::NOTHING, |meaning| meaning.cost(arguments))
             })
             .with_own_deadline())
+    }
+}
+
+/// A record counts for one name, which is that of the tool. A budget for the model would only seem to limit the search.
+fn warn_of_budgets(manifest: &Manifest, name: &str, model: &str) {
+    let tool = format!("{name}/{TOOL}");
+    let own = manifest.agent.values().flat_map(|agent| &agent.budget);
+    let budgets = own
+        .chain(&manifest.budget)
+        .filter(|budget| budget.is_for_models());
+    let is_limited = |name| {
+        budgets
+            .clone()
+            .filter_map(|budget| budget.target())
+            .any(|target| matches_text(target, name))
+    };
+    if is_limited(model) && !is_limited(&tool) {
+        tracing::warn!(target: "manes::manifest", "[documents.{name}]: a budget of {model} does not limit its embeddings; add a budget of {tool}");
     }
 }
 
@@ -118,7 +139,7 @@ impl NativeCapabilities for DocumentsFactory {
                     .values()
                     .flat_map(|section| &section.model),
             ) {
-                models.insert(name, Arc::new(Embedder::new(manifest, name).await?));
+                models.insert(name, EmbedderFactory.create(manifest, name).await?);
             }
             let mut servers: Vec<Arc<dyn ProviderFactory>> = Vec::new();
             for (name, section) in &manifest.documents {

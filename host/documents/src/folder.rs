@@ -12,6 +12,10 @@ use std::path::{Path, PathBuf};
 use walkdir::{DirEntry, WalkDir};
 
 const HIDDEN: &str = "it is hidden";
+const PICTURE: &str = "it is a picture";
+const PICTURE_ENDINGS: [&str; 10] = [
+    "avif", "bmp", "gif", "heic", "ico", "jpeg", "jpg", "png", "svg", "webp",
+];
 
 /// A file, or a part of one, that no search finds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,9 +25,9 @@ pub struct Omission {
 }
 
 impl Omission {
-    /// True for files such as `.DS_Store`, which deserve no warning.
+    /// True for files such as `.DS_Store` and `logo.png`, which deserve no warning.
     pub(crate) fn is_expected(&self) -> bool {
-        self.why == HIDDEN
+        [HIDDEN, PICTURE].contains(&&*self.why)
     }
 }
 
@@ -120,6 +124,11 @@ impl Folder {
             .to_str()
             .context("its name is not UTF-8; rename it")?;
         ensure!(!name.starts_with('.'), HIDDEN);
+        let ending = entry.path().extension().unwrap_or_default();
+        let is_picture = PICTURE_ENDINGS
+            .iter()
+            .any(|known| ending.eq_ignore_ascii_case(known));
+        ensure!(!is_picture || entry.file_type().is_dir(), PICTURE);
         match entry.path_is_symlink() {
             true => self.check(&entry.path().canonicalize()?)?,
             false => self.check(entry.path())?,

@@ -1,12 +1,13 @@
 //! The passages of one folder, in SQLite. Several processes can use the file at once.
 
-use crate::document::{Document, passages};
+mod vectors;
+
+use crate::document::Document;
 use crate::folder::{Folder, Omission};
-use crate::vectors::{Vector, Vectors, fuse};
-use crate::words;
 use anyhow::{Context as _, Result};
 use manes_format::ids::Digest;
-use rusqlite::{Connection, OptionalExtension as _, TransactionBehavior, params};
+use manes_search::{CANDIDATES, Vector, fuse, passages, words};
+use rusqlite::{Connection, ErrorCode, OptionalExtension as _, TransactionBehavior, params};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -15,11 +16,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
+use vectors::Vectors;
 
 /// A part of the file's name. It must change with the tables, and with the way in which files become passages.
-const VERSION: u32 = 2;
-/// The passages that each kind of search contributes to the ranking.
-const CANDIDATES: usize = 50;
+const VERSION: u32 = 3;
 /// The time to wait for another process that writes.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(120);
 const TABLES: &str = "
@@ -48,6 +48,7 @@ pub(crate) struct Passage {
 pub(crate) struct Index {
     pub(crate) database: Connection,
     pub(crate) vectors: Vectors,
+    file: PathBuf,
     folder: Folder,
     /// Reads PDFs.
     program: PathBuf,
@@ -58,35 +59,29 @@ impl Index {
     pub(crate) fn open(store: &Path, folder: Folder, program: PathBuf) -> Result<Self> {
         let name = Digest::of(folder.root.as_os_str().as_encoded_bytes());
         let file = store.join(format!("{name}-{VERSION}.sqlite"));
-        let connect = || -> Result<_> {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(store)?;
-            // SQLite does not wait for another process while it changes the journal mode.
-            let turn = std::fs::File::open(store)?;
-            turn.lock()?;
-            let database = Connection::open(&file)?;
-            database.busy_timeout(BUSY_TIMEOUT)?;
-            database.execute_batch(TABLES)?;
-            Ok(database)
+        let database = match connect(&file) {
+            Err(error) if is_damage(&error) => recreate(&file),
+            connected => connected,
         };
-        let database = connect().with_context(|| {
-            format!(
-                "cannot use the index {}; if it is damaged, delete it",
-                file.display()
-            )
-        })?;
         Ok(Self {
-            database,
+            database: database
+                .with_context(|| format!("cannot use the index {}", file.display()))?,
             vectors: Vectors::default(),
+            file,
             folder,
             program,
         })
     }
 
+    /// Replaces a damaged index. It is complete before the next search gets its turn.
+    fn rebuild(&mut self) -> Result<()> {
+        self.database = recreate(&self.file)?;
+        self.vectors = Vectors::default();
+        self.refresh().map(drop)
+    }
+
     /// Reads new and changed files, and forgets removed ones. Returns everything that the index lacks.
-    pub(crate) fn refresh(&mut self) -> Result<Vec<Omission>> {
+    fn refresh(&mut self) -> Result<Vec<Omission>> {
         let changes = self.database.total_changes();
         let (files, mut omissions) = self.folder.list()?;
         let mut known: BTreeMap<String, (String, Option<String>)> = self
@@ -178,7 +173,13 @@ impl Index {
             .prepare_cached(
                 "SELECT rowid FROM words WHERE words MATCH ? ORDER BY bm25(words) LIMIT ?",
             )?
-            .query_map(params![words::any_of(query), CANDIDATES], |row| row.get(0))?
+            .query_map(
+                params![
+                    words::any_of(&words::without_common(words::of(query))),
+                    CANDIDATES
+                ],
+                |row| row.get(0),
+            )?
             .collect::<Result<_, _>>()?;
         let mut read =
             reading.prepare_cached("SELECT file, section, text FROM passages WHERE id = ?")?;
@@ -203,6 +204,41 @@ impl Index {
     }
 }
 
+fn connect(file: &Path) -> Result<Connection> {
+    let store = file.parent().context("it has no folder")?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(store)?;
+    // SQLite does not wait for another process while it changes the journal mode.
+    let turn = std::fs::File::open(store)?;
+    turn.lock()?;
+    let database = Connection::open(file)?;
+    database.busy_timeout(BUSY_TIMEOUT)?;
+    database.execute_batch(TABLES)?;
+    Ok(database)
+}
+
+fn recreate(file: &Path) -> Result<Connection> {
+    tracing::warn!(target: "manes::manifest", "the index {} is damaged, and is rebuilt", file.display());
+    for ending in ["sqlite-wal", "sqlite-shm", "sqlite"] {
+        // If the file remains, SQLite reports an error.
+        let _removed = std::fs::remove_file(file.with_extension(ending));
+    }
+    connect(file)
+}
+
+/// After such an error, [`SharedIndex::with`] rebuilds the index, so the work is worth another try.
+pub(crate) fn is_damage(error: &anyhow::Error) -> bool {
+    let code = error
+        .downcast_ref()
+        .and_then(rusqlite::Error::sqlite_error_code);
+    matches!(
+        code,
+        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
+    )
+}
+
 /// An index that tasks use in turn, outside the threads of the runtime.
 #[derive(Debug, Clone)]
 pub(crate) struct SharedIndex(Arc<Mutex<Index>>);
@@ -212,11 +248,26 @@ impl SharedIndex {
         Self(Arc::new(Mutex::new(index)))
     }
 
+    /// See [`Index::refresh`].
+    pub(crate) async fn refresh(&self) -> Result<Vec<Omission>> {
+        match self.with(Index::refresh).await {
+            Err(error) if is_damage(&error) => self.with(Index::refresh).await,
+            refreshed => refreshed,
+        }
+    }
+
     pub(crate) async fn with<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Index) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let mut index = self.0.clone().lock_owned().await;
-        tokio::task::spawn_blocking(move || work(&mut index)).await?
+        tokio::task::spawn_blocking(move || {
+            let result = work(&mut index);
+            if result.as_ref().is_err_and(is_damage) {
+                index.rebuild()?;
+            }
+            result
+        })
+        .await?
     }
 }

@@ -6,8 +6,8 @@
 //! | `tool` | answers a search |
 //! | `folder` | lists and opens the files |
 //! | `document`, `markup`, `document::pdf` | turn a file into passages |
-//! | `index`, `words` | keep the passages in SQLite, and find them by their words |
-//! | `meaning`, `vectors` | get embeddings from a model, and find passages by them |
+//! | `index` | keeps the passages in SQLite, and finds them by their words |
+//! | `index::vectors` | keeps their embeddings, and finds passages by them |
 //!
 //! Invariant: each file of a folder is in the index, or has an [`Omission`] that says why not.
 
@@ -16,10 +16,7 @@ mod factory;
 mod folder;
 mod index;
 mod markup;
-mod meaning;
 mod tool;
-mod vectors;
-mod words;
 
 pub use document::pdf::serve as serve_pdf;
 pub use factory::DocumentsFactory;

@@ -1,6 +1,6 @@
 //! Splits Markdown and HTML at their headings. A heading also stays in the text of its section.
 
-use html5gum::{DefaultEmitter, Token, Tokenizer};
+use html5gum::{State, Token, Tokenizer};
 use pulldown_cmark::{Event, Options, Parser, Tag};
 
 const HEADING_CHARS_MAX: usize = 100;
@@ -18,10 +18,9 @@ pub(crate) fn markdown(text: &str) -> Vec<(String, String)> {
 }
 
 pub(crate) fn html(source: &str) -> Vec<(String, String)> {
-    let mut emitter = DefaultEmitter::default();
-    emitter.naively_switch_states(true);
+    let mut tokens = Tokenizer::new(source);
     let (mut text, mut headings, mut is_code) = (String::new(), Vec::new(), false);
-    for Ok(token) in Tokenizer::new_with_emitter(source, emitter) {
+    while let Some(Ok(token)) = tokens.next() {
         let (name, is_start) = match token {
             Token::StartTag(tag) => (tag.name, !tag.self_closing),
             Token::EndTag(tag) => (tag.name, false),
@@ -37,6 +36,13 @@ pub(crate) fn html(source: &str) -> Vec<(String, String)> {
             }
             _ => continue,
         };
+        // As in a browser without scripts, `<noscript>` has markup. As in XHTML, `<script/>` has no content.
+        match name.as_slice() {
+            b"script" if is_start => tokens.set_state(State::ScriptData),
+            b"style" | b"xmp" if is_start => tokens.set_state(State::RawText),
+            b"textarea" | b"title" if is_start => tokens.set_state(State::RcData),
+            _ => {}
+        }
         match &*String::from_utf8_lossy(&name) {
             "script" | "style" => is_code = is_start,
             "h1" | "h2" | "h3" | "h4" | "h5" | "h6" if is_start => headings.push(text.len()),

@@ -1,14 +1,13 @@
 //! The tool `NAME/search`.
 
 use crate::folder::Omission;
-use crate::index::{Index, Passage, SharedIndex};
-use crate::meaning::{Account, Meaning};
+use crate::index::{Passage, SharedIndex, is_damage};
 use anyhow::Result;
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
 };
-use manes_engine::spending::CallCost;
 use manes_format::value::Value;
+use manes_search::{Account, Meaning};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 
@@ -71,11 +70,16 @@ impl SearchTool {
             .get("limit")
             .and_then(Json::as_f64)
             .map_or(LIMIT_DEFAULT, |limit| limit as usize);
-        let mut warnings = Vec::from_iter(warning(&self.index.with(Index::refresh).await?));
+        let mut warnings = Vec::from_iter(warning(&self.index.refresh().await?));
         let vector = match &self.meaning {
-            Some(meaning) => meaning.prepare(&query, account, &mut warnings).await?,
+            Some(meaning) => {
+                meaning
+                    .prepare(&query, &mut self.index.clone(), account)
+                    .await?
+            }
             None => None,
         };
+        warnings.extend(account.warning.take());
         let passages = self
             .index
             .with(move |index| index.search(&query, vector.as_ref(), limit))
@@ -88,21 +92,19 @@ impl SearchTool {
             let tool = json!({ "name": TOOL, "description": description(&self.name), "parameters": parameters().to_string() });
             return self.interfaces.answer(call.function, &json!([tool])).into();
         };
-        let mut account = Account {
-            guest: &self.guest,
-            allowance: call.allowance,
-            tokens: 0,
-        };
-        let result = match self.search(arguments, &mut account).await {
+        let mut account = Account::new(&self.guest, call.allowance);
+        let mut result = self.search(arguments, &mut account).await;
+        if result.as_ref().is_err_and(is_damage) {
+            result = self.search(arguments, &mut account).await;
+        }
+        let result = match result {
             Ok(output) => json!({ "ok": output }),
             Err(why) => json!({ "err": { "unavailable": format!("{why:#}") } }),
         };
         ProviderAnswer {
             outcome: self.interfaces.answer(call.function, &result),
             notes: None,
-            cost: Some(self.meaning.as_ref().map_or(CallCost::NOTHING, |meaning| {
-                meaning.model.cost(account.tokens)
-            })),
+            cost: Some(account.cost),
         }
     }
 }

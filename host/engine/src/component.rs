@@ -2,7 +2,7 @@
 //! instantiate.
 //!
 //! Every import is linked to the call path. A component that uses features which cannot be recorded
-//! and replayed (`async`, `stream`, `future`, functions outside an interface) is refused here, with
+//! and replayed (`async`, `stream`, `future`, imports outside an interface) is refused here, with
 //! the reason, before any of its code runs.
 
 use crate::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
@@ -20,10 +20,14 @@ use std::sync::Arc;
 use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{Component, InstancePre, Linker};
 
+mod comments;
 mod contract;
+mod functions;
 mod program;
 
+pub use comments::{Comments, read_comments};
 pub(crate) use contract::interfaces as host_interfaces;
+pub use functions::{ExportedFunctions, FunctionTool};
 
 /// A compiled and linked component.
 pub struct CompiledComponent {
@@ -35,6 +39,8 @@ pub struct CompiledComponent {
     pub imports: BTreeMap<String, Interface>,
     /// Exports by compatible name.
     pub exports: Arc<BTreeMap<String, Interface>>,
+    /// The exports as tools.
+    pub functions: ExportedFunctions,
     /// The code, linked to the call path.
     pub pre: InstancePre<StoreData>,
     /// The positions of the agent's exports, if the component is an agent.
@@ -81,7 +87,20 @@ impl CompiledComponent {
         interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
         let pre = linker.instantiate_pre(&component).map_err(invalid)?;
         let agent = AgentIndices::new(&pre).ok();
+        let ty = component.component_type();
+        let bare = ty.exports(engine).filter_map(|(name, item)| match item.ty {
+            ComponentItem::ComponentFunc(function) => {
+                Some((name.to_owned(), shape::signature(&function, &names)))
+            }
+            _ => None,
+        });
+        let comments = if agent.is_some() {
+            Comments::new()
+        } else {
+            comments::embedded(bytes)
+        };
         Ok(Arc::new(Self {
+            functions: ExportedFunctions::new(&exports, bare.collect(), &comments),
             digest,
             bytes: bytes.len(),
             imports,
@@ -188,8 +207,7 @@ fn interfaces(
                 let interface = interface(&name, exports, names)?;
                 merge(&mut found, interface);
             }
-            // Language toolchains export helpers in addition to the contract. The host never calls
-            // them.
+            // Only `ExportedFunctions` has the functions outside an interface.
             _ if side == Direction::Export => {}
             ComponentItem::Type(_) | ComponentItem::Resource(_) => {}
             ComponentItem::ComponentFunc(_) => {

@@ -31,10 +31,14 @@ pub const CAPABILITY: &str = "manes:agent/capability@0.1";
 
 /// The role of an agent in deployment records.
 pub const AGENT: &str = "agent";
-/// The setting of an agent that comes from another kind of section than `[agent.NAME]`: `role` or `workflow`.
+/// The setting of an agent or capability that comes from another kind of section: `role`, `workflow`, `mcp` or `code`.
 pub const SECTION_SETTING: &str = "manes.section";
 /// The beginning of the settings that are also environment variables. They have the references to a program's credentials.
 pub const VARIABLE_SETTINGS: &str = "manes.env.";
+/// The setting of a capability with the tools that change nothing, as a JSON array.
+pub const READS_SETTING: &str = "manes.reads";
+/// The setting of a capability with the descriptions of its functions, as a JSON object.
+pub const DESCRIPTIONS_SETTING: &str = "manes.descriptions";
 
 /// Status of a deployment record: active.
 pub const ACTIVE: u64 = 0;
@@ -111,13 +115,7 @@ impl Deployment {
     /// The environment of its guests.
     #[must_use]
     pub fn variables(&self) -> Vec<(String, String)> {
-        let set = self.config.iter().filter_map(|(key, value)| {
-            Some((
-                key.strip_prefix(VARIABLE_SETTINGS)?.to_owned(),
-                value.clone(),
-            ))
-        });
-        set.chain(self.env.iter().cloned()).collect()
+        variables(&self.config, &self.env)
     }
 
     /// How much the agent has computed recently on this host.
@@ -169,6 +167,20 @@ impl Deployment {
             leaf,
         }
     }
+}
+
+/// The environment of a guest with these settings and granted variables.
+pub(crate) fn variables(
+    config: &ComponentConfig,
+    granted: &[(String, String)],
+) -> Vec<(String, String)> {
+    let set = config.iter().filter_map(|(key, value)| {
+        Some((
+            key.strip_prefix(VARIABLE_SETTINGS)?.to_owned(),
+            value.clone(),
+        ))
+    });
+    set.chain(granted.iter().cloned()).collect()
 }
 
 /// The body of a deployment record.
@@ -330,9 +342,8 @@ pub fn check_capability(loaded: &CompiledComponent) -> Result<(), LoadError> {
         .values()
         .filter(|i| is_offered(&i.name))
         .count();
-    if offered == 0 {
-        let help =
-            "a capability exports the interfaces that agents import, e.g. `export my:tools/table`";
+    if offered == 0 && loaded.functions.tools.is_empty() {
+        let help = "a capability exports the interfaces that agents import, e.g. `export my:tools/table`, or functions that can be tools";
         return Err(LoadError::Missing {
             missing: "any interface of its own".into(),
             help,

@@ -1,25 +1,20 @@
 //! Asks a component about itself before it is deployed. A capability answers with claims about its
 //! effects, and an agent with a description of its needs.
 
-use crate::call_path::CallPath;
-use crate::component::CompiledComponent;
+use crate::component::{Comments, CompiledComponent};
 use crate::deploy::{CAPABILITY, HANDLER};
-use crate::guest;
 use crate::journal::{AttemptContext, Journal};
 use crate::limits::Limits;
 use crate::prior_writes::PriorWrites;
 use crate::provider::{
-    Capabilities, ComponentConfig, GuestContext, GuestEnvironment, HostProviders, ProviderCall,
-    ProviderFactory as _, ProviderFailure, ProviderSet,
+    GuestContext, GuestEnvironment, HostProviders, ProviderCall, ProviderFactory, ProviderFailure,
 };
-use crate::providers::{ComponentCapability, ComponentInstance, TOOLBOX};
-use crate::scope::CallScope;
+use crate::providers::{TOOLBOX, sealed};
 use crate::spending::Allowance;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_ledger::RecordSink;
 use manes_policy::classifier::Effect;
-use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
 use manes_system::{FrozenClock, SeededEntropy, System};
@@ -64,7 +59,7 @@ pub async fn description(
     }
 }
 
-/// The tools of a component that exports `manes:tools/toolbox`.
+/// The tools of a component: those of its toolbox, or else its functions.
 ///
 /// # Errors
 /// The component traps, calls something outside, or does not answer in time.
@@ -72,6 +67,9 @@ pub async fn tools(
     loaded: &Arc<CompiledComponent>,
     of: &Introspection<'_>,
 ) -> Result<Vec<Value>, String> {
+    if !loaded.exports.contains_key(TOOLBOX) {
+        return Ok(loaded.functions.listed(&Comments::new()));
+    }
     call_export(loaded, of, TOOLBOX, "list-tools")
         .await
         .map(items)
@@ -82,7 +80,7 @@ pub async fn tools(
 /// # Errors
 /// The component fails, or does not answer in time.
 pub async fn granted_tools(
-    toolbox: &ComponentCapability,
+    toolbox: &dyn ProviderFactory,
     of: &Introspection<'_>,
     records: Arc<dyn RecordSink>,
 ) -> Result<Vec<Value>, String> {
@@ -94,11 +92,11 @@ pub async fn granted_tools(
         subject,
         of.system.clone(),
         records,
-        toolbox.limits.recorded_mib,
+        Limits::default().recorded_mib,
         PriorWrites::default(),
     );
     let caller = GuestContext::new(
-        environment(of.name, String::new()),
+        GuestEnvironment::default(),
         Arc::default(),
         journal,
         of.providers.clone(),
@@ -161,10 +159,6 @@ async fn call_export(
         system,
         providers,
     } = *of;
-    let subject = AttemptContext {
-        agent: name.to_owned(),
-        ..AttemptContext::default()
-    };
     let Digest([a, b, c, d, e, f, g, h, ..]) = loaded.digest;
     let system = System {
         clock: Arc::new(FrozenClock),
@@ -173,48 +167,20 @@ async fn call_export(
         ]))),
         network: system.network.clone(),
     };
-    // This journal has no recorded calls, so every call fails that the base world does not answer.
-    let journal = Journal::replaying(
-        subject,
+    let call_path = sealed::call_path(
+        name,
+        format!("[capability.{name}]"),
         system,
-        ReplayCursor::new(Vec::new(), Strictness::WhatIf),
+        providers.clone(),
+        Limits::default(),
     );
-    let scope = CallScope::Capability {
-        name: name.to_owned(),
-        parent: 0,
-        served: Digest::default(),
-    };
-    let environment = environment(name, scope.section(journal.subject()));
-    let limits = Limits::default();
-    let guest = GuestContext::new(environment, Arc::default(), journal, providers.clone());
-    let call_path = CallPath::new(
-        scope,
-        ProviderSet::new(guest, Capabilities::new()),
-        limits.clone(),
-    );
-    let answer = async {
-        let (store, instance) = guest::instantiate(loaded, call_path, &limits)
-            .await
-            .map_err(|error| ProviderFailure::Trap(error.to_string()))?;
-        let mut instance = ComponentInstance::new(name, store, instance, loaded.exports.clone());
-        let function = FunctionId {
-            interface: interface.to_owned(),
-            name: function.to_owned(),
-        };
-        instance.call(&function, 0, Vec::new()).await
-    };
-    in_time(answer).await
-}
-
-fn environment(name: &str, section: String) -> GuestEnvironment {
-    GuestEnvironment {
-        name: name.to_owned(),
-        section,
-        env: Vec::new(),
-        config: ComponentConfig::default(),
-        attempt: 0,
-        log_bytes_max: 0,
-    }
+    in_time(sealed::call(
+        loaded.clone(),
+        call_path,
+        FunctionId::new(interface, function),
+        Vec::new(),
+    ))
+    .await
 }
 
 async fn in_time(

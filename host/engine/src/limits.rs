@@ -263,6 +263,15 @@ impl LimitKey {
 }
 
 impl Limits {
+    /// Those that differ from their defaults, by key.
+    #[must_use]
+    pub fn changed(&self) -> std::collections::BTreeMap<&'static str, u64> {
+        let changed = LimitKey::ALL
+            .into_iter()
+            .filter(|limit| limit.of(self) != limit.of(&Self::default()));
+        changed.map(|limit| (limit.key(), limit.of(self))).collect()
+    }
+
     /// Checks that every limit is between 1 and its maximum.
     ///
     /// # Errors

@@ -11,6 +11,8 @@ pub enum CallScope {
     Capability {
         /// The name of the capability.
         name: String,
+        /// Its section of the manifest, for advice.
+        section: String,
         /// The number of the agent's call.
         parent: u64,
         /// The idempotency key of the agent's call. A call that only reads has one too.

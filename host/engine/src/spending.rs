@@ -337,6 +337,14 @@ pub struct Allowance {
     pub money: Option<u64>,
 }
 
+impl Allowance {
+    /// The call must use no model.
+    pub const NOTHING: Self = Self {
+        tokens: Some(0),
+        money: Some(0),
+    };
+}
+
 /// The cost of a call before it is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CostRange {
@@ -344,6 +352,8 @@ pub struct CostRange {
     pub needed: CallCost,
     /// The call can use this much, if the budgets allow it.
     pub most: CallCost,
+    /// True if the call can do without its model. It then gets [`Allowance::NOTHING`] instead of a refusal.
+    pub is_optional: bool,
 }
 
 impl CostRange {
@@ -351,6 +361,7 @@ impl CostRange {
     pub const NOTHING: Self = Self {
         needed: CallCost::NOTHING,
         most: CallCost::NOTHING,
+        is_optional: false,
     };
 }
 

@@ -6,20 +6,37 @@ use crate::error::EndpointError;
 use crate::model::{FIRST_WAIT, TRIES_MAX};
 use crate::received::TOKEN_BYTES;
 use crate::setup::{LOCAL_CONCURRENCY, at, credentials, price};
+use manes_engine::embedding::{EmbedError, Embedder};
 use manes_engine::gate::Gate;
-use manes_engine::provider::GuestContext;
+use manes_engine::provider::{BoxFuture, GuestContext};
 use manes_engine::spending::CallCost;
 use manes_format::ids::Digest;
-use manes_manifest::{Manifest, ModelPrice};
+use manes_manifest::{EmbeddingModels, Manifest, ModelPrice};
 use serde_json::json;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// An embedding model from `[model.NAME]`.
+/// Creates embedding models from `[model.NAME]`.
 #[derive(Debug)]
-pub struct Embedder {
-    /// Only vectors of models with the same identity can be compared.
-    pub identity: Digest,
+pub struct EmbedderFactory;
+
+impl EmbeddingModels for EmbedderFactory {
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Embedder>, String>> {
+        Box::pin(async move {
+            Ok(Arc::new(EmbeddingModel::new(manifest, name).await?) as Arc<dyn Embedder>)
+        })
+    }
+}
+
+#[derive(Debug)]
+struct EmbeddingModel {
+    name: String,
+    identity: Digest,
     endpoint: Endpoint,
     path: &'static str,
     price: Option<ModelPrice>,
@@ -28,20 +45,8 @@ pub struct Embedder {
     breaker: Breaker,
 }
 
-/// Why there are no vectors.
-#[derive(Debug)]
-pub struct EmbedError {
-    pub reason: String,
-    /// True if the server has refused this request, and may accept fewer or other texts.
-    pub is_refusal: bool,
-}
-
-impl Embedder {
-    /// Creates the model with this name.
-    ///
-    /// # Errors
-    /// Its section is invalid, or cannot make embeddings.
-    pub async fn new(manifest: &Manifest, name: &str) -> Result<Self, String> {
+impl EmbeddingModel {
+    async fn new(manifest: &Manifest, name: &str) -> Result<Self, String> {
         let section = manifest
             .model
             .get(name)
@@ -72,6 +77,7 @@ impl Embedder {
             .starts_with("ollama/")
             .then_some(LOCAL_CONCURRENCY));
         Ok(Self {
+            name: name.to_owned(),
             identity: Digest::of(
                 json!([section.uses, section.url, section.extra_body])
                     .to_string()
@@ -86,22 +92,8 @@ impl Embedder {
         })
     }
 
-    /// The cost of this many tokens.
-    #[must_use]
-    pub fn cost(&self, tokens: u64) -> CallCost {
-        CallCost {
-            tokens,
-            money: self
-                .price
-                .map(|price| (price.input * tokens as f64).ceil() as u64),
-        }
-    }
-
-    /// Returns a vector for each text, and adds what its requests have used to `tokens`.
-    ///
-    /// # Errors
-    /// The server refuses the request, or fails repeatedly.
-    pub async fn embed(
+    /// A request counts from its start, so `tokens` is also right if the caller stops waiting.
+    async fn request(
         &self,
         texts: &[String],
         guest: &GuestContext,
@@ -126,24 +118,26 @@ impl Embedder {
                 reason,
                 is_refusal: false,
             })?;
+            let before = *tokens;
+            *tokens = before.saturating_add(estimate);
             let error = match timeout(self.patience, self.endpoint.embed(self.path, texts)).await {
                 Ok(Ok((vectors, counted))) => {
                     self.breaker.succeeded();
                     pass.answered();
-                    *tokens = tokens.saturating_add(if counted == 0 { estimate } else { counted });
+                    *tokens = before.saturating_add(if counted == 0 { estimate } else { counted });
                     return Ok(vectors);
                 }
                 Ok(Err(error)) => error,
                 Err(_) => EndpointError::interrupted("no answer within `timeout_s`"),
             };
+            if !error.may_have_cost {
+                *tokens = before;
+            }
             if error.is_rate_limit() && pass.refused(error.retry_after).await {
                 continue;
             }
             if error.may_pass {
                 self.breaker.failed(&error.reason);
-            }
-            if error.may_have_cost {
-                *tokens = tokens.saturating_add(estimate);
             }
             let wait = error.retry_after.unwrap_or(FIRST_WAIT * 2_u32.pow(tries));
             tries += 1;
@@ -161,5 +155,44 @@ impl Embedder {
             }
             sleep(wait).await;
         }
+    }
+}
+
+impl Embedder for EmbeddingModel {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn identity(&self) -> Digest {
+        self.identity
+    }
+
+    fn cost(&self, tokens: u64) -> CallCost {
+        CallCost {
+            tokens,
+            money: self
+                .price
+                .map(|price| (price.input * tokens as f64).ceil() as u64),
+        }
+    }
+
+    fn embed<'a>(
+        &'a self,
+        texts: &'a [String],
+        guest: &'a GuestContext,
+        patience: Duration,
+        tokens: &'a mut u64,
+    ) -> BoxFuture<'a, Result<Vec<Vec<f32>>, EmbedError>> {
+        Box::pin(async move {
+            let answer = timeout(patience, self.request(texts, guest, tokens)).await;
+            answer.unwrap_or_else(|_| {
+                let reason = format!("no answer within {} seconds", patience.as_secs());
+                self.breaker.failed(&reason);
+                Err(EmbedError {
+                    reason,
+                    is_refusal: false,
+                })
+            })
+        })
     }
 }

@@ -48,7 +48,7 @@ mod service;
 mod setup;
 mod types;
 
-pub use embedder::{EmbedError, Embedder};
+pub use embedder::EmbedderFactory;
 pub use setup::ModelFactory;
 
 /// Settings for property tests that give the same cases in each run.

@@ -57,7 +57,10 @@ impl Manifest {
             ComponentFiles {
                 name,
                 is_agent: false,
-                function: None,
+                function: self
+                    .sandboxed_mcp
+                    .contains_key(name)
+                    .then_some(super::MCP_FUNCTION),
                 component,
                 package: package.as_deref(),
                 source: source.as_deref(),

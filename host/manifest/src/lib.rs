@@ -3,12 +3,14 @@
 //! Unknown keys are errors. Relative paths start at the manifest's own folder, so a manifest means
 //! the same in every working directory.
 
+mod code;
 mod component;
 mod confinement;
 pub mod did_you_mean;
 mod documents;
 mod front_door;
 mod lock;
+mod memory;
 mod model;
 mod native;
 mod openapi;
@@ -19,6 +21,7 @@ mod role;
 mod schema;
 mod services;
 pub mod text;
+mod toolboxes;
 mod workflow;
 
 pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
@@ -29,14 +32,17 @@ pub use services::{
     SecretSection, SecretValue, VariableValue,
 };
 
+pub use code::CodeSection;
 pub use confinement::ProgramDirectory;
 pub use documents::DocumentsSection;
+pub use memory::MemorySection;
 pub use model::{ModelPrice, ModelSection};
-pub use native::NativeCapabilities;
+pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::OpenApiSection;
 pub use program::MODELS_SETTING;
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
+pub use toolboxes::MCP_FUNCTION;
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection};
 
 use manes_engine::deploy::AgentHosts;
@@ -134,12 +140,19 @@ pub struct Manifest {
     /// is accepted and written into `manes.tools.json`. `manes tools` shows and accepts later changes.
     #[schemars(transform = schema::named)]
     pub mcp: BTreeMap<String, McpSection>,
+    /// The MCP servers with a `source`. They are in `capability`, and not in `mcp`.
+    #[serde(skip)]
+    pub sandboxed_mcp: BTreeMap<String, McpSection>,
+    /// Settings for the [code that models write](code.md). The tools `code/python` and `code/javascript` also work without this section.
+    pub code: CodeSection,
     /// [Web APIs](tools.md#web-apis) by name. Each operation is a tool `NAME/OPERATION`.
     #[schemars(transform = schema::named)]
     pub openapi: BTreeMap<String, OpenApiSection>,
     /// [Folders of documents](documents.md) by name. Each has the tool `NAME/search`.
     #[schemars(transform = schema::named)]
     pub documents: BTreeMap<String, DocumentsSection>,
+    /// Settings for the [memory](memory.md#search-by-meaning) of all agents.
+    pub memory: MemorySection,
     /// Tools for clients of the Model Context Protocol, by name. `manes mcp` and the route `/v1/mcp` offer them. A call starts a flow, and its
     /// results are the answer.
     #[schemars(transform = schema::named)]
@@ -311,7 +324,7 @@ pub struct AgentSection {
 }
 
 /// `[capability.NAME]`.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("anyOf" = [{ "required": ["source"] }, { "required": ["component"] }]))]
 pub struct CapabilitySection {
@@ -359,6 +372,17 @@ pub struct CapabilitySection {
     #[serde(default)]
     #[schemars(extend("examples" = [["pay"]]))]
     pub repeats: Vec<String>,
+    /// Tools that change nothing, as a list of names with `*`. Other tools count as writes, unless the component declares them.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["get-*"]]))]
+    pub reads: Vec<String>,
+    /// What a model reads about [functions that are tools](tools.md#any-component), by the name of the tool.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "get-time": "The current time in UTC" }]))]
+    pub descriptions: BTreeMap<String, String>,
+    /// The WIT file or folder of the component. Its comments describe the other functions.
+    #[serde(default)]
+    pub wit: Option<PathBuf>,
 }
 
 impl AgentSection {
@@ -517,7 +541,9 @@ impl Manifest {
         let added = manifest
             .add_programs(text)
             .and_then(|()| manifest.add_roles(text))
-            .and_then(|()| manifest.add_workflows());
+            .and_then(|()| manifest.add_workflows())
+            .and_then(|()| manifest.add_toolboxes())
+            .and_then(|()| manifest.add_interpreters());
         added.map_err(|(path, message)| {
             place::at(text, &path.each_ref().map(String::as_str), &message)
         })?;
@@ -540,7 +566,7 @@ impl Manifest {
     pub fn at(&self, name: &str, key: &str, message: &str) -> String {
         let section = if self.agent.contains_key(name) {
             "agent"
-        } else if self.mcp.contains_key(name) {
+        } else if self.mcp.contains_key(name) || self.sandboxed_mcp.contains_key(name) {
             "mcp"
         } else {
             "capability"
@@ -574,7 +600,7 @@ impl Manifest {
         let capabilities = self
             .capability
             .iter()
-            .map(|(name, c)| ("capability", name, &c.limits));
+            .map(|(name, c)| (c.kind(), name, &c.limits));
         for (section, name, limits) in agents.chain(capabilities) {
             check_name(name).map_err(|message| (path(&[section, name]), message))?;
             limits
@@ -621,6 +647,7 @@ impl Manifest {
         }
         self.check_names()?;
         self.check_people()?;
+        self.check_memory()?;
         self.check_front_door()?;
         self.check_components()
             .and_then(|()| self.check_services())
@@ -645,7 +672,7 @@ impl Manifest {
         let agents = self.agent.iter();
         let agents = agents.map(|(name, agent)| ("agent", name, &agent.secrets));
         let capabilities = self.capability.iter();
-        let capabilities = capabilities.map(|(name, c)| ("capability", name, &c.secrets));
+        let capabilities = capabilities.map(|(name, c)| (c.kind(), name, &c.secrets));
         for (section, name, secrets) in agents.chain(capabilities) {
             for secret in secrets {
                 if self
@@ -699,7 +726,7 @@ impl Manifest {
             let at = ["mcp", name, "command"];
             check_name(name).map_err(|message| (at, message))?;
             if server.command.is_empty() == server.url.is_none() {
-                let message = "an MCP server needs either `command` or `url`";
+                let message = "an MCP server needs either `command` or `url`, or a `source`";
                 return Err((at, message.to_owned()));
             }
             if let Some((key, why)) = server.misplaced_key() {
@@ -909,10 +936,9 @@ impl Manifest {
             Some((server, _)) => {
                 server.contains('*')
                     || (name.starts_with(PEOPLE) && !self.people.is_empty())
-                    || self.capability.contains_key(server)
-                    || self.mcp.contains_key(server)
-                    || self.openapi.contains_key(server)
-                    || self.documents.contains_key(server)
+                    || self.has_server(server)
+                    || (server == manes_engine::snippet::SERVER
+                        && self.interpreters().next().is_some())
             }
             None => name.contains('*') || name == DEFAULT_MODEL || self.model.contains_key(name),
         };

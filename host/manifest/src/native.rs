@@ -1,6 +1,7 @@
 //! The interface between a host and the native capabilities that depend on its manifest.
 
 use crate::Manifest;
+use manes_engine::embedding::Embedder;
 use manes_engine::live_text::LiveText;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use std::collections::BTreeSet;
@@ -25,4 +26,17 @@ pub trait NativeCapabilities: Send + Sync + Debug {
     fn text(&self) -> Option<&LiveText> {
         None
     }
+}
+
+/// Creates the embedding models of a manifest.
+pub trait EmbeddingModels: Send + Sync + Debug {
+    /// Creates the model with this name.
+    ///
+    /// # Errors
+    /// Its section is invalid, or cannot make embeddings.
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<dyn Embedder>, String>>;
 }

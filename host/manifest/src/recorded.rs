@@ -158,5 +158,6 @@ fn capability(body: DeploymentBody, component: PathBuf) -> CapabilitySection {
         config: Arc::new(body.config),
         limits: body.limits,
         repeats: body.repeats,
+        ..CapabilitySection::default()
     }
 }

@@ -7,6 +7,7 @@ use http::HeaderName;
 use http::header::AUTHORIZATION;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use manes_engine::limits::{LimitKey, Limits};
 use manes_policy::grants::{HttpGrant, PublishGrant};
 use manes_policy::topic::Topic;
 use schemars::JsonSchema;
@@ -31,7 +32,7 @@ pub(super) const fn timeout_s_default() -> u64 {
 /// `[mcp.NAME]`: a server of the Model Context Protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(extend("oneOf" = [{ "required": ["command"] }, { "required": ["url"] }]))]
+#[schemars(extend("oneOf" = [{ "required": ["command"] }, { "required": ["url"] }, { "required": ["source"] }]))]
 pub struct McpSection {
     /// The program of the server and its arguments. The host starts it in the manifest's folder. Without `directories`
     /// or `network`, it has all your rights.
@@ -87,6 +88,36 @@ pub struct McpSection {
     /// The OAuth scopes for that login. Without them, the server chooses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
+    /// Runs the server [in the sandbox](sandboxed-servers.md): its file in TypeScript or JavaScript, or `npm:` and an installed package.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["npm:@modelcontextprotocol/server-memory"]))]
+    pub source: Option<PathBuf>,
+    /// The arguments of a server with `source`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub args: Vec<String>,
+    /// The requests that a server with `source` may send, written as for an agent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub http: Vec<HttpGrant>,
+    /// Credentials that a server with `source` may send in requests, besides those in `env`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
+    /// Limits of a server with `source`, while it serves one attempt.
+    #[serde(
+        default,
+        deserialize_with = "super::capability_limits",
+        serialize_with = "changed_limits",
+        skip_serializing_if = "are_default"
+    )]
+    #[schemars(transform = super::schema::limits(LimitKey::applies_to_capability))]
+    pub limits: Limits,
+}
+
+fn are_default(limits: &Limits) -> bool {
+    *limits == Limits::default()
+}
+
+fn changed_limits<S: serde::Serializer>(limits: &Limits, serializer: S) -> Result<S::Ok, S::Error> {
+    limits.changed().serialize(serializer)
 }
 
 /// `[expose.NAME]`: a tool for MCP clients. A call starts a flow.

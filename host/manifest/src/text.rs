@@ -1,14 +1,12 @@
 //! Writes sections of a manifest from deployment records.
 
 use super::{ATTEMPTS_RETRY, ComponentFiles, built_component};
-use manes_engine::deploy::DeploymentBody;
-use manes_engine::limits::{LimitKey, Limits};
+use manes_engine::deploy::{DESCRIPTIONS_SETTING, DeploymentBody, READS_SETTING};
 use manes_policy::grants::{FlowRules, Grants};
 use manes_policy::toml::quoted;
 use manes_policy::topic::Pattern;
 use serde::Serialize;
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
 
 /// Order in which the keys of a grant are written.
 const ORDER: [&str; 7] = [
@@ -37,13 +35,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
         repeats,
         ..
     } = body;
-    let defaults = Limits::default();
-    let changed = LimitKey::ALL
-        .into_iter()
-        .filter(|limit| limit.of(limits) != limit.of(&defaults));
-    let limits: BTreeMap<&str, u64> = changed
-        .map(|limit| (limit.key(), limit.of(&body.limits)))
-        .collect();
+    let limits = limits.changed();
     let mut text = format!("[{role}.{name}]\n");
     let source = files.source.map(|source| line("source", &source));
     text += &source.unwrap_or_default();
@@ -53,6 +45,16 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     let build = files.build.map(|build| line("build", &build));
     text += &build.unwrap_or_default();
     let mut config = config.clone();
+    config.remove(manes_engine::snippet::SETTING);
+    for (key, setting) in [
+        ("reads", READS_SETTING),
+        ("descriptions", DESCRIPTIONS_SETTING),
+    ] {
+        let value = config
+            .remove(setting)
+            .and_then(|json| serde_json::from_str::<Json>(&json).ok());
+        text.extend(value.map(|value| line(key, &value)));
+    }
     if let Some(function) = files.function {
         text += &line("function", &function);
         config.retain(|key, _| !key.starts_with(manes_engine::deploy::VARIABLE_SETTINGS));
@@ -233,7 +235,9 @@ fn named(key: &str) -> String {
 mod tests {
     use super::*;
     use crate::Manifest;
+    use manes_engine::limits::Limits;
     use manes_format::ids::Digest;
+    use std::collections::BTreeMap;
     use std::path::Path;
 
     const MANIFEST: &str = r#"

@@ -4,7 +4,9 @@
 
 use crate::entries::{Entries, MemoryEntry, MemoryError};
 use crate::memory::Memory;
+use crate::vectors::MemoryBacklog;
 use manes_engine::abort::AbortReason;
+use manes_engine::embedding::Embedder;
 use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::journal::{AttemptContext, MemoryChange, Merge};
 use manes_engine::memory_keys;
@@ -14,6 +16,7 @@ use manes_engine::provider::{
 };
 use manes_engine::time::rfc3339;
 use manes_format::value::Value;
+use manes_search::{Account, CANDIDATES, Meaning, passages};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,32 +36,54 @@ const CHANGED_BYTES_MAX: usize = 8 << 20;
 const ANSWER_BYTES_MAX: usize = 512 << 10;
 /// The most entries that one search finds.
 const HITS_MAX: usize = 100;
-/// The longest time of a search, with the time to wait for other searches.
+/// The longest time of a search, with the time to wait for other searches, but without its embeddings.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 /// The most entries in one answer.
 const ENTRIES_MAX: usize = 1_000;
 
-/// The memory as a capability of agents.
+/// The memory as a capability of agents. With a `model`, it also searches by meaning.
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
-pub fn capability(memory: Arc<Memory>) -> Result<NativeCapability, WitError> {
+pub fn capability(
+    memory: Arc<Memory>,
+    model: Option<Arc<dyn Embedder>>,
+) -> Result<NativeCapability, WitError> {
     let interfaces = NativeInterfaces::from(parse_wit(WIT)?);
+    let meaning = model.map(|model| Arc::new(Meaning::new(model)));
+    let priced = meaning.clone();
     let create = move |guest: &GuestContext, interfaces| MemoryInstance {
         interfaces,
         memory: memory.clone(),
+        meaning: meaning.clone(),
         guest: guest.clone(),
     };
     // The ledger can delay a call, if another attempt commits its changes.
-    Ok(NativeCapability::new(NAME, interfaces, create)
+    let capability = NativeCapability::new(NAME, interfaces, create)
         .with_own_deadline()
-        .only_on_leader())
+        .only_on_leader();
+    let Some(meaning) = priced else {
+        return Ok(capability);
+    };
+    Ok(capability
+        .with_version(meaning.model().name())
+        .with_model("search", meaning.model().name())
+        .with_cost(move |args| {
+            let words = args.get(1).and_then(Value::as_str);
+            meaning.cost(words.and_then(embedded).unwrap_or_default())
+        }))
+}
+
+/// The part of a query that the model gets.
+fn embedded(words: &str) -> Option<&str> {
+    passages(words).next()
 }
 
 #[derive(Debug)]
 struct MemoryInstance {
     interfaces: NativeInterfaces,
     memory: Arc<Memory>,
+    meaning: Option<Arc<Meaning>>,
     guest: GuestContext,
 }
 
@@ -356,11 +381,31 @@ impl MemoryInstance {
         Ok(limited(shown))
     }
 
-    async fn search(&self, prefix: &str, words: &str, limit: u32) -> Result<Json, Refusal> {
+    async fn search(
+        &self,
+        prefix: &str,
+        words: &str,
+        limit: u32,
+        account: &mut Account<'_>,
+    ) -> Result<Json, Refusal> {
         check_key(prefix, true)?;
         let limit = (limit as usize).min(HITS_MAX);
         let full = self.attempt().full_memory_key(prefix)?;
-        let searching = self.memory.search(full.clone(), words.to_owned(), limit);
+        let mut backlog = MemoryBacklog::new(&self.memory, &full);
+        let vector = match (&self.meaning, embedded(words)) {
+            (Some(meaning), Some(query)) => {
+                Box::pin(meaning.prepare(query, &mut backlog, account)).await?
+            }
+            _ => None,
+        };
+        let (scope, words) = (backlog.scope, words.to_owned());
+        let searching = self.memory.read(move |entries| {
+            let nearest = match &vector {
+                Some(vector) => entries.nearest(&scope, vector, limit.max(CANDIDATES))?,
+                None => Vec::new(),
+            };
+            entries.search_with(&scope.prefix, &words, &nearest, limit)
+        });
         let found = tokio::time::timeout(SEARCH_TIME_MAX, searching).await;
         let found =
             found.map_err(|_| "the search takes too long; use fewer words".to_owned())??;
@@ -375,7 +420,11 @@ impl MemoryInstance {
         Ok(limited(shown))
     }
 
-    async fn answer(&self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
+    async fn answer(
+        &self,
+        call: ProviderCall<'_>,
+        account: &mut Account<'_>,
+    ) -> Result<Option<Value>, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let text = |place: usize| {
             call.args
@@ -403,7 +452,7 @@ impl MemoryInstance {
             "add-member" => self.change_set(text(0), text(1)).await.map(|_| Json::Null),
             "remove-member" => self.change_set(text(0), text(1)).await.map(Json::from),
             "scan" => self.scan(text(0), text(1), limit).await,
-            "search" => self.search(text(0), text(1), limit).await,
+            "search" => self.search(text(0), text(1), limit, account).await,
             _ => return Err(trap("the function does not exist")),
         };
         let answer = match answer {
@@ -429,7 +478,15 @@ fn limited(entries: impl Iterator<Item = (usize, Json)>) -> Json {
 
 impl Provider for MemoryInstance {
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
-        ProviderAnswer::free(self.answer(call))
+        Box::pin(async move {
+            let mut account = Account::new(&self.guest, call.allowance);
+            let outcome = self.answer(call, &mut account).await;
+            ProviderAnswer {
+                outcome,
+                notes: account.warning.map(|warning| json!({ "warning": warning })),
+                cost: Some(account.cost),
+            }
+        })
     }
 
     fn check(&mut self) -> BoxFuture<'_, Result<(), ProviderFailure>> {

@@ -1,5 +1,6 @@
 //! The current entries in a SQLite database, with an index of their words.
 
+use crate::text::unescaped;
 use crate::user::User;
 use manes_api::MemoryEntryView;
 use manes_engine::bodies::MemoryBody;
@@ -9,6 +10,8 @@ use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
+use manes_search::words::searchable;
+use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 use std::fs::{DirBuilder, OpenOptions};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -16,14 +19,13 @@ use std::path::Path;
 use thiserror::Error;
 
 /// The version of the tables. A file with another version is created again.
-const VERSION: i64 = 3;
+const VERSION: i64 = 4;
 /// The number of records that are read at once to rebuild the entries.
 const RECORDS_AT_ONCE: usize = 1_024;
 
 /// `value` is null after the entry was removed. The row stays, so that its version continues to grow.
 ///
-/// Only the first characters of a value can be found, because no other call can use the memory while the index changes. The entries of
-/// users are not in the index, see `search.rs`.
+/// The entries of users are not in the index of words, see `search.rs`. `vectors.rs` explains its table.
 const TABLES: &str = "
     CREATE TABLE entries(
         id INTEGER PRIMARY KEY,
@@ -35,19 +37,30 @@ const TABLES: &str = "
     );
     CREATE INDEX owned ON entries(user) WHERE user IS NOT NULL;
     CREATE TABLE users(id BLOB PRIMARY KEY, name TEXT NOT NULL UNIQUE, key BLOB NOT NULL) WITHOUT ROWID;
-    CREATE VIEW searched AS SELECT id, substr(value, 1, 16384) AS start FROM entries WHERE user IS NULL;
+    CREATE VIEW searched AS SELECT id, searchable(value) AS text FROM entries WHERE user IS NULL;
     CREATE VIRTUAL TABLE words USING fts5(
-        start, content='searched', content_rowid='id', tokenize='unicode61 remove_diacritics 2'
+        text, content='searched', content_rowid='id', tokenize='porter unicode61 remove_diacritics 2'
     );
     CREATE TRIGGER added AFTER INSERT ON entries WHEN new.user IS NULL BEGIN
-        INSERT INTO words(rowid, start) VALUES (new.id, substr(new.value, 1, 16384));
+        INSERT INTO words(rowid, text) VALUES (new.id, searchable(new.value));
     END;
     CREATE TRIGGER replaced AFTER UPDATE ON entries WHEN old.user IS NULL BEGIN
-        INSERT INTO words(words, rowid, start) VALUES ('delete', old.id, substr(old.value, 1, 16384));
-        INSERT INTO words(rowid, start) VALUES (new.id, substr(new.value, 1, 16384));
+        INSERT INTO words(words, rowid, text) VALUES ('delete', old.id, searchable(old.value));
+        INSERT INTO words(rowid, text) VALUES (new.id, searchable(new.value));
     END;
     CREATE TRIGGER removed AFTER DELETE ON entries WHEN old.user IS NULL BEGIN
-        INSERT INTO words(words, rowid, start) VALUES ('delete', old.id, substr(old.value, 1, 16384));
+        INSERT INTO words(words, rowid, text) VALUES ('delete', old.id, searchable(old.value));
+    END;
+    CREATE TABLE vectors(
+        entry INTEGER NOT NULL, model TEXT NOT NULL, place INTEGER NOT NULL, is_last INTEGER NOT NULL, vector BLOB,
+        UNIQUE(entry, model, is_last, place)
+    );
+    CREATE INDEX refused ON vectors(model, entry) WHERE vector IS NULL;
+    CREATE TRIGGER outdated AFTER UPDATE ON entries WHEN old.value IS NOT new.value BEGIN
+        DELETE FROM vectors WHERE entry = old.id;
+    END;
+    CREATE TRIGGER erased AFTER DELETE ON entries BEGIN
+        DELETE FROM vectors WHERE entry = old.id;
     END;
     CREATE TABLE applied(records INTEGER NOT NULL, last BLOB NOT NULL);
     INSERT INTO applied VALUES (0, x'');
@@ -154,6 +167,7 @@ impl Entries {
     pub(crate) fn connect(file: Option<&Path>) -> Result<Self, MemoryError> {
         let Some(file) = file else {
             let database = Connection::open_in_memory()?;
+            define_searchable(&database)?;
             database.execute_batch(TABLES)?;
             return Ok(Self { database });
         };
@@ -166,6 +180,7 @@ impl Entries {
             create_private(file);
             database = Connection::open(file)?;
         }
+        define_searchable(&database)?;
         // The last changes may be missing after a crash. They are in the ledger.
         database.pragma_update(None, "journal_mode", "wal")?;
         database.pragma_update(None, "synchronous", "normal")?;
@@ -304,6 +319,17 @@ impl Entries {
         }
         Ok(found)
     }
+}
+
+/// Defines the SQL function that prepares a value for the index of words.
+fn define_searchable(database: &Connection) -> rusqlite::Result<()> {
+    let flags = FunctionFlags::SQLITE_UTF8
+        | FunctionFlags::SQLITE_DETERMINISTIC
+        | FunctionFlags::SQLITE_INNOCUOUS;
+    database.create_scalar_function("searchable", 1, flags, |call| {
+        let value: Option<String> = call.get(0)?;
+        Ok(value.map(|value| searchable(&unescaped(&value))))
+    })
 }
 
 /// Applies a record. Its body is missing only if a later record has replaced or removed its content.

@@ -10,8 +10,10 @@ mod erase;
 mod keys;
 mod memory;
 mod search;
+mod text;
 mod user;
 mod user_lookup;
+mod vectors;
 
 pub use capability::{capability, check_change};
 pub use entries::{Entries, MemoryEntry, MemoryError};

@@ -109,20 +109,15 @@ impl Memory {
         self.entries().await?.scan(prefix, after, limit, bytes)
     }
 
-    /// Searches for words, see [`Entries::search`].
-    ///
-    /// # Errors
-    /// The memory cannot be read.
-    pub async fn search(
+    /// Does the slow reads of a search. They all see the same entries.
+    pub(crate) async fn read<T: Send + 'static>(
         &self,
-        prefix: String,
-        words: String,
-        limit: usize,
-    ) -> Result<Vec<(MemoryEntry, String)>, MemoryError> {
+        work: impl FnOnce(&Entries) -> Result<T, MemoryError> + Send + 'static,
+    ) -> Result<T, MemoryError> {
         // Opens the file if that is necessary, and waits for a running change.
         let entries = self.entries().await?;
         let Some(file) = self.file.clone() else {
-            return entries.search(&prefix, &words, limit);
+            return work(&entries);
         };
         drop(entries);
         let opened = self.opened.load(Ordering::Relaxed);
@@ -134,7 +129,11 @@ impl Memory {
         // If the attempt ends during the search, the search ends too.
         let interrupt = InterruptOnDrop(entries.interrupt_handle());
         let search = move || {
-            let found = entries.search(&prefix, &words, limit);
+            let found = entries
+                .database
+                .unchecked_transaction()
+                .map_err(MemoryError::from)
+                .and_then(|_reading| work(&entries));
             (entries, found)
         };
         let (entries, found) = tokio::task::spawn_blocking(search)

@@ -1,8 +1,10 @@
 //! The records of one attempt, and the recorded calls in the form that a replay needs.
 
 use manes_engine::bodies::{CallBody, EndBody};
+use manes_engine::deploy::DeploymentBody;
 use manes_engine::event::{Event, TRUSTED, WEBHOOK};
 use manes_engine::journal::RootEvent;
+use manes_engine::snippet::is_snippet;
 use manes_format::cbor::Item;
 use manes_format::history::CallHistory;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
@@ -167,6 +169,12 @@ impl AttemptRecord {
         let root = self.root.as_ref().and_then(root_event);
         let mut evidence = root.map_or_else(Evidence::default, |root| root.evidence());
         let calls = self.recorded_calls().unwrap_or_default();
+        let settings = self
+            .deployment
+            .as_ref()
+            .and_then(DeploymentBody::of)
+            .map(|body| body.config)
+            .unwrap_or_default();
         // The result of a started call counts from the call that takes it, which is the last one with its id.
         let taken: BTreeMap<u64, u64> = calls
             .iter()
@@ -185,6 +193,9 @@ impl AttemptRecord {
                 (is_tool, Item::decode(&call.args), Item::decode(outcome))
             {
                 let text = |place: usize| args.get(place).and_then(Item::as_text);
+                if is_snippet(text(0).unwrap_or_default(), &settings) {
+                    continue;
+                }
                 let arguments = serde_json::from_str(text(1).unwrap_or_default());
                 evidence.add_call(
                     number.unwrap_or(call.number),

@@ -8,7 +8,8 @@ use manes_engine::engine::LoadError;
 use manes_engine::engine::WasmEngine;
 use manes_engine::interface::Interface;
 use manes_engine::introspection::{self, Introspection};
-use manes_engine::providers::host_providers;
+use manes_engine::provider::is_draft;
+use manes_engine::providers::{TOOLBOX, host_providers};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{DEFAULT_MODEL, MEMORY, MODELS, TOOLS};
@@ -42,6 +43,10 @@ pub struct Inspection {
     pub role: Option<&'static str>,
     pub imports: Vec<InterfaceView>,
     pub exports: Vec<InterfaceView>,
+    /// The descriptions of the functions that can be tools, by name. A toolbox lists its tools itself, and has none here.
+    pub tools: BTreeMap<String, String>,
+    /// The reason why each other function cannot be a tool.
+    pub not_tools: BTreeMap<String, String>,
     /// The description that an agent gives of itself.
     pub description: Option<AgentDescription>,
     /// A section for the manifest, with the grants that the component needs.
@@ -112,7 +117,19 @@ pub async fn inspect(
             .map(|(name, f)| (name.clone(), f.signature.to_string()))
             .collect(),
     };
+    let (mut tools, mut not_tools) = (BTreeMap::new(), loaded.functions.unfit.clone());
+    for (name, tool) in &loaded.functions.tools {
+        match loaded.export(TOOLBOX) {
+            Some(_) => not_tools.insert(
+                name.clone(),
+                "the component is a toolbox, which lists its tools itself".to_owned(),
+            ),
+            None => tools.insert(name.clone(), tool.description(name, &BTreeMap::new())),
+        };
+    }
     Ok(Inspection {
+        tools,
+        not_tools,
         digest: loaded.digest,
         bytes: loaded.bytes,
         role,
@@ -134,6 +151,8 @@ pub async fn inspect(
 /// Returns the source of an imported interface, see [`InterfaceView::from`].
 fn provided(interface: &Interface) -> &'static str {
     match HostPackage::of(&interface.name).map(HostPackage::access) {
+        None if is_draft(&interface.name) => "host",
+        None if interface.name.starts_with("wasi:keyvalue/") => "grant",
         None => "capability",
         Some(HostAccess::Always) => "host",
         Some(HostAccess::Granted) => "grant",
@@ -175,7 +194,7 @@ fn manifest(
     let foreign: Vec<String> = loaded
         .foreign_imports()
         .map(|i| unversioned(&i.name).to_owned())
-        .filter(|name| !is_service(name))
+        .filter(|name| !is_service(name) && !is_draft(name))
         .collect();
     out += &text::list("capabilities", &foreign);
     let imports_service = |name: &str| {

@@ -15,6 +15,7 @@ pub mod host;
 pub mod inspect;
 #[cfg(test)]
 mod ledger_builder;
+mod memory_writer;
 mod native;
 pub mod open_activations;
 mod prior_attempts;

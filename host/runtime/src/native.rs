@@ -1,6 +1,8 @@
 //! The list of the native capabilities that are a part of the host. Crates beside the runtime, such as `llm`, add theirs
 //! through `PreparedManifest::with_native`.
 
+mod keyvalue;
+mod memory;
 mod peers;
 mod people;
 mod proofs;
@@ -9,7 +11,7 @@ pub(crate) mod tasks;
 
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
-use crate::manifest::{Manifest, NativeCapabilities};
+use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
 use crate::proving::TaskReplayer;
 use crate::router::RouterCommand;
 use manes_engine::interface::WitError;
@@ -28,7 +30,8 @@ pub(crate) fn of_host(
     router: WeakSender<RouterCommand>,
     behaviors: Arc<Behaviors>,
     replayer: Arc<TaskReplayer>,
-) -> [Arc<dyn NativeCapabilities>; 6] {
+    embedders: Option<Arc<dyn EmbeddingModels>>,
+) -> [Arc<dyn NativeCapabilities>; 7] {
     let prover = Prover {
         router: router.clone(),
         ledger: context.ledger.clone(),
@@ -36,13 +39,16 @@ pub(crate) fn of_host(
     };
     let (entries, plans) = (context.memory.clone(), context.memory.clone());
     let ledger = context.ledger.clone();
+    let writer = crate::memory_writer::MemoryWriter::of(context);
     [
-        entry(move |manifest, _| {
-            let mut agents = manifest.agent.values();
-            let is_used = agents.any(|agent| !agent.memory.is_empty());
-            is_used.then(|| manes_memory::capability(entries.clone()))
+        Arc::new(memory::MemoryFactory {
+            memory: entries,
+            embedders,
         }),
         entry(|manifest, _| (!manifest.people.is_empty()).then(|| people::capability(manifest))),
+        if_imported(keyvalue::STORE, move || {
+            keyvalue::capability(writer.clone())
+        }),
         if_imported(SCHEDULES, move || schedules::capability(plans.clone())),
         if_imported(TASKS, move || tasks::capability(ledger.clone())),
         if_imported(PEERS, move || {

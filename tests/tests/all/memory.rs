@@ -328,15 +328,14 @@ fn versions_are_compared_before_a_payment_that_has_waited() {
 }
 
 #[test]
-fn the_index_has_only_the_beginning_of_a_large_entry() {
+fn a_search_finds_stems_anywhere_in_a_value() {
     let desk = desk(&[("a", ALL)]);
-    let large = format!("{}late", "early ".repeat(10_000));
+    let large = format!("{}\nRefunds 可以退款", "early ".repeat(10_000));
     steps(&desk, "a", &json!([["put", "agent/x", large]]));
-    let found = steps(
-        &desk,
-        "a",
-        &json!([["search", "agent/", "early"], ["search", "agent/", "late"]]),
-    );
-    assert_eq!(found[0].as_array().map(Vec::len), Some(1));
-    assert_eq!(found[1], json!([]));
+    for words in ["refund", "退款"] {
+        let found = steps(&desk, "a", &json!([["search", "agent/", words]]));
+        assert!(found[0][0][1].to_string().contains("Refunds"), "{found}");
+        let listed = Cmd::reading(&desk).args(["memory", "search", words]).json();
+        assert_eq!(listed[0]["excerpt"], found[0][0][1]);
+    }
 }

@@ -19,10 +19,16 @@ pub(super) async fn build(
 ) -> Result<Vec<u8>> {
     let output = build.work.join(OUTPUT).with_extension("wasm");
     let mut command = match language {
-        Language::Python => python::program_command(build, function, &output).await?,
+        Language::Python if build.is_agent => {
+            python::program_command(build, function, &output).await?
+        }
         Language::JavaScript | Language::TypeScript => {
             javascript::program_command(build, function, &output)?
         }
+        _ if !build.is_agent => bail!(
+            "`source` is for MCP servers in TypeScript and JavaScript; confine a server in {} with `command` and `directories`",
+            language.title()
+        ),
         _ => bail!(
             "`function` is for programs in Python, JavaScript and TypeScript; an agent in {} uses the SDK",
             language.title()

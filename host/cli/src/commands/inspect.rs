@@ -73,6 +73,20 @@ fn print(found: &Inspection, functions: bool) {
         }
     };
     list("exports", &found.exports);
+    for (title, functions) in [
+        ("tools", &found.tools),
+        ("functions that cannot be tools", &found.not_tools),
+    ] {
+        if !functions.is_empty() {
+            print_line!("{title}");
+        }
+        for (name, text) in functions {
+            print_line!(
+                "  {name}  {}",
+                style.dim(&render::plain(text.lines().next().unwrap_or_default()))
+            );
+        }
+    }
     list("imports", &found.imports);
     if !found.manifest.is_empty() {
         print_line!("in manes.toml");

@@ -175,7 +175,7 @@ pub(crate) async fn make(global: &Global, args: BuildArgs) -> anyhow::Result<Com
     if !args.names.is_empty() {
         targets.retain(|target| args.names.contains(&target.name));
     }
-    if targets.is_empty() {
+    if targets.is_empty() && manifest.interpreters().next().is_none() {
         return Err(usage(
             "no section of the manifest has a `source` or a `build` command; add one, as in source = \"main.py\""
                 .to_owned(),

@@ -5,6 +5,7 @@ use super::approval::named;
 use super::boxed::boxed;
 use super::open::OpenCalls;
 use super::refuse::{EqualCalls, call_digest};
+use super::snippet::{SnippetRole, ask_agent};
 use super::started::id_in;
 use super::wait::Absence;
 use crate::abort::AbortReason;
@@ -15,10 +16,11 @@ use crate::prior_calls::PriorCalls;
 use crate::provider::{BASE, ProviderFailure, ProviderSet, is_capability};
 use crate::quota::QuotaShare;
 use crate::scope::CallScope;
+use crate::snippet::is_snippet;
 use manes_format::cbor::CborReader;
 use manes_format::ids::Digest;
 use manes_format::value::{Shape, Value};
-use manes_policy::classifier::{CallClassifier, CallFacts, Classification, Effect};
+use manes_policy::classifier::{CallClassifier, CallFacts, Classification, Effect, TOOLS};
 use manes_policy::cursor::{CallText, Divergence, RecordedCall, RecordedOutcome, encode_args};
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
@@ -63,6 +65,7 @@ pub struct CallPath {
     /// The calls that the guest has started.
     pub(super) open: OpenCalls,
     pub(super) absence: Absence,
+    pub(super) snippet: SnippetRole,
 }
 
 /// A call that the policy has decided about.
@@ -102,6 +105,7 @@ impl CallPath {
             prior: PriorCalls::default(),
             open: OpenCalls::default(),
             absence: Absence::default(),
+            snippet: SnippetRole::None,
         };
         path.with_active_grants(None)
     }
@@ -124,7 +128,7 @@ impl CallPath {
     }
 
     /// The limits of this guest.
-    pub(super) const fn limits(&self) -> &Limits {
+    pub(crate) const fn limits(&self) -> &Limits {
         &self.limits
     }
 
@@ -149,13 +153,23 @@ impl CallPath {
         function: &InterfaceFunction,
         args: Vec<Value>,
     ) -> wasmtime::Result<Option<Value>> {
-        let outcome = self.handle_call(function, args).await;
+        let outcome = match &self.snippet {
+            SnippetRole::Interpreter(agent) if function.id.unversioned() == TOOLS => {
+                ask_agent(agent.clone(), args).await
+            }
+            _ => self.handle_call(function, args).await,
+        };
         let outcome = outcome.map_err(wasmtime::Error::new)?;
         self.absence.end(&self.journal).await;
-        Ok(outcome)
+        match self.snippet {
+            SnippetRole::Returned => boxed(|| self.finish_snippet(outcome))
+                .await
+                .map_err(wasmtime::Error::new),
+            _ => Ok(outcome),
+        }
     }
 
-    async fn handle_call(
+    pub(super) async fn handle_call(
         &mut self,
         function: &InterfaceFunction,
         args: Vec<Value>,
@@ -300,10 +314,15 @@ impl CallPath {
         digest: Option<Digest>,
         outcome: Option<&Value>,
     ) {
-        if let (Some(evidence), CallFacts::Tool { name, arguments }, Some(outcome)) =
-            (&mut self.evidence, &classification.facts, outcome)
+        if let (CallFacts::Tool { name, arguments }, Some(outcome)) =
+            (&classification.facts, outcome)
         {
-            evidence.add_call(self.number, name, arguments, &outcome.to_json());
+            // Code can print any text, so its output is no evidence.
+            if is_snippet(name, &self.providers.guest().environment.config) {
+                self.snippet = SnippetRole::Returned;
+            } else if let Some(evidence) = &mut self.evidence {
+                evidence.add_call(self.number, name, arguments, &outcome.to_json());
+            }
         }
         self.count_equal_call(digest, outcome);
     }
@@ -457,6 +476,16 @@ impl CallPath {
     }
 
     pub(super) fn classify(&self, function: &InterfaceFunction, args: &[Value]) -> Classification {
+        let ungated = |effect| Classification {
+            effect,
+            facts: CallFacts::Base,
+        };
+        if let SnippetRole::Continuing = self.snippet {
+            return ungated(Effect::Read);
+        }
+        if self.providers.is_base_draft(&function.id) {
+            return ungated(Effect::Local);
+        }
         let mut classification = self.classifier.classify(&function.id, args);
         let is_needed = self.journal.is_observed()
             || self

@@ -18,6 +18,7 @@ mod pieces;
 mod refuse;
 mod repeat;
 mod run;
+mod snippet;
 mod started;
 mod users;
 mod wait;

@@ -101,7 +101,9 @@ impl CallPath {
             .target()
             .filter(|_| !self.journal.is_replaying());
         let admitted = match (target, self.providers.gate(&call.provider, &args)) {
-            (None, None) => Ok((Reservation::default(), None)),
+            (None, None) if self.helping_model(&call).is_none() => {
+                Ok((Reservation::default(), None))
+            }
             (target, gate) => boxed(|| self.admit(&mut call, target, gate, &args)).await,
         };
         let (mut reservation, pass) = match admitted {

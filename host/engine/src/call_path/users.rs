@@ -6,7 +6,7 @@ use crate::abort::AbortReason;
 use crate::journal::CallRecord;
 use crate::memory_keys;
 use crate::scope::CallScope;
-use crate::spending::{CallCharge, HOUR_NS};
+use crate::spending::{CallCharge, CostRange, HOUR_NS};
 use manes_format::value::Value;
 use manes_policy::budget::Spending;
 use manes_policy::classifier::CallFacts;
@@ -39,6 +39,11 @@ impl CallPath {
         args: &[Value],
     ) -> Option<CallCharge> {
         let cost = self.providers.cost(&call.provider, &call.function, args);
+        let cost = if cost.is_optional {
+            CostRange::NOTHING
+        } else {
+            cost
+        };
         let now = self.journal.system().clock.now_ns();
         self.journal
             .subject()

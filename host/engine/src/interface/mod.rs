@@ -11,6 +11,7 @@ use manes_format::ids::{Digest, hash};
 use manes_format::value::{FunctionType, Shape};
 use manes_policy::function::{FunctionId, compatible};
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 /// One function of an imported or exported interface.
 #[derive(Debug, Clone)]
@@ -22,7 +23,7 @@ pub struct InterfaceFunction {
 }
 
 /// An interface that a component imports or exports.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Interface {
     /// The full name with its version, as the component has it.
     pub name: String,
@@ -70,4 +71,14 @@ pub(crate) fn drop_function(resource: &str) -> InterfaceFunction {
             result: None,
         },
     }
+}
+
+/// A function of `manes:tools/tools`.
+pub(crate) fn tools_function(name: &str) -> Option<&'static InterfaceFunction> {
+    static TOOLS: LazyLock<Option<Interface>> = LazyLock::new(|| {
+        parse_wit(include_str!("../../../../wit/tools/tools.wit"))
+            .ok()?
+            .remove("manes:tools/tools@0.1")
+    });
+    TOOLS.as_ref()?.functions.get(name)
 }

@@ -145,6 +145,9 @@ fn shape(resolve: &Resolve, ty: &Type) -> Result<Shape, WitError> {
 
 /// The full name of a resource, as records have it.
 fn resource(resolve: &Resolve, id: wit_parser::TypeId) -> Result<String, WitError> {
+    if let Some(TypeDefKind::Type(Type::Id(used))) = kind(resolve, id) {
+        return resource(resolve, *used);
+    }
     let definition = resolve.types.get(id);
     let owner = definition.and_then(|definition| match definition.owner {
         wit_parser::TypeOwner::Interface(owner) => resolve.id_of(owner),

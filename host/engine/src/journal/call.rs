@@ -106,7 +106,7 @@ impl CallScope {
     pub fn section(&self, attempt: &AttemptContext) -> String {
         match self {
             Self::Agent => attempt.section.clone(),
-            Self::Capability { name, .. } => format!("[capability.{name}]"),
+            Self::Capability { section, .. } => section.clone(),
         }
     }
 }

@@ -1,8 +1,9 @@
 //! The guest that a provider serves: its settings, grants and journal.
 
-use super::{GrantedFolders, HostProviders};
+use super::{CommandRun, GrantedFolders, HostProviders};
 use crate::journal::Journal;
 use crate::limits::STDERR_TAIL_BYTES;
+use crate::snippet::CurrentSnippet;
 use manes_policy::grants::Grants;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,7 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub type ComponentConfig = Arc<BTreeMap<String, String>>;
 
 /// The environment of a guest.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct GuestEnvironment {
     /// The name in its log lines: the agent, or `agent/capability`.
     pub name: String,
@@ -43,6 +44,10 @@ pub struct GuestContext {
     pub output: GuestOutput,
     /// The providers of the host, for capabilities that are components themselves.
     pub host: Arc<HostProviders>,
+    /// Present if the guest is a program that runs as a tool.
+    pub command: Option<CommandRun>,
+    /// The code of a model that it waits for.
+    pub snippet: CurrentSnippet,
 }
 
 impl GuestContext {
@@ -61,6 +66,8 @@ impl GuestContext {
             journal,
             output: GuestOutput::default(),
             host,
+            command: None,
+            snippet: CurrentSnippet::default(),
         }
     }
 

@@ -7,12 +7,14 @@
 //! A provider does not record, check or limit anything. The call path has done that before it calls
 //! the provider.
 
+mod command;
 mod environment;
 mod folders;
 mod native;
 pub(crate) mod secrets;
 mod set;
 
+pub use command::CommandRun;
 pub use environment::{ComponentConfig, GuestContext, GuestEnvironment, GuestOutput};
 pub use folders::{FolderError, FolderLocation, GrantedFolder, GrantedFolders};
 pub use native::{NativeCapability, NativeInterfaces};
@@ -89,6 +91,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
     /// What a call can cost. The host asks for it before it makes the call.
     fn cost(&self, _function: &FunctionId, _args: &[Value]) -> CostRange {
         CostRange::NOTHING
+    }
+
+    /// The model that helps a function which is no tool. Its calls count for budgets under this name.
+    fn model(&self, _function: &FunctionId) -> Option<&str> {
+        None
     }
 
     /// True if only the host that leads a shared ledger has this capability, for example because it uses the memory.
@@ -250,4 +257,10 @@ impl From<wasmtime::Error> for ProviderFailure {
 #[must_use]
 pub fn is_capability(provider: &str) -> bool {
     ![BASE, WASI].contains(&provider)
+}
+
+/// True for the drafts of WASI that need no grant: `wasi:logging` and `wasi:config`.
+#[must_use]
+pub fn is_draft(interface: &str) -> bool {
+    interface.starts_with("wasi:logging/") || interface.starts_with("wasi:config/")
 }

@@ -57,6 +57,8 @@ pub struct NativeCapability {
     has_own_deadline: bool,
     gate: Option<Gate>,
     cost: Box<Cost>,
+    /// The names of a function and of the model that helps it.
+    model: Option<(&'static str, String)>,
     is_only_on_leader: bool,
     create: Box<Create>,
 }
@@ -77,6 +79,7 @@ impl NativeCapability {
             has_own_deadline: false,
             gate: None,
             cost: Box::new(|_| CostRange::NOTHING),
+            model: None,
             is_only_on_leader: false,
             create: Box::new(move |guest| Box::new(create(guest, known.clone()))),
         }
@@ -117,6 +120,13 @@ impl NativeCapability {
         cost: impl Fn(&[Value]) -> CostRange + Send + Sync + 'static,
     ) -> Self {
         self.cost = Box::new(cost);
+        self
+    }
+
+    /// The calls of `function` count for budgets as calls of `model`.
+    #[must_use]
+    pub fn with_model(mut self, function: &'static str, model: &str) -> Self {
+        self.model = Some((function, model.to_owned()));
         self
     }
 
@@ -167,6 +177,11 @@ impl ProviderFactory for NativeCapability {
 
     fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
         (self.cost)(args)
+    }
+
+    fn model(&self, function: &FunctionId) -> Option<&str> {
+        let (helped, model) = self.model.as_ref()?;
+        (function.name == *helped).then_some(model)
     }
 
     fn gate(&self, _args: &[Value]) -> Option<Gate> {

@@ -5,7 +5,7 @@
 
 use super::{
     BASE, Capabilities, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
-    ProviderFailure, SendableSecrets, WASI,
+    ProviderFailure, SendableSecrets, WASI, is_draft,
 };
 use crate::abort::AbortReason;
 use crate::gate::Gate;
@@ -110,6 +110,12 @@ impl ProviderSet {
         self.capability(provider)?.gate(args)
     }
 
+    /// See [`ProviderFactory::model`].
+    #[must_use]
+    pub fn model(&self, provider: &str, function: &FunctionId) -> Option<&str> {
+        self.capability(provider)?.model(function)
+    }
+
     /// What a call can cost.
     #[must_use]
     pub fn cost(&self, provider: &str, function: &FunctionId, args: &[Value]) -> CostRange {
@@ -160,11 +166,17 @@ impl ProviderSet {
                 | HostPackage::Random
                 | HostPackage::Sockets,
             ) => BASE,
+            None if self.is_base_draft(function) => BASE,
             None => self
                 .capabilities
                 .get(&function.interface)
                 .map_or(NONE, |capability| capability.name()),
         }
+    }
+
+    /// True if the base world answers a function of a [draft](is_draft). With a grant for its interface, a capability does.
+    pub(crate) fn is_base_draft(&self, function: &FunctionId) -> bool {
+        is_draft(&function.interface) && !self.guest.grants.grants_interface(&function.interface)
     }
 
     /// True if a call of `function` may pass a handle of `owner` to `provider`.

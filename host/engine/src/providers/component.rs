@@ -6,12 +6,14 @@ use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
 use crate::component::CompiledComponent;
+use crate::deploy::{self, READS_SETTING, SECTION_SETTING};
 use crate::guest;
 use crate::interface::Interface;
 use crate::limits::{LimitKey, Limits};
 use crate::provider::{
-    Capabilities, ComponentConfig, GrantedFolders, GuestContext, GuestEnvironment, Provider,
-    ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity, ProviderSet,
+    Capabilities, CommandRun, ComponentConfig, GrantedFolders, GuestContext, GuestEnvironment,
+    Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity,
+    ProviderSet,
 };
 use crate::scope::CallScope;
 use crate::store_data::StoreData;
@@ -19,7 +21,9 @@ use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_format::value::Value;
+use manes_policy::classifier::Effect;
 use manes_policy::grants::{EffectClaims, Grants};
+use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -77,7 +81,7 @@ impl ProviderFactory for ComponentCapability {
         guest: &'a GuestContext,
         agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
-        Box::pin(self.start(guest, agent_call))
+        Box::pin(async move { Ok(self.start(guest, agent_call, None).await? as Box<dyn Provider>) })
     }
 
     fn needs_evidence(&self) -> bool {
@@ -87,21 +91,49 @@ impl ProviderFactory for ComponentCapability {
 }
 
 impl ComponentCapability {
-    async fn start(
+    /// Adds to its claims that the tools in `reads` of its section change nothing, and that those in `repeats` can be repeated.
+    #[must_use]
+    pub fn with_tool_claims(mut self, repeats: Vec<String>) -> Self {
+        let reads: Vec<String> = self.setting(READS_SETTING);
+        let reads: Vec<String> = reads.iter().map(|name| format!("toolbox.{name}")).collect();
+        let reads = EffectClaims::new(reads.iter().map(|name| (name.as_str(), Effect::Read)));
+        self.claims = self.claims.and(reads).with_idempotent(repeats);
+        self
+    }
+
+    /// The kind of section from which it comes.
+    #[must_use]
+    pub fn kind(&self) -> &str {
+        self.config
+            .get(SECTION_SETTING)
+            .map_or("capability", String::as_str)
+    }
+
+    /// A setting that the manifest has written as JSON.
+    pub(super) fn setting<T: DeserializeOwned + Default>(&self, key: &str) -> T {
+        self.config
+            .get(key)
+            .and_then(|json| serde_json::from_str(json).ok())
+            .unwrap_or_default()
+    }
+
+    pub(super) async fn start(
         &self,
         caller: &GuestContext,
         agent_call: u64,
-    ) -> Result<Box<dyn Provider>, ProviderFailure> {
+        command: Option<CommandRun>,
+    ) -> Result<Box<CapabilityInstance>, ProviderFailure> {
         let journal = caller.journal.clone();
         let attempt = journal.subject();
         let blame = Blame {
             capability: self.name.clone(),
+            section: format!("[{}.{}]", self.kind(), self.name),
             fuel: self.limits.fuel,
         };
         let environment = GuestEnvironment {
             name: format!("{}/{}", attempt.agent, self.name),
-            section: blame.section(),
-            env: self.env.clone(),
+            section: blame.section.clone(),
+            env: deploy::variables(&self.config, &self.env),
             config: self.config.clone(),
             attempt: u32::try_from(attempt.attempt).unwrap_or(u32::MAX),
             log_bytes_max: usize::try_from(self.limits.log_kib << 10).unwrap_or(usize::MAX),
@@ -115,10 +147,12 @@ impl ComponentCapability {
         .with_folders(self.folders.clone());
         let scope = CallScope::Capability {
             name: self.name.clone(),
+            section: blame.section.clone(),
             parent: agent_call,
             served: Digest::default(),
         };
-        let providers = ProviderSet::new(guest, self.capabilities.clone());
+        let providers =
+            ProviderSet::new(GuestContext { command, ..guest }, self.capabilities.clone());
         let call_path = CallPath::new(scope, providers, self.limits.clone());
         let (store, instance) = guest::instantiate(&self.component, call_path, &self.limits)
             .await
@@ -128,7 +162,7 @@ impl ComponentCapability {
                 }
                 _ => blame.assign(error.into()),
             })?;
-        let exports = self.component.exports.clone();
+        let exports = self.component.functions.callable.clone();
         Ok(Box::new(CapabilityInstance {
             instance: ComponentInstance::new(&self.name, store, instance, exports),
             blame,
@@ -140,6 +174,7 @@ impl ComponentCapability {
 #[derive(Debug)]
 struct Blame {
     capability: String,
+    section: String,
     fuel: u64,
 }
 
@@ -160,7 +195,7 @@ impl Blame {
             ProviderFailure::Ended(reason) => format!("{}: {reason}", reason.status().name()),
             ProviderFailure::Trap(message) if message == wasmtime::Trap::OutOfFuel.to_string() => {
                 let more = self.fuel.saturating_add(1);
-                let advice = LimitKey::Fuel.advice(&self.section(), self.fuel, more);
+                let advice = LimitKey::Fuel.advice(&self.section, self.fuel, more);
                 let status = EndStatus::OutOfFuel.name();
                 format!("{status}: the fuel was used up; {advice}")
             }
@@ -171,21 +206,20 @@ impl Blame {
             message,
         })
     }
-
-    /// The section of the manifest for this capability.
-    fn section(&self) -> String {
-        format!("[capability.{}]", self.capability)
-    }
 }
 
 /// An instance of a capability that serves an attempt.
 #[derive(Debug)]
-struct CapabilityInstance {
+pub(super) struct CapabilityInstance {
     instance: ComponentInstance<StoreData>,
     blame: Blame,
 }
 
 impl CapabilityInstance {
+    pub(super) fn stderr_tail(&mut self) -> String {
+        self.instance.data_mut().call_path.stderr_tail()
+    }
+
     async fn perform(&mut self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
         let key = call.key.unwrap_or_default();
         let call_path = &mut self.instance.data_mut().call_path;
@@ -206,8 +240,11 @@ impl CapabilityInstance {
             // The message goes into the caller's record, where the trap alone would not explain the
             // failure.
             ProviderFailure::Trap(message) => {
-                let stderr = self.instance.data_mut().call_path.stderr_tail();
+                let stderr = self.stderr_tail();
                 match last_words(&stderr) {
+                    Some(words) if let Some(thrown) = thrown_text(&words) => {
+                        ProviderFailure::Trap(thrown)
+                    }
                     Some(words) => {
                         ProviderFailure::Trap(format!("{message}; standard error: {words}"))
                     }
@@ -249,6 +286,15 @@ fn last_words(stderr: &str) -> Option<String> {
         .map(str::to_owned)
 }
 
+/// The text that JavaScript has thrown out of an export. Its runtime turns it into a panic.
+fn thrown_text(words: &str) -> Option<String> {
+    let (_, quoted) = words.split_once(": Value(String(Ok(")?;
+    serde_json::Deserializer::from_str(quoted)
+        .into_iter()
+        .next()?
+        .ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -263,6 +309,10 @@ mod tests {
         assert_eq!(
             last_words("one\nabort: two\n").as_deref(),
             Some("abort: two")
+        );
+        assert_eq!(
+            thrown_text(r#"Failed to call 'f': Value(String(Ok("no \"a\"")))"#).as_deref(),
+            Some("no \"a\"")
         );
         assert_eq!(last_words(" \n"), None);
         assert_eq!(

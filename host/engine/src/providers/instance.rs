@@ -159,13 +159,13 @@ impl<T: Send> ComponentInstance<T> {
                 .signature
                 .clone(),
         );
+        // `None` for the functions outside an interface.
         let at = self
             .instance
-            .get_export_index(&mut self.store, None, &interface.name)
-            .ok_or_else(missing)?;
+            .get_export_index(&mut self.store, None, &interface.name);
         let at = self
             .instance
-            .get_export_index(&mut self.store, Some(&at), &id.name)
+            .get_export_index(&mut self.store, at.as_ref(), &id.name)
             .ok_or_else(missing)?;
         let func = self
             .instance

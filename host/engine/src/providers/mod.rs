@@ -1,19 +1,23 @@
 //! The providers that every host has, and the provider for capability components.
 
 mod base;
+mod code;
 mod component;
 mod dial;
+mod functions;
 mod instance;
 mod request;
+pub(crate) mod sealed;
 mod stub;
 mod tools;
 mod wasi;
 
 pub use base::BaseWorld;
 pub use component::ComponentCapability;
+pub use functions::FunctionToolbox;
 pub use instance::ComponentInstance;
 pub use stub::{StubbedProvider, with_stubs};
-pub use tools::{TOOLBOX, ToolCapability, check_toolbox, toolbox};
+pub use tools::{TOOLBOX, ToolCapability, check_toolbox, component_servers, names_server, toolbox};
 pub use wasi::{WasiBridge, WasiError};
 
 use crate::engine::WasmEngine;

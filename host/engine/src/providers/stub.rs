@@ -88,6 +88,10 @@ impl ProviderFactory for StubbedProvider {
         real.map_or(CostRange::NOTHING, |real| real.cost(function, args))
     }
 
+    fn model(&self, function: &FunctionId) -> Option<&str> {
+        self.real.as_ref()?.model(function)
+    }
+
     fn has_own_deadline(&self, args: &[Value]) -> bool {
         let real = self.real.as_ref();
         real.is_some_and(|real| real.has_own_deadline(args))

@@ -3,6 +3,7 @@
 //! A server is a capability that exports `manes:tools/toolbox`: a component, or native code such as a client of
 //! an MCP server. The tool `pay` of the server `bank` is `bank/pay` for agents.
 
+use super::{ComponentCapability, FunctionToolbox, code};
 use crate::abort::AbortReason;
 use crate::gate::Gate;
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
@@ -13,6 +14,7 @@ use crate::provider::{
 };
 use crate::spending::CostRange;
 use crate::tool_schema;
+use crate::{snippet, tool_result};
 use futures_util::future::BoxFuture;
 use manes_format::ids::{Digest, hash};
 use manes_format::record::EndStatus;
@@ -21,6 +23,7 @@ use manes_policy::classifier::TOOLS;
 use manes_policy::function::{FunctionId, unversioned};
 use manes_policy::grants::{EffectClaims, Rule};
 use serde_json::Value as Json;
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -46,6 +49,43 @@ pub struct ToolCapability {
 /// The tools of each component that has listed them without any call of its own. Every fresh instance would list the same
 /// tools, so an attempt needs no instance until it calls one.
 type FixedLists = Arc<BTreeMap<String, OnceLock<Arc<[Value]>>>>;
+
+/// The servers of these capabilities: toolboxes, `code` for the interpreters, and the functions of the others if `is_named`.
+///
+/// # Errors
+/// The contract of Manes cannot be read.
+pub fn component_servers(
+    capabilities: impl IntoIterator<Item = Arc<ComponentCapability>>,
+    is_named: impl Fn(&str) -> bool,
+) -> Result<Vec<Arc<dyn ProviderFactory>>, WitError> {
+    let mut servers: Vec<Arc<dyn ProviderFactory>> = Vec::new();
+    let mut interpreters = BTreeMap::new();
+    for capability in capabilities {
+        if let (snippet::SERVER, Some((_, language))) =
+            (capability.kind(), capability.name.split_once('-'))
+        {
+            interpreters.insert(language.to_owned(), capability);
+        } else if capability.interfaces().contains_key(TOOLBOX) {
+            servers.push(capability);
+        } else if is_named(&capability.name) {
+            servers.push(Arc::new(FunctionToolbox::new(capability)?));
+        }
+    }
+    if !interpreters.is_empty() {
+        servers.push(Arc::new(code::server(interpreters)?));
+    }
+    Ok(servers)
+}
+
+/// True if one of the rules has the name of this server, and not only a wildcard.
+#[must_use]
+pub fn names_server(rules: &[Rule], server: &str) -> bool {
+    rules.iter().any(|rule| {
+        rule.name()
+            .split_once('/')
+            .is_some_and(|(name, _)| name == server)
+    })
+}
 
 impl ToolCapability {
     /// Combines those of the capabilities that export `manes:tools/toolbox`.
@@ -168,12 +208,7 @@ fn tool_name(tool: &Value) -> &str {
 }
 
 fn error(case: &str, message: String) -> ProviderAnswer {
-    let message = Some(Box::new(Value::String(message)));
-    Ok(Some(Value::err(Some(Value::Variant(
-        case.to_owned(),
-        message,
-    )))))
-    .into()
+    Ok(Some(tool_result::error(case, message))).into()
 }
 
 /// The reason of a failure, if it lies in the code of a tool: a trap, an exit, or a limit that it has reached.
@@ -207,7 +242,7 @@ impl ToolInstance {
     /// All tools for which the agent has a rule.
     async fn available(&self, call: ProviderCall<'_>) -> Result<Value, ProviderFailure> {
         let grants = self.guest.grants.clone();
-        let servers: Vec<String> = self.servers.keys().cloned().collect();
+        let servers: Vec<String> = self.visible().map(str::to_owned).collect();
         let mut available = Vec::new();
         for server in servers {
             let may_match = |rule: &Rule| {
@@ -239,6 +274,18 @@ impl ToolInstance {
             }
         }
         Ok(Value::List(available))
+    }
+
+    /// The servers that the agent can see. A wildcard does not make tools of the functions of every capability.
+    fn visible(&self) -> impl Iterator<Item = &str> {
+        let is_visible = |server: &&Arc<dyn ProviderFactory>| {
+            !(&***server as &dyn Any).is::<FunctionToolbox>()
+                || names_server(&self.guest.grants.tools, server.name())
+        };
+        self.servers
+            .values()
+            .filter(is_visible)
+            .map(|server| server.name())
     }
 
     fn used(&self, server: &str) -> Arc<tokio::sync::Mutex<UsedServer>> {
@@ -280,9 +327,14 @@ impl ToolInstance {
             args: Vec::new(),
             ..*call
         };
-        let tools = match instance.call(listing).await.outcome? {
-            Some(Value::List(tools)) => tools,
-            _ => Vec::new(),
+        let tools = match instance.call(listing).await.outcome {
+            Ok(Some(Value::List(tools))) => tools,
+            Err(ProviderFailure::Trap(why)) => {
+                return Err(ProviderFailure::Trap(format!(
+                    "{server} cannot list its tools: {why}"
+                )));
+            }
+            other => other.map(|_| Vec::new())?,
         };
         let tools = used.tools.insert(tools.into());
         let fixed = self.fixed_lists.get(server);
@@ -299,8 +351,8 @@ impl ToolInstance {
         arguments: &str,
     ) -> Result<ProviderAnswer, ProviderFailure> {
         let (server, tool) = name.split_once('/').unwrap_or(("", name));
-        if !self.servers.contains_key(server) {
-            let known: Vec<&str> = self.servers.keys().map(String::as_str).collect();
+        if !self.visible().any(|known| known == server) {
+            let known: Vec<&str> = self.visible().collect();
             let known = known.join(", ");
             let message = format!("no server {server:?} has tools; servers: {known}");
             return Ok(error("unavailable", message));
@@ -308,12 +360,14 @@ impl ToolInstance {
         let used = self.used(server);
         let mut used = used.lock().await;
         let tools = self.tools(server, &mut used, &call).await?;
-        let Some(description) = tools.iter().find(|known| tool_name(known) == tool) else {
+        let description = tools.iter().find(|known| tool_name(known) == tool);
+        let continues = name == snippet::CONTINUE && self.guest.snippet.lock().is_some();
+        if description.is_none() && !continues {
             let known: Vec<&str> = tools.iter().map(tool_name).collect();
             let message = format!("{server} has no tool {tool}; tools: {}", known.join(", "));
             return Ok(error("unavailable", message));
-        };
-        let schema = description.field("parameters").and_then(Value::as_str);
+        }
+        let schema = description.and_then(|tool| tool.field("parameters")?.as_str());
         let arguments = match checked(schema.unwrap_or_default(), arguments) {
             Ok(arguments) => arguments,
             Err(why) => return Ok(error("invalid", why)),

@@ -66,7 +66,7 @@ impl Endpoint {
         answer.data.sort_by_key(|item| item.index);
         Ok((
             answer.data.into_iter().map(|item| item.embedding).collect(),
-            count(&answer.usage, "/total_tokens"),
+            count(&answer.usage, "/total_tokens").max(count(&answer.usage, "/prompt_tokens")),
         ))
     }
 

@@ -4,7 +4,8 @@ use super::{ReplayedAttempt, ReplayedFlow};
 use crate::manifest::{ComponentFiles, Manifest, text};
 use crate::query;
 use manes_api::SuggestedGrants;
-use manes_engine::deploy::{AGENT, DeploymentBody};
+use manes_engine::deploy::{AGENT, DeploymentBody, SECTION_SETTING};
+use manes_engine::snippet;
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
 use manes_ledger::LedgerError;
@@ -143,7 +144,11 @@ fn capabilities(
     }
     let recorded = query::deployments(records)?;
     for server in tool_servers(agents) {
-        let is_server = |body: &DeploymentBody| body.role == "capability" && body.name == server;
+        let is_server = |body: &DeploymentBody| {
+            body.role == "capability"
+                && body.name == server
+                && !body.config.contains_key(SECTION_SETTING)
+        };
         let deployments = recorded.iter().filter(|(_, (_, body))| is_server(body));
         let newest = deployments.max_by_key(|(_, (index, _))| index);
         pending.extend(newest.map(|(leaf, _)| *leaf));
@@ -240,6 +245,15 @@ fn services(
             .filter_map(|name| manifest?.documents.get(name)?.model.clone()),
     );
     let mut text = String::new();
+    if let Some(Manifest { memory, .. }) = manifest
+        && let Some(model) = &memory.model
+        && agents
+            .values()
+            .any(|agent| !agent.least.grants().memory.is_empty())
+    {
+        models.insert(model.clone());
+        text += &format!("\n{}", text::table("memory", memory));
+    }
     let mut missing = Vec::new();
     for name in models {
         match manifest.and_then(|manifest| manifest.model.get(&name)) {
@@ -250,7 +264,12 @@ fn services(
         }
     }
     for name in servers {
-        match manifest.and_then(|manifest| manifest.mcp.get(&name)) {
+        match manifest.and_then(|manifest| {
+            manifest
+                .mcp
+                .get(&name)
+                .or(manifest.sandboxed_mcp.get(&name))
+        }) {
             Some(section) => text += &format!("\n{}", text::server(&name, section)),
             None if let Some(api) = manifest.and_then(|manifest| manifest.openapi.get(&name)) => {
                 text += &format!("\n{}", text::table(&format!("openapi.{name}"), api));
@@ -259,6 +278,14 @@ fn services(
                 manifest.and_then(|manifest| manifest.documents.get(&name)) =>
             {
                 text += &format!("\n{}", text::table(&format!("documents.{name}"), folder));
+            }
+            None if name == snippet::SERVER => {
+                let limits = manifest
+                    .map(|manifest| manifest.code.limits.changed())
+                    .filter(|limits| !limits.is_empty());
+                text.extend(
+                    limits.map(|limits| format!("\n[code]\n{}", text::line("limits", &limits))),
+                );
             }
             None => missing.push(format!("[mcp.{name}]")),
         }

@@ -17,7 +17,9 @@ use manes_engine::deploy::{self, ACTIVE, AGENT, Deployment, DeploymentBody, REMO
 use manes_engine::interface::Interface;
 use manes_engine::introspection::{self, Introspection};
 use manes_engine::provider::{Capabilities, GrantedFolders, ProviderFactory};
-use manes_engine::providers::{ComponentCapability, ToolCapability, check_toolbox, with_stubs};
+use manes_engine::providers::{
+    ComponentCapability, ToolCapability, check_toolbox, component_servers, with_stubs,
+};
 use manes_format::ids::Digest;
 use manes_format::record::Record;
 use manes_format::value::Value;
@@ -188,7 +190,12 @@ impl Host {
         let mut native = self.context.providers.capabilities.clone();
         let agents = components.agents.values();
         let imports = agents.flat_map(|component| component.foreign_imports());
+        let of_capabilities = components
+            .capabilities
+            .values()
+            .flat_map(|component| component.foreign_imports());
         let imports: BTreeSet<String> = imports
+            .chain(of_capabilities.filter(|import| import.name.starts_with("wasi:")))
             .map(|import| unversioned(&import.id()).to_owned())
             .collect();
         for source in &self.native {
@@ -240,8 +247,9 @@ impl Host {
         if uses_tools {
             plan.native.pop();
             let components = plan.capabilities.values().cloned();
-            let components = components.map(|capability| capability as Arc<dyn ProviderFactory>);
-            let servers = components.chain(plan.native.iter().cloned()).collect();
+            let mut servers =
+                component_servers(components, |name| plan.manifest.names_server(name))?;
+            servers.extend(plan.native.iter().cloned());
             plan.native.push(Arc::new(ToolCapability::new(servers)?));
         }
         for (name, grants) in agent_grants {
@@ -303,7 +311,13 @@ impl Host {
         plan: &mut DeploymentPlan,
         server: &str,
     ) -> Option<Arc<ToolParameters>> {
-        let loaded = plan.components.capabilities.get(server)?.clone();
+        // The tools of an MCP server can depend on its arguments and its environment.
+        let loaded = plan
+            .components
+            .capabilities
+            .get(server)
+            .filter(|_| !plan.manifest.sandboxed_mcp.contains_key(server))?
+            .clone();
         if let Some(known) = plan.tools.get(&loaded.digest) {
             return Some(known.clone());
         }
@@ -362,7 +376,6 @@ impl Host {
             }
         };
         plan.claims.insert(loaded.digest, claims.clone());
-        let claims = claims.with_idempotent(section.repeats.clone());
         let capabilities = Self::providers(plan, name);
         let settings = DeploymentSettings::of_capability(section, &manifest);
         let body = body(
@@ -390,8 +403,10 @@ impl Host {
                 capabilities,
                 deployment,
             };
-            plan.capabilities
-                .insert(name.to_owned(), Arc::new(capability));
+            plan.capabilities.insert(
+                name.to_owned(),
+                Arc::new(capability.with_tool_claims(section.repeats.clone())),
+            );
         }
         Ok(())
     }

@@ -134,6 +134,7 @@ fn compare(
         ("mcp", ours.mcp != theirs.mcp),
         ("openapi", ours.openapi != theirs.openapi),
         ("documents", ours.documents != theirs.documents),
+        ("memory", ours.memory != theirs.memory),
         ("secret", ours.secret != theirs.secret),
         ("people", ours.people != theirs.people),
         ("schedule", ours.schedule != theirs.schedule),

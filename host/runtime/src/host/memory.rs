@@ -2,10 +2,10 @@
 
 use super::{Host, HostError, users};
 use crate::activation::HostContext;
+use crate::memory_writer::MemoryWriter;
 use manes_engine::journal::MemoryChange;
 use manes_engine::memory_keys::{self, Owner};
 use manes_format::ids::{FlowId, UserId};
-use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::RecordQuery;
 use manes_memory::{Memory, check_change};
 use std::collections::BTreeMap;
@@ -53,28 +53,9 @@ impl Host {
                 value,
                 ..MemoryChange::default()
             };
-            let changes = context
-                .memory
-                .prepare(BTreeMap::from([(key, change)]), user)
+            MemoryWriter::of(&context)
+                .write(BTreeMap::from([(key, change)]), flow, user, principal)
                 .await?;
-            let now = context.system.clock.now_ns();
-            let record = |body: Vec<u8>| {
-                let salt = context.system.salt();
-                let envelope = Envelope {
-                    // A flow of its own, so that `manes compact` can erase the value later.
-                    flow: flow.or(Some(FlowId(salt))),
-                    user,
-                    principal: Some(principal.clone()),
-                    ..Envelope::new(RecordKind::Memory, now)
-                };
-                Record::new(envelope, Some((context.system.salt(), body)), true)
-            };
-            let bodies = changes.bodies().iter();
-            let records: Vec<Record> = bodies.map(|body| record(body.encode())).collect();
-            if !records.is_empty() {
-                context.ledger.append(records.clone()).await?;
-            }
-            changes.apply(&records);
             Ok(())
         });
         work.await.unwrap_or(Err(HostError::Stopped))

@@ -4,7 +4,7 @@
 use super::HostError;
 use super::dependencies::{GrantedComponent, check_imported};
 use super::folder_grants::{self, ProtectedFolders};
-use crate::manifest::{Manifest, NativeCapabilities};
+use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
 use manes_engine::component::{self, CompiledComponent};
 use manes_engine::deploy;
 use manes_engine::engine::LoadError;
@@ -148,6 +148,8 @@ pub struct PreparedManifest {
     pub(super) providers: Option<Arc<HostProviders>>,
     /// Creates the native capabilities that depend on the manifest.
     pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
+    /// Creates the model of `[memory]`.
+    pub(super) embedders: Option<Arc<dyn EmbeddingModels>>,
     /// Stubs that answer calls instead of the agents' providers.
     pub(super) script: Option<Arc<StubScript>>,
     /// Folders of the host itself, which no agent may be granted.
@@ -194,6 +196,13 @@ impl PreparedManifest {
     #[must_use]
     pub fn with_native(mut self, native: Arc<dyn NativeCapabilities>) -> Self {
         self.native.push(native);
+        self
+    }
+
+    /// Lets the memory use its embedding model. Otherwise it searches only by words.
+    #[must_use]
+    pub fn with_embedders(mut self, embedders: Arc<dyn EmbeddingModels>) -> Self {
+        self.embedders = Some(embedders);
         self
     }
 

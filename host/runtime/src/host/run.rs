@@ -353,7 +353,13 @@ impl Host {
         let behaviors = Behaviors::new(context.ledger.clone(), context.memory.clone());
         let behaviors = Arc::new(behaviors);
         let replayer = Arc::new(TaskReplayer::new(wasm.clone()));
-        let own = native::of_host(&context, commands.downgrade(), behaviors.clone(), replayer);
+        let own = native::of_host(
+            &context,
+            commands.downgrade(),
+            behaviors.clone(),
+            replayer,
+            prepared.embedders.clone(),
+        );
         let native = [&prepared.native[..], &own].concat();
         let ended = Arc::new(AtomicBool::new(false));
         let router = watched(task, ended.clone());

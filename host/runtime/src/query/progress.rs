@@ -13,6 +13,7 @@ use cursor::{MESSAGES_MAX, Sent};
 use manes_api::RunEvent;
 use manes_engine::bodies::{AnswerBody, CallBody, EndBody};
 use manes_engine::live_text::Draft;
+use manes_engine::snippet::{self, Continuation, Pause};
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest};
 use manes_format::next_step::{ActivationState, NextStep};
@@ -53,6 +54,8 @@ struct Attempt {
     arguments: ArgumentReader,
     /// The running calls of tools by their intents, each with its id and its arguments.
     tools: HashMap<Digest, (u64, Json)>,
+    /// The snippets that call tools, each with the id and the arguments of its own call.
+    snippets: HashMap<u64, (u64, Json)>,
     /// Its complete messages.
     messages: Vec<u64>,
 }
@@ -405,12 +408,25 @@ impl Attempt {
             .envelope
             .cause
             .and_then(|intent| self.tools.remove(&intent));
-        let (call, args) = announced.or_else(|| Some((entry.index, args?)))?;
+        let (mut call, mut args) = announced.or_else(|| Some((entry.index, args?)))?;
+        let is_code = args.get(0)?.as_str()?.split('/').next() == Some(snippet::SERVER);
+        let pause = outcome.filter(|_| is_code).and_then(|outcome| {
+            serde_json::from_str::<Pause>(outcome.pointer("/ok/data")?.as_str()?).ok()
+        });
+        // A client sees one call for all steps of a snippet.
+        if args.get(0)? == snippet::CONTINUE
+            && let Ok(Continuation { snippet, .. }) = serde_json::from_str(args.get(1)?.as_str()?)
+        {
+            (call, args) = pause.is_none().then(|| self.snippets.remove(&snippet))??;
+        }
         let text = |value: Option<&Json>| value.and_then(Json::as_str).map(str::to_owned);
         let (name, arguments) = (text(args.get(0))?, text(args.get(1))?);
         let (status, result) = if entry.envelope.kind() == RecordKind::Intent {
             self.tools.insert(entry.leaf, (call, args));
             ("running", None)
+        } else if let Some(pause) = pause {
+            self.snippets.insert(pause.snippet, (call, args));
+            (call == entry.index).then_some(("running", None))?
         } else if let Some(output) = outcome.and_then(|outcome| outcome.get("ok")) {
             ("done", text(output.get("text")))
         } else {

@@ -9,6 +9,7 @@ use crate::attempt_record::AttemptRecord;
 use manes_engine::bodies::CallBody;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::ObservedCall;
+use manes_engine::provider::is_draft;
 use manes_format::record::{CallStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::{CallFacts, Effect};
@@ -83,6 +84,13 @@ fn difference(
     let envelope = &entry.envelope;
     if envelope.origin.is_some() {
         // The call belongs to another attempt, which had its own grants.
+        return None;
+    }
+    if is_draft(&function.interface)
+        && envelope.provider.as_deref() == Some("none")
+        && envelope.decision == Some(1)
+    {
+        // Version 0.2 did not provide this interface, and denied its calls.
         return None;
     }
     let word = |allowed| if allowed { "allowed" } else { "denied" }.to_owned();

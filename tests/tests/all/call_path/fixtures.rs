@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 13] = [
+    let tested: [(&str, Test); 14] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -51,6 +51,10 @@ fn every_fixture_has_its_test() -> Result<()> {
             "stock",
             super::stock::a_stock_component_runs_without_any_grant_and_replays,
         ),
+        ("stranger", || {
+            crate::tools::functions::functions_and_programs_are_tools();
+            Ok(())
+        }),
         ("waiter", the_waiter_passes_its_event_on_after_its_time),
     ];
     let present = components::fixtures()?;

@@ -85,7 +85,7 @@ fn files_are_found_as_people_save_them_and_as_they_change() {
     save(
         &desk,
         "d.html",
-        "<script>a<b; canary</script><h1>Post</h1><p><b>P</b>arcels &amp;\n letters",
+        "<script>a<b; canary</script><script src='a'/><h1>Post</h1><noscript><p><b>P</b>arcels &amp;\n letters</noscript>",
     );
     save(
         &desk,
@@ -101,6 +101,7 @@ fn files_are_found_as_people_save_them_and_as_they_change() {
         "é".repeat(40_000) + " certiﬁ-\ncate 可以退款吗",
     );
     save(&desk, "g.htm", b"<meta charset='windows-1251'>\xec\xe8\xf0");
+    save(&desk, "logo.PNG", [0]);
     let _host = desk.up();
     let none = "No passage matches. Try other words.";
     for (query, found) in [
@@ -134,6 +135,7 @@ fn everything_that_the_index_lacks_is_named() {
         "../outside.txt",
         ".draft.md",
         "word.docx",
+        "logo.png",
         "wrong.pdf",
     ] {
         save(&desk, name, "yellow canary");
@@ -165,6 +167,7 @@ fn everything_that_the_index_lacks_is_named() {
     for (file, why) in [
         ("key.txt", "it is a secret"),
         (".draft.md", "it is hidden"),
+        ("logo.png", "it is a picture"),
         ("word.docx", "its type"),
         ("wrong.pdf", "it is damaged"),
         ("binary.txt", "it has binary"),
@@ -226,12 +229,12 @@ fn mistakes_in_the_manifest_are_refused() {
     }
 }
 
-fn inputs(request: &Request) -> Vec<String> {
+pub(crate) fn inputs(request: &Request) -> Vec<String> {
     serde_json::from_value(request.body["input"].clone()).unwrap()
 }
 
 /// The answer of a model that knows one synonym, in reverse order. Each byte is half a token.
-fn embeddings(request: &Request) -> Reply {
+pub(crate) fn embeddings(request: &Request) -> Reply {
     let texts = inputs(request);
     let item = |(index, text): (usize, &String)| json!({ "index": index, "embedding": [0.1, if text.contains("Refund") || text.contains("money") { 1 } else { -1 }] });
     let data = Vec::from_iter(texts.iter().enumerate().rev().map(item));
@@ -316,9 +319,13 @@ fn embeddings_stay_within_a_budget_across_restarts() {
                 "{found}"
             );
         }
-        let long = "x".repeat(1000);
-        let refusal = [search(&desk, &long), search(&desk, &long)].concat();
-        assert!(refusal.contains("per month"), "{refusal}");
+        let long = "1999 ".repeat(200);
+        search(&desk, &long);
+        let found = search(&desk, &long);
+        assert!(
+            found.contains("Rule 1999") && found.contains("because a budget leaves no room"),
+            "{found}"
+        );
         let bytes: usize = embedder
             .requests()
             .iter()
@@ -360,4 +367,55 @@ fn no_other_name_makes_a_secret_searchable_and_no_line_of_a_pdf_is_lost_unnotice
     fs::rename(path("book"), path("moved")).unwrap();
     symlink("moved", path("book")).unwrap();
     ask(&desk, "a").refuses(1, &["through a link"]);
+}
+
+#[test]
+fn a_budget_of_calls_refuses_a_search_and_one_of_its_model_gets_a_warning() {
+    let (model, embedder) = (caller(), Mock::new(embeddings));
+    let desk = desk_with(
+        &model,
+        &embedder,
+        r#"budget = ["0 calls of book/search per day", "$1 of e per day"]"#,
+    );
+    let ran = ask(&desk, r#"book/search {"query":"a"}"#).run();
+    assert!(ran.stdout.contains("0 calls of"), "{}", ran.stdout);
+    assert!(
+        ran.stderr.contains("add a budget of book/search"),
+        "{}",
+        ran.stderr
+    );
+    assert!(embedder.requests().is_empty());
+}
+
+#[test]
+fn a_damaged_index_is_rebuilt() {
+    let model = caller();
+    let desk = desk(&model, "", "");
+    save(&desk, "a.md", "Refunds");
+    manes(&desk, "tools").ok();
+    let store = fs::read_dir(desk.home().join("documents")).unwrap();
+    let file = store
+        .last()
+        .unwrap()
+        .unwrap()
+        .path()
+        .with_extension("sqlite");
+    // These pages are first read to open the index, to refresh it, and to search it.
+    for page in 0..3 {
+        let database = rusqlite::Connection::open(&file).unwrap();
+        database
+            .execute_batch("PRAGMA journal_mode = DELETE")
+            .unwrap();
+        drop(database);
+        let mut bytes = fs::read(&file).unwrap();
+        bytes[page * 4096..][..4096].fill(7);
+        fs::write(&file, bytes).unwrap();
+        let ran = ask(&desk, r#"book/search {"query":"refund"}"#).exits(0);
+        assert!(
+            ran.stdout.contains("Refunds") && ran.stderr.contains("is rebuilt"),
+            "{page}: {}{}",
+            ran.stdout,
+            ran.stderr
+        );
+    }
 }

@@ -1,10 +1,12 @@
-//! Sources of tools: web APIs, confined MCP programs, and MCP servers with a login.
+//! Sources of tools: components, code, documents, web APIs, confined MCP programs, and MCP servers with a login.
 //!
 //! Goal: a tool reaches only what its section names, and no credential reaches a model or a record. Method: a mock model makes
 //! the calls that a test chooses, against servers and files of the test.
 
+mod code;
 mod confined;
-mod documents;
+pub(crate) mod documents;
+pub(crate) mod functions;
 mod login;
 mod openapi;
 

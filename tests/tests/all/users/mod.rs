@@ -6,6 +6,7 @@
 mod budgets;
 mod cases;
 mod forget;
+mod meaning;
 mod memory;
 
 use crate::cli::cmd::Cmd;

@@ -52,11 +52,14 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("mcp", "`[mcp.NAME]`"),
         ("openapi", "`[openapi.NAME]`"),
         ("documents", "`[documents.NAME]`"),
+        ("code", "`[code]`"),
+        ("memory", "`[memory]`"),
         ("expose", "`[expose.NAME]`"),
         ("secret", "`[secret.NAME]`"),
     ] {
         let section = match name {
             "step" => &top["workflow"]["additionalProperties"]["properties"]["steps"]["items"],
+            "code" | "memory" => &top[name],
             _ => &top[name]["additionalProperties"],
         };
         let about = top[name]["description"].as_str().unwrap_or_default();

@@ -12,6 +12,7 @@ use manes_engine::interface::InterfaceFunction;
 use manes_engine::memory_keys;
 use manes_engine::provider::HostProviders;
 use manes_engine::script::{Stub, StubAnswer, StubScript, is_ambient, text};
+use manes_engine::snippet;
 use manes_format::ids::FlowId;
 use manes_ledger::{EmbeddedLedger, Ledger};
 use manes_policy::grants::{DirectoryGrant, Grants};
@@ -177,6 +178,14 @@ impl CaseRunner {
                 .values_mut()
                 .filter_map(|server| server.directories.as_mut())
                 .for_each(Vec::clear);
+            // A search by words is the same in each run.
+            manifest
+                .documents
+                .retain(|name, _| case.live.contains(name));
+            manifest
+                .documents
+                .values_mut()
+                .for_each(|folder| folder.model = None);
         }
         let prepared = PreparedManifest::compile(&self.wasm, &manifest)
             .map_err(|error| context::with_manifest_line(&manifest, error))?;
@@ -190,16 +199,18 @@ impl CaseRunner {
         let live = case.live.iter().cloned().chain(scripted).collect();
         let stubs = lines(case, &manifest, &prepared)?;
         let mut script = StubScript::new(stubs, case.env.clone(), live);
-        let mut prepared = prepared.with_providers(self.providers.clone());
+        let mut prepared = prepared
+            .with_providers(self.providers.clone())
+            .with_native(context::services().documents.clone());
         if reads_are_real || has_scripts {
             prepared = prepared.with_native(context::services().models.clone());
         }
         if reads_are_real {
             script = script.with_real_reads();
             prepared = prepared
+                .with_embedders(Arc::new(manes_llm::EmbedderFactory))
                 .with_native(context::services().mcp.clone())
-                .with_native(context::services().apis.clone())
-                .with_native(context::services().documents.clone());
+                .with_native(context::services().apis.clone());
         }
         let script = Arc::new(script);
         let ledger: Arc<dyn Ledger> = Arc::new(EmbeddedLedger::in_memory(system.clone())?);
@@ -235,12 +246,22 @@ impl CaseRunner {
     /// Capabilities are loaded for their types and declared effects, but only live ones get calls.
     fn staged(&self, case: &TestCase, scratch: &Path) -> anyhow::Result<Manifest> {
         let mut manifest = self.manifest.clone();
+        let capabilities = manifest.capability.iter().map(|(name, section)| {
+            if section.kind() == snippet::SERVER {
+                snippet::SERVER
+            } else {
+                name
+            }
+        });
+        let mut known: Vec<&str> = capabilities
+            .chain(manifest.documents.keys().map(String::as_str))
+            .collect();
+        known.dedup();
         if let Some(name) = case
             .live
             .iter()
-            .find(|name| !manifest.capability.contains_key(*name))
+            .find(|name| !known.contains(&name.as_str()))
         {
-            let known: Vec<&str> = manifest.capability.keys().map(String::as_str).collect();
             let known = if known.is_empty() {
                 "none".to_owned()
             } else {

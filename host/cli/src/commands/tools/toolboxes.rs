@@ -6,8 +6,9 @@ use crate::exit::usage;
 use crate::progress::Progress;
 use manes_engine::component::CompiledComponent;
 use manes_engine::introspection::{self, Introspection};
-use manes_engine::provider::{Capabilities, GrantedFolder};
-use manes_engine::providers::{ComponentCapability, TOOLBOX, host_providers};
+use manes_engine::provider::{Capabilities, GrantedFolder, ProviderFactory};
+use manes_engine::providers::{ComponentCapability, FunctionToolbox, TOOLBOX, host_providers};
+use manes_engine::snippet;
 use manes_format::value::Value;
 use manes_ledger::EmbeddedLedger;
 use manes_policy::grants::{DirectoryAccess, EffectClaims, Grants};
@@ -31,23 +32,26 @@ pub(super) async fn list(
         let bytes = std::fs::read(&path)
             .map_err(|error| usage(format!("failed to read {}: {error}", path.display())))?;
         let component = CompiledComponent::new(&wasm, &bytes)?;
-        if !component.exports.contains_key(TOOLBOX) {
-            continue;
-        }
+        let capability = Arc::new(reading(manifest, name, section, component));
+        let server = if capability.kind() == snippet::SERVER {
+            snippet::SERVER
+        } else {
+            name
+        };
+        let toolbox: Arc<dyn ProviderFactory> = match capability.interfaces().contains_key(TOOLBOX)
+        {
+            true => capability,
+            false => Arc::new(FunctionToolbox::new(capability)?),
+        };
         let asker = Introspection {
             name,
             system: &System::real(),
             providers: &providers,
         };
         let records = Arc::new(EmbeddedLedger::in_memory(System::real())?);
-        let listed = introspection::granted_tools(
-            &reading(manifest, name, section, component),
-            &asker,
-            records,
-        )
-        .await;
+        let listed = introspection::granted_tools(&*toolbox, &asker, records).await;
         let listed = listed.map_err(|why| format!("cannot list the tools of {name}: {why}"));
-        lists.push(listed.map(|tools| tools.iter().map(|tool| view(name, tool)).collect()));
+        lists.push(listed.map(|tools| tools.iter().map(|tool| view(server, tool)).collect()));
     }
     Ok(lists)
 }

@@ -8,6 +8,7 @@
 //! providers.
 
 mod clocks;
+mod drafts;
 mod manes;
 mod stdio;
 
@@ -18,8 +19,8 @@ use crate::interface::Interface;
 use crate::journal::Journal;
 use crate::limits::RANDOM_BYTES_MAX;
 use crate::provider::{
-    BASE, GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
-    ProviderFailure, ProviderIdentity,
+    BASE, CommandRun, GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall,
+    ProviderFactory, ProviderFailure, ProviderIdentity, is_draft,
 };
 use futures_util::future::BoxFuture;
 use manes_format::value::{Handle, Origin, Value};
@@ -94,6 +95,7 @@ struct BaseInstance {
     journal: Journal,
     handles: HashMap<Origin, BaseResource>,
     streams: stdio::OutputStreams,
+    command: Option<CommandRun>,
 }
 
 /// The resource behind a handle of the base world.
@@ -142,6 +144,7 @@ impl BaseInstance {
             system: guest.journal.system().clone(),
             journal: guest.journal.clone(),
             handles: HashMap::new(),
+            command: guest.command.clone(),
             streams: stdio::OutputStreams::new(&guest.environment, guest.output.clone()),
         }
     }
@@ -162,7 +165,13 @@ impl BaseInstance {
         let name = function.name.as_str();
         match function.unversioned() {
             "wasi:cli/environment" => self.environment(name),
-            "wasi:cli/exit" => Err(exit(name, args)),
+            "wasi:cli/exit" => {
+                let code = exit_code(args);
+                if let Some(command) = &self.command {
+                    command.lock().exit_code = Some(code);
+                }
+                Err(AbortReason::Exited(code))
+            }
             "wasi:cli/stdin" => Ok(Some(self.open(
                 call,
                 "wasi:io/streams@0.2/input-stream",
@@ -199,6 +208,7 @@ impl BaseInstance {
             ))),
             "manes:agent/log" => Ok(self.log(args)),
             "manes:agent/context" => self.context(function, args),
+            interface if is_draft(interface) => self.draft(function, args),
             _ => Err(unknown(function)),
         }
     }
@@ -230,7 +240,19 @@ impl BaseInstance {
                     })
                     .collect(),
             ),
-            "get-arguments" => Value::List(vec![Value::String(self.environment.name.clone())]),
+            "get-arguments" => {
+                let args = self
+                    .command
+                    .iter()
+                    .flat_map(|command| command.lock().args.clone());
+                Value::List(
+                    [self.environment.name.clone()]
+                        .into_iter()
+                        .chain(args)
+                        .map(Value::String)
+                        .collect(),
+                )
+            }
             _ => Value::Option(None),
         }))
     }
@@ -284,11 +306,11 @@ fn poll(function: &FunctionId, args: &[Value]) -> CallResult {
     }
 }
 
-fn exit(name: &str, args: &[Value]) -> AbortReason {
-    match (name, args) {
-        (_, [Value::U8(code)]) => AbortReason::Exited(*code),
-        (_, [Value::Result(Ok(_))]) => AbortReason::Exited(0),
-        _ => AbortReason::Exited(1),
+const fn exit_code(args: &[Value]) -> u8 {
+    match args {
+        [Value::U8(code)] => *code,
+        [Value::Result(Ok(_))] => 0,
+        _ => 1,
     }
 }
 

@@ -1,5 +1,5 @@
 //! Standard streams. Input is closed. Output goes into the log line by line, and the host keeps the
-//! end of standard error.
+//! end of standard error. Only a program that runs as a tool has input, and its output is its result.
 
 use super::{BaseInstance, BaseResource, CallResult, unknown};
 use crate::abort::AbortReason;
@@ -93,6 +93,20 @@ impl OutputStreams {
 }
 
 impl BaseInstance {
+    fn input(&self, bytes: u64) -> Option<Vec<u8>> {
+        self.command
+            .as_ref()?
+            .lock()
+            .read(bytes.min(WRITE_BYTES_MAX))
+    }
+
+    fn output(&mut self, kind: BaseResource, bytes: &[u8]) {
+        match (&self.command, kind) {
+            (Some(command), BaseResource::Stdout) => command.lock().write(bytes),
+            _ => self.streams.write(kind, bytes),
+        }
+    }
+
     pub(super) fn stream(
         &mut self,
         function: &FunctionId,
@@ -106,9 +120,15 @@ impl BaseInstance {
             (Some(_), "subscribe", _) => {
                 self.open(call, "wasi:io/poll@0.2/pollable", BaseResource::Pollable)
             }
-            (Some(BaseResource::Stdin), "read" | "blocking-read" | "skip" | "blocking-skip", _) => {
-                closed()
-            }
+            (
+                Some(BaseResource::Stdin),
+                "read" | "blocking-read" | "skip" | "blocking-skip",
+                [_, Value::U64(count)],
+            ) => match self.input(*count) {
+                Some(bytes) if name.ends_with("read") => Value::ok(Some(Value::Bytes(bytes))),
+                Some(bytes) => Value::ok(Some(Value::U64(bytes.len() as u64))),
+                None => closed(),
+            },
             (Some(BaseResource::Stdout | BaseResource::Stderr), "check-write", _) => {
                 Value::ok(Some(Value::U64(WRITE_BYTES_MAX)))
             }
@@ -124,7 +144,7 @@ impl BaseInstance {
                         "the guest wrote more than {WRITE_BYTES_MAX} bytes at once"
                     )));
                 }
-                self.streams.write(kind, bytes);
+                self.output(kind, bytes);
                 Value::ok(None)
             }
             (Some(BaseResource::Stdout | BaseResource::Stderr), "flush" | "blocking-flush", _) => {
@@ -135,12 +155,15 @@ impl BaseInstance {
                 "write-zeroes" | "blocking-write-zeroes-and-flush",
                 _,
             ) => Value::ok(None),
-            // The only input stream of the base world is stdin, and it is closed.
+            // The only input stream of the base world is stdin.
             (
-                Some(BaseResource::Stdout | BaseResource::Stderr),
+                Some(kind @ (BaseResource::Stdout | BaseResource::Stderr)),
                 "splice" | "blocking-splice",
-                _,
-            ) => closed(),
+                [_, _, Value::U64(count)],
+            ) => self.input(*count).map_or_else(closed, |bytes| {
+                self.output(kind, &bytes);
+                Value::ok(Some(Value::U64(bytes.len() as u64)))
+            }),
             _ => return Err(unknown(function)),
         }))
     }

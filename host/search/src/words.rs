@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 const COMMON: &str = "a an and are as at be by can do does for from has have how i if in is it its my of on or s that the this to was we what when where which who why with you";
 
 /// Resolves what typesetting has done to words, and separates Chinese and Japanese characters, which have no spaces.
-pub(crate) fn searchable(text: &str) -> String {
+pub fn searchable(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
@@ -30,16 +30,26 @@ pub(crate) fn searchable(text: &str) -> String {
     plain + &joined
 }
 
-/// The expression that matches any word of a query. No character of the query acts as an operator.
-pub(crate) fn any_of(query: &str) -> String {
+/// The different words of a query, in lower case and in their order.
+pub fn of(query: &str) -> Vec<String> {
     let query = searchable(query).to_lowercase();
-    let words = query
+    let mut seen = BTreeSet::new();
+    query
         .split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty());
-    let (common, rare): (BTreeSet<_>, _) =
-        words.partition(|word| COMMON.split(' ').any(|common| common == *word));
-    format!(
-        "\"{}\"",
-        Vec::from_iter(if rare.is_empty() { common } else { rare }).join("\" OR \"")
-    )
+        .filter(|word| !word.is_empty() && seen.insert(*word))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Leaves out words such as "the", unless there are no others.
+pub fn without_common(words: Vec<String>) -> Vec<String> {
+    let (common, rare): (Vec<_>, _) = words
+        .into_iter()
+        .partition(|word| COMMON.split(' ').any(|common| common == word));
+    if rare.is_empty() { common } else { rare }
+}
+
+/// The expression that matches any of the words from [`of`]. None of them acts as an operator.
+pub fn any_of(words: &[String]) -> String {
+    format!("\"{}\"", words.join("\" OR \""))
 }

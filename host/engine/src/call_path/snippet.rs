@@ -1,0 +1,122 @@
+//! Makes the calls that a [snippet](crate::snippet) asks for, as calls of its agent.
+
+use super::call::CallPath;
+use crate::abort::AbortReason;
+use crate::interface::tools_function;
+use crate::snippet::{CONTINUE, Continuation, Pause, Request, Transcript};
+use crate::tool_result;
+use manes_format::value::Value;
+use serde_json::json;
+use std::sync::Arc;
+use tokio::sync::{mpsc, oneshot};
+
+/// Takes the requests of a snippet, each with the way back for its answer.
+pub(crate) type RequestSender = mpsc::UnboundedSender<(Request, oneshot::Sender<Value>)>;
+
+/// The part that a call path has in a snippet.
+#[derive(Debug, Default)]
+pub(super) enum SnippetRole {
+    #[default]
+    None,
+    /// The agent is about to get the outcome of a snippet, which may be a pause.
+    Returned,
+    /// The current call is [`CONTINUE`], which the grant of the snippet covers.
+    Continuing,
+    /// The guest is an interpreter.
+    Interpreter(RequestSender),
+}
+
+impl CallPath {
+    /// Hands the guest's calls of tools to `agent`.
+    pub(crate) fn of_interpreter(mut self, agent: RequestSender) -> Self {
+        self.snippet = SnippetRole::Interpreter(agent);
+        self
+    }
+
+    /// Runs a snippet from its first outcome to its result.
+    pub(super) async fn finish_snippet(
+        &mut self,
+        first: Option<Value>,
+    ) -> Result<Option<Value>, AbortReason> {
+        self.snippet = SnippetRole::None;
+        let Some(Pause {
+            snippet: id,
+            mut request,
+            start: Some(snippet),
+        }) = Pause::of(first.as_ref())
+        else {
+            return Ok(first);
+        };
+        let current = self.providers.guest().snippet.clone();
+        *current.lock() = Some(Transcript {
+            snippet,
+            steps: Vec::new(),
+        });
+        let mut step = 0;
+        let mut result = loop {
+            let answer = self.request(&request).await?;
+            if let Some(transcript) = &mut *current.lock() {
+                transcript
+                    .steps
+                    .extend(answer.map(|answer| Arc::new((request, answer))));
+            }
+            step += 1;
+            let arguments = json!(Continuation { snippet: id, step }).to_string();
+            self.snippet = SnippetRole::Continuing;
+            let outcome = self
+                .request(&Request::Call {
+                    name: CONTINUE.to_owned(),
+                    arguments,
+                })
+                .await;
+            self.snippet = SnippetRole::None;
+            let outcome = outcome?;
+            match Pause::of(outcome.as_ref()) {
+                Some(pause) => request = pause.request,
+                None => break outcome,
+            }
+        };
+        *current.lock() = None;
+        // A pause has a text only if a person has changed the code.
+        if let (Some(mut first), Some(result)) = (first, &mut result)
+            && let (Some(note), Some(text)) = (
+                tool_result::text_mut(&mut first),
+                tool_result::text_mut(result),
+            )
+        {
+            text.insert_str(0, note);
+        }
+        Ok(result)
+    }
+
+    async fn request(&mut self, request: &Request) -> Result<Option<Value>, AbortReason> {
+        let (name, args) = match request.clone() {
+            Request::Available => ("available", Vec::new()),
+            Request::Call { name, arguments } => {
+                ("call", vec![Value::String(name), Value::String(arguments)])
+            }
+        };
+        let function = tools_function(name)
+            .ok_or_else(|| AbortReason::Guest(format!("the host's WIT lacks {name}")))?;
+        let outcome = self.handle_call(function, args).await?;
+        self.absence.end(&self.journal).await;
+        Ok(outcome)
+    }
+}
+
+/// Pauses an interpreter until its agent has made the call with these arguments.
+pub(super) async fn ask_agent(
+    agent: RequestSender,
+    args: Vec<Value>,
+) -> Result<Option<Value>, AbortReason> {
+    let request = match <[Value; 2]>::try_from(args) {
+        Ok([Value::String(name), Value::String(arguments)]) => Request::Call { name, arguments },
+        _ => Request::Available,
+    };
+    let (reply, answer) = oneshot::channel();
+    drop(agent.send((request, reply)));
+    answer
+        .await
+        .map(Some)
+        .map_err(|_| AbortReason::cancellation())
+}

@@ -1,0 +1,215 @@
+//! Capabilities as servers of tools. What their sections say about tools becomes settings, so that deployment records have it.
+
+use super::{CapabilitySection, Manifest, McpSection, VariableValue};
+use manes_engine::component::{Comments, read_comments};
+use manes_engine::deploy::{
+    DESCRIPTIONS_SETTING, READS_SETTING, SECTION_SETTING, VARIABLE_SETTINGS,
+};
+use manes_policy::grants::DirectoryGrant;
+use serde_json::json;
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+/// Stands for the function of a program that is an MCP server.
+pub const MCP_FUNCTION: &str = "<mcp>";
+/// The setting with the arguments of such a server, as JSON.
+const ARGS_SETTING: &str = "manes.args";
+
+/// The invalid key, and the reason.
+type Invalid = (&'static str, String);
+
+impl CapabilitySection {
+    /// An empty capability that stands for a section of another kind.
+    pub(super) fn of_kind(kind: &str) -> Self {
+        let mut section = Self {
+            load: true,
+            ..Self::default()
+        };
+        section.set(SECTION_SETTING, kind);
+        section
+    }
+
+    /// The kind of section from which it comes.
+    #[must_use]
+    pub fn kind(&self) -> &str {
+        self.config
+            .get(SECTION_SETTING)
+            .map_or("capability", String::as_str)
+    }
+
+    fn set(&mut self, key: &str, value: &(impl ToString + ?Sized)) {
+        Arc::make_mut(&mut self.config).insert(key.to_owned(), value.to_string());
+    }
+
+    /// The comments in `wit`, or else in the closest folder `wit` above the source.
+    fn comments(&mut self, folder: &Path) -> Result<Comments, String> {
+        if let Some(wit) = self.wit.take() {
+            return read_comments(&folder.join(wit));
+        }
+        let above = self.source.iter().flat_map(|source| source.ancestors());
+        let own = above
+            .map(|above| folder.join(above).join("wit"))
+            .find(|wit| wit.is_dir());
+        // The build reports an error in this folder.
+        Ok(own
+            .and_then(|wit| read_comments(&wit).ok())
+            .unwrap_or_default())
+    }
+}
+
+impl McpSection {
+    /// The capability that runs its `source`.
+    fn sandboxed(&self) -> Result<CapabilitySection, Invalid> {
+        let misplaced = [
+            (
+                "command",
+                !self.command.is_empty(),
+                "write its arguments in `args`",
+            ),
+            ("url", self.url.is_some(), "remove one of the two"),
+            (
+                "network",
+                self.network.is_some(),
+                "allow requests with `http`",
+            ),
+            ("cwd", self.cwd.is_some(), "it starts in /"),
+            ("key", self.key.is_some(), "pass a secret in `env`"),
+            (
+                "headers",
+                !self.headers.is_empty(),
+                "pass a secret in `env`",
+            ),
+            ("client_id", self.client_id.is_some(), "it has no login"),
+            ("scopes", !self.scopes.is_empty(), "it has no login"),
+            (
+                "concurrency",
+                self.concurrency.is_some(),
+                "each attempt has its own instance",
+            ),
+            (
+                "timeout_s",
+                self.timeout_s != super::services::timeout_s_default(),
+                "the `deadline_ms` of the agent limits its calls",
+            ),
+        ];
+        if let Some((key, _, advice)) = misplaced.into_iter().find(|(_, is_set, _)| *is_set) {
+            return Err((
+                key,
+                format!("a server with `source` has no `{key}`; {advice}"),
+            ));
+        }
+        let mut section = CapabilitySection {
+            source: self.source.clone(),
+            http: self.http.clone(),
+            secrets: self.secrets.clone(),
+            limits: self.limits.clone(),
+            reads: self.reads.clone(),
+            repeats: self.repeats.clone(),
+            ..CapabilitySection::of_kind("mcp")
+        };
+        section.set(ARGS_SETTING, &json!(self.args));
+        for folder in self.directories.iter().flatten() {
+            let guest = from_root(&folder.host);
+            let grant = DirectoryGrant::new(
+                folder.host.to_string_lossy(),
+                guest.to_string_lossy(),
+                folder.access,
+            )
+            .map_err(|error| ("directories", error.to_string()))?;
+            if section
+                .directories
+                .iter()
+                .any(|other| other.guest() == grant.guest())
+            {
+                return Err((
+                    "directories",
+                    format!("the server would see two folders as {}", guest.display()),
+                ));
+            }
+            section.directories.push(grant);
+        }
+        for (name, value) in &self.env {
+            let text = match value {
+                VariableValue::Text(text) => text.clone(),
+                VariableValue::Secret(secret) => {
+                    section.secrets.push(secret.0.clone());
+                    format!("secret:{}", secret.0)
+                }
+            };
+            section.set(&format!("{VARIABLE_SETTINGS}{name}"), &text);
+        }
+        Ok(section)
+    }
+}
+
+/// What a path means to a program that starts in `/`.
+fn from_root(path: &Path) -> PathBuf {
+    let mut absolute = PathBuf::from("/");
+    for part in path.components() {
+        match part {
+            Component::Normal(name) => absolute.push(name),
+            Component::ParentDir => drop(absolute.pop()),
+            _ => {}
+        }
+    }
+    absolute
+}
+
+impl Manifest {
+    /// True if a section with this name can have tools.
+    #[must_use]
+    pub fn has_server(&self, name: &str) -> bool {
+        self.capability.contains_key(name)
+            || self.mcp.contains_key(name)
+            || self.openapi.contains_key(name)
+            || self.documents.contains_key(name)
+    }
+
+    /// True if a rule of an agent has the name of this server, and not only a wildcard.
+    #[must_use]
+    pub fn names_server(&self, name: &str) -> bool {
+        self.agent
+            .values()
+            .any(|agent| manes_engine::providers::names_server(&agent.tools, name))
+    }
+
+    /// Makes a capability of each MCP server with a `source`, and settings of the keys about tools.
+    pub(super) fn add_toolboxes(&mut self) -> Result<(), ([String; 3], String)> {
+        self.sandboxed_mcp = self
+            .mcp
+            .extract_if(.., |_, server| server.source.is_some())
+            .collect();
+        for (name, server) in &self.sandboxed_mcp {
+            let at = |(key, why): Invalid| (["mcp", name, key].map(str::to_owned), why);
+            if self
+                .capability
+                .insert(name.clone(), server.sandboxed().map_err(at)?)
+                .is_some()
+            {
+                return Err(at((
+                    "source",
+                    format!("another section is also named {name}; rename one of them"),
+                )));
+            }
+        }
+        let mut capabilities = std::mem::take(&mut self.capability);
+        for (name, section) in &mut capabilities {
+            let mut descriptions = match section.wit.is_some() || self.names_server(name) {
+                true => section
+                    .comments(&self.folder)
+                    .map_err(|why| (["capability", name, "wit"].map(str::to_owned), why))?,
+                false => Comments::new(),
+            };
+            descriptions.append(&mut section.descriptions);
+            if !descriptions.is_empty() {
+                section.set(DESCRIPTIONS_SETTING, &json!(descriptions));
+            }
+            let reads = std::mem::take(&mut section.reads);
+            if !reads.is_empty() {
+                section.set(READS_SETTING, &json!(reads));
+            }
+        }
+        self.capability = capabilities;
+        Ok(())
+    }
+}

@@ -1,0 +1,292 @@
+//! `wasi:keyvalue`, on the memory. Each component has its own buckets.
+//!
+//! A replay runs no capability, and so could not collect its changes for the end of the attempt. Each change is therefore a write
+//! that takes effect at once, as in any other store.
+
+mod bucket;
+
+use crate::memory_writer::MemoryWriter;
+use bucket::Bucket;
+use manes_engine::interface::{WitError, parse_wit};
+use manes_engine::provider::{
+    BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
+    ProviderFailure,
+};
+use manes_format::value::{Handle, Origin, Value};
+use manes_memory::MemoryError;
+use manes_policy::classifier::Effect;
+use manes_policy::grants::EffectClaims;
+use std::collections::HashMap;
+
+/// The interface that all others use.
+pub(super) const STORE: &str = "wasi:keyvalue/store";
+const NAME: &str = "wasi-keyvalue";
+
+/// The types of a version. The two drafts differ in cursors, in counters, and in compare-and-swap.
+fn wit(version: &str, cursor: &str, counter: &str) -> String {
+    format!(
+        "package wasi:keyvalue@{version};
+        interface store {{
+            variant error {{ no-such-store, access-denied, other(string) }}
+            record key-response {{ keys: list<string>, cursor: option<{cursor}> }}
+            open: func(identifier: string) -> result<bucket, error>;
+            resource bucket {{
+                get: func(key: string) -> result<option<list<u8>>, error>;
+                set: func(key: string, value: list<u8>) -> result<_, error>;
+                delete: func(key: string) -> result<_, error>;
+                exists: func(key: string) -> result<bool, error>;
+                list-keys: func(cursor: option<{cursor}>) -> result<key-response, error>;
+            }}
+        }}
+        interface batch {{
+            use store.{{bucket, error}};
+            get-many: func(bucket: borrow<bucket>, keys: list<string>) -> result<list<option<tuple<string, list<u8>>>>, error>;
+            set-many: func(bucket: borrow<bucket>, key-values: list<tuple<string, list<u8>>>) -> result<_, error>;
+            delete-many: func(bucket: borrow<bucket>, keys: list<string>) -> result<_, error>;
+        }}
+        interface atomics {{
+            use store.{{bucket, error}};
+            variant cas-error {{ store-error(error), cas-failed(cas) }}
+            resource cas {{
+                new: static func(bucket: borrow<bucket>, key: string) -> result<cas, error>;
+                current: func() -> result<option<list<u8>>, error>;
+            }}
+            increment: func(bucket: borrow<bucket>, key: string, delta: {counter}) -> result<{counter}, error>;
+            swap: func(cas: cas, value: list<u8>) -> result<_, cas-error>;
+        }}"
+    )
+}
+
+pub(super) fn capability(writer: MemoryWriter) -> Result<NativeCapability, WitError> {
+    let mut interfaces = parse_wit(&wit("0.2.0-draft", "u64", "u64"))?;
+    interfaces.extend(parse_wit(&wit("0.2.0-draft2", "string", "s64"))?);
+    let reads = [
+        "store.open",
+        "store.bucket.get",
+        "store.bucket.exists",
+        "store.bucket.list-keys",
+        "batch.get-many",
+        "atomics.cas.new",
+        "atomics.cas.current",
+    ];
+    let create = move |guest: &GuestContext, _| StoreInstance {
+        writer: writer.clone(),
+        owner: guest
+            .environment
+            .name
+            .rsplit('/')
+            .next()
+            .unwrap_or_default()
+            .to_owned(),
+        handles: HashMap::new(),
+    };
+    Ok(NativeCapability::new(NAME, interfaces.into(), create)
+        .with_effects(EffectClaims::new(reads.map(|name| (name, Effect::Read))))
+        .only_on_leader())
+}
+
+#[derive(Debug)]
+struct StoreInstance {
+    writer: MemoryWriter,
+    /// The agent or capability.
+    owner: String,
+    /// The bucket behind each handle. A `cas` also has a key, and the version that it has seen.
+    handles: HashMap<Origin, (Bucket, Option<(String, u64)>)>,
+}
+
+impl Provider for StoreInstance {
+    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
+        ProviderAnswer::free(async move {
+            let is_swap = call.function.name == "swap";
+            let answer = match call.function.name.starts_with("[resource-drop]") {
+                true => None,
+                false => Some(self.answer(&call).await),
+            };
+            if let Some(Value::Handle(used_up)) =
+                call.args.first().filter(|_| is_swap || answer.is_none())
+            {
+                self.handles.remove(&used_up.origin);
+            }
+            match answer.transpose() {
+                Ok(answer) => Ok(answer),
+                Err(MemoryError::Invalid(why)) => {
+                    let error = case("other", Value::String(why));
+                    Ok(Some(Value::err(Some(if is_swap {
+                        case("store-error", error)
+                    } else {
+                        error
+                    }))))
+                }
+                Err(error) => Err(ProviderFailure::Unknown(error.to_string())),
+            }
+        })
+    }
+}
+
+impl StoreInstance {
+    async fn answer(&mut self, call: &ProviderCall<'_>) -> Result<Value, MemoryError> {
+        let wrong = || {
+            MemoryError::Invalid(format!(
+                "{} has got other arguments than it takes",
+                call.function
+            ))
+        };
+        let (handle, args) = match call.args.as_slice() {
+            [Value::String(name)] => {
+                return Ok(Value::ok(Some(self.open(
+                    call,
+                    Bucket::new(self.writer.clone(), &self.owner, name)?,
+                    None,
+                ))));
+            }
+            [Value::Handle(handle), args @ ..] => (handle, args),
+            _ => return Err(wrong()),
+        };
+        let (bucket, seen) = self
+            .handles
+            .get(&handle.origin)
+            .cloned()
+            .ok_or_else(wrong)?;
+        let value =
+            match (
+                call.function.name.rsplit('.').next().unwrap_or_default(),
+                args,
+                &seen,
+            ) {
+                ("get", [Value::String(key)], _) | ("current", [], Some((key, _))) => {
+                    Some(optional(bucket.get(key).await?.0.map(Value::Bytes)))
+                }
+                ("exists", [Value::String(key)], _) => {
+                    Some(Value::Bool(bucket.get(key).await?.0.is_some()))
+                }
+                ("set", [Value::String(key), Value::Bytes(value)], _) => bucket
+                    .change(vec![(key, Some(value))], None)
+                    .await
+                    .map(|()| None)?,
+                ("delete", [Value::String(key)], _) => bucket
+                    .change(vec![(key, None)], None)
+                    .await
+                    .map(|()| None)?,
+                ("set-many" | "delete-many", [Value::List(items)], _) => bucket
+                    .change(items.iter().filter_map(change).collect(), None)
+                    .await
+                    .map(|()| None)?,
+                ("get-many", [Value::List(keys)], _) => {
+                    let pairs = bucket
+                        .get_many(keys.iter().filter_map(Value::as_str).collect())
+                        .await?
+                        .into_iter()
+                        .zip(keys);
+                    Some(Value::List(
+                        pairs
+                            .map(|(value, key)| {
+                                optional(value.map(|value| {
+                                    Value::Tuple(vec![key.clone(), Value::Bytes(value)])
+                                }))
+                            })
+                            .collect(),
+                    ))
+                }
+                ("list-keys", [Value::Option(cursor)], _) => Some(
+                    list(
+                        &bucket,
+                        cursor.as_deref(),
+                        call.function.interface.ends_with("-draft"),
+                    )
+                    .await?,
+                ),
+                ("increment", [Value::String(key), Value::U64(delta)], _) => {
+                    Some(Value::U64(bucket.add(key, (*delta).into()).await?))
+                }
+                ("increment", [Value::String(key), Value::S64(delta)], _) => {
+                    Some(Value::S64(bucket.add(key, (*delta).into()).await?))
+                }
+                ("new", [Value::String(key)], _) => Some(self.watch(call, bucket, key).await?),
+                ("swap", [Value::Bytes(value)], Some((key, version))) => match bucket
+                    .change(vec![(key, Some(value))], Some(*version))
+                    .await
+                {
+                    Err(MemoryError::Conflict { .. }) => {
+                        return Ok(Value::err(Some(case(
+                            "cas-failed",
+                            self.watch(call, bucket, key).await?,
+                        ))));
+                    }
+                    swapped => swapped.map(|()| None)?,
+                },
+                _ => return Err(wrong()),
+            };
+        Ok(Value::ok(value))
+    }
+
+    async fn watch(
+        &mut self,
+        call: &ProviderCall<'_>,
+        bucket: Bucket,
+        key: &str,
+    ) -> Result<Value, MemoryError> {
+        let (_, version) = bucket.get(key).await?;
+        Ok(self.open(call, bucket, Some((key.to_owned(), version))))
+    }
+
+    fn open(
+        &mut self,
+        call: &ProviderCall<'_>,
+        bucket: Bucket,
+        seen: Option<(String, u64)>,
+    ) -> Value {
+        let origin = Origin {
+            call: call.number,
+            index: 0,
+        };
+        let resource = format!(
+            "{}/{}",
+            call.function.interface,
+            if seen.is_some() { "cas" } else { "bucket" }
+        );
+        self.handles.insert(origin, (bucket, seen));
+        Value::Handle(Handle {
+            provider: NAME.to_owned(),
+            resource,
+            origin,
+        })
+    }
+}
+
+/// A page of keys. Its cursor is the number of keys so far if `counts`, and otherwise the last key.
+async fn list(bucket: &Bucket, cursor: Option<&Value>, counts: bool) -> Result<Value, MemoryError> {
+    let skipped = if let Some(Value::U64(count)) = cursor {
+        *count
+    } else {
+        0
+    };
+    let (keys, has_more) = bucket.keys(cursor.and_then(Value::as_str), skipped).await?;
+    let keys: Vec<Value> = keys.into_iter().map(Value::String).collect();
+    let cursor = if counts {
+        Some(Value::U64(skipped.saturating_add(keys.len() as u64)))
+    } else {
+        keys.last().cloned()
+    };
+    Ok(Value::Record(vec![
+        ("keys".to_owned(), Value::List(keys)),
+        ("cursor".to_owned(), optional(cursor.filter(|_| has_more))),
+    ]))
+}
+
+/// An item of `set-many` or `delete-many`.
+fn change(item: &Value) -> Option<(&str, Option<&[u8]>)> {
+    match item {
+        Value::Tuple(pair) if let [Value::String(key), Value::Bytes(value)] = pair.as_slice() => {
+            Some((key, Some(value)))
+        }
+        key => Some((key.as_str()?, None)),
+    }
+}
+
+fn optional(value: Option<Value>) -> Value {
+    Value::Option(value.map(Box::new))
+}
+
+fn case(name: &str, payload: Value) -> Value {
+    Value::Variant(name.to_owned(), Some(Box::new(payload)))
+}
