@@ -63,7 +63,9 @@ fn a_user_finds_and_pays_for_own_entries_and_their_vectors_end_with_them() {
     );
     assert!(!sent.concat().contains("Bob"));
     let tokens: usize = sent.iter().map(|text| text.len() / 2).sum();
-    assert_eq!(flow["tokens"], tokens, "{flow}");
+    let flow = flow["flow"].as_str().unwrap();
+    let shown = manes(&desk, &format!("flow {flow}")).json();
+    assert_eq!(shown["tokens"], tokens, "{shown}");
 
     let found = results(search(&desk, "ada", "the money"));
     let excerpt = format!("…{}Refunds", "word ".repeat(8));
@@ -77,7 +79,7 @@ fn a_user_finds_and_pays_for_own_entries_and_their_vectors_end_with_them() {
         json!([[["user/c", "Refunds for Bob"]]])
     );
     drop(model);
-    replays(&desk, flow["flow"].as_str().unwrap());
+    replays(&desk, flow);
 
     assert_eq!(vectors(&desk), 43);
     for (command, left) in [
@@ -132,7 +134,7 @@ fn stems_remain_if_the_model_fails_or_hangs() {
     run(&desk, "", &json!([])).ok();
     set(&desk, "ada/a", "Refunds of poison");
     finds_and_warns(&desk, "refund nonsense", "model failed");
-    let flow = &listed(&desk, "flows", "flow")[0];
+    let flow = &listed(&desk, "flows --user ada", "flow")[0];
     let shown = manes(&desk, &format!("flow {flow} --calls"))
         .exits(0)
         .stdout;
