@@ -200,6 +200,8 @@ bench *ARGS: build fixtures
 # Measure a ledger that several hosts share. This starts a NATS server on loopback.
 bench-nats: build fixtures
     target/release/bench --nats
+    MANES_HOME=target/languages target/release/manes setup python
+    python3 tests/cluster/bench.py target/release/manes
 
 # Measure agents in each language: size, build time, speed, memory. Also checks 50 replays for each.
 [positional-arguments]
@@ -230,6 +232,7 @@ soak: build fixtures setup-languages
     MANES_SOAK=1 cargo test --release {{workspace}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
     MANES_SOAK=1 cargo test --release {{workspace}} --test sim
     python3 tests/languages/load.py --home target/languages
+    python3 tests/cluster/chaos.py target/release/manes
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.
 # Fuzz the parsers of untrusted input, SECONDS per target: `./justw fuzz 600`.

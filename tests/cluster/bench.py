@@ -1,0 +1,251 @@
+"""Measures hosts that share a ledger. Each ratio compares two figures of the same run.
+
+Roles send 16 KB with each request. The model streams its answers in pieces, and takes uneven times. It shares the
+machine with the clients, the hosts and NATS. A missed target is marked, but only a wrong or missing answer fails
+the run.
+"""
+
+import argparse
+import asyncio
+import itertools
+import os
+import random
+import signal
+import sys
+import time
+from collections import Counter
+from pathlib import Path
+
+from cluster import HERE, PATIENCE_S, Cluster, Failed, Host, run, until
+from mock_server import Call, Mock, Reply, sections
+
+PROMPT = random.Random(0).randbytes(8000).hex()
+ROLES = f"""
+[role.ask]
+prompt = "{PROMPT}"
+
+[role.converse]
+prompt = "{PROMPT}"
+tools  = ["shop/orders"]
+"""
+PYTHON = """
+results = ["python.done"]
+
+[agent.python]
+source    = "main.py"
+subscribe = ["ask", "compute"]
+publish   = ["python.done"]
+models    = ["default"]
+"""
+
+
+def answer_to(question: str) -> str:
+    return f"About {question}:" + " and so on" * 100
+
+
+def row(work: str, figure: str, target: str = "", is_met: bool = True) -> None:
+    print(f"| {work} | {figure} | {target}{'' if is_met else ': **missed**'} |", flush=True)
+
+
+class Bench(Cluster):
+    """A cluster with a model whose speed can be changed, and with clients."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        super().__init__(options.manes)
+        self.options = options
+        self.mock = Mock(self.reply, lambda *_: asyncio.sleep(0, "a kettle"))
+        self.seconds, self.pieces = 0.2, 20
+        #: Answers to questions that begin with "held" wait for this.
+        self.release = asyncio.Event()
+        self.numbers = itertools.count()
+
+    async def reply(self, call: Call) -> Reply:
+        if call.question.startswith("held"):
+            await self.release.wait()
+        # Both sides of a comparison get the same times. A few very slow answers would hide the time of the hosts.
+        dice = random.Random(f"{call.question} {len(call.results)}")
+        seconds = self.seconds * dice.uniform(0.7, 1.3)
+        if call.question.startswith("converse") and not call.results:
+            return Reply('{"customer": "ada"}', "orders", self.pieces, seconds)
+        return Reply(answer_to(call.question), None, self.pieces, seconds)
+
+    async def start(self, hosts: int, agents: str = ROLES, is_shared: bool = True) -> None:
+        await self.build(HERE / "agent", agents + sections(await self.mock.start()))
+        if is_shared:
+            await self.start_servers(self.options.servers)
+        for _ in range(hosts):
+            await self.add_warm_host()
+
+    async def add_warm_host(self, core: int | None = None) -> None:
+        host = await self.add_host(core)
+
+        async def has_worked() -> bool:
+            await self.load("ask", 8 * len(os.sched_getaffinity(0)))
+            return any(call.host == host.name for call in self.mock.calls)
+
+        await until(f"a model call of {host.name}", has_worked)
+        self.mock.calls.clear()
+
+    def scaled(self, count: int) -> int:
+        return max(1, round(count * self.options.scale))
+
+    async def chat(self, topic: str, question: str, door: Host) -> None:
+        body = {"model": topic, "messages": [{"role": "user", "content": question}]}
+        answer = await self.ask("/v1/chat/completions", body, PATIENCE_S, door, idempotency_key=question)
+        if answer["choices"][0]["message"]["content"] != answer_to(question):
+            raise Failed(f"a wrong answer to {question}: {answer}")
+
+    async def load(self, topic: str, events: int, clients: int | None = None) -> float:
+        """The seconds until all events have their answers. Without `clients`, they arrive at once."""
+        numbers = itertools.islice(self.numbers, events)
+
+        async def client() -> None:
+            for number in numbers:
+                await self.chat(topic, f"{topic}-{number}", self.hosts[0])
+
+        began = time.monotonic()
+        await asyncio.gather(*(client() for _ in range(clients or events)))
+        return time.monotonic() - began
+
+    async def hold(self, count: int) -> asyncio.Future[list[None]]:
+        """Starts chats at the door of the last host, and returns when the model holds their calls."""
+        chats = asyncio.gather(*(self.chat("ask", f"held-{number}", self.hosts[-1]) for number in range(count)))
+        await until("the calls to arrive", lambda: asyncio.sleep(0, len(self.mock.calls) >= count))
+        return chats
+
+    def shares(self) -> list[float]:
+        counts = Counter(call.host for call in self.mock.calls)
+        return [counts[host.name] / counts.total() for host in self.hosts]
+
+
+async def share(options: argparse.Namespace) -> None:
+    with Bench(options) as bench:
+        await bench.start(hosts=2)
+        bench.seconds = 1
+        await bench.load("converse", bench.scaled(600), clients=200)
+        leader, worker = bench.shares()
+    figure = f"{leader:.0%} on the leader, {worker:.0%} on the other"
+    row("share of the model calls on two hosts", figure, "at least 35%", min(leader, worker) >= 0.35)
+
+
+async def plain_seconds(cores: list[int], steps: int) -> float:
+    """The time in which one Python process on each core does its part of a computation."""
+    command = [sys.executable, "-c", f"sum(number * number % 7 for number in range({steps // len(cores)}))"]
+    began = time.monotonic()
+    processes = [await asyncio.create_subprocess_exec("taskset", "--cpu-list", str(core), *command) for core in cores]
+    if any([await process.wait() for process in processes]):
+        raise Failed("a plain process has failed")
+    return time.monotonic() - began
+
+
+async def python(options: argparse.Namespace) -> None:
+    cores = sorted(os.sched_getaffinity(0))[:2]
+    if len(cores) < 2:
+        raise Failed("this part needs two cores")
+    rates: dict[str, list[float]] = {"ask": [], "compute": []}
+    with Bench(options) as bench:
+        bench.seconds = 0.1
+        await bench.start(hosts=0, agents=PYTHON)
+        for core in cores:
+            await bench.add_warm_host(core)
+            for topic, events in [("ask", bench.scaled(1200)), ("compute", bench.scaled(400))]:
+                rates[topic].append(events / await bench.load(topic, events, clients=96))
+    steps = bench.scaled(80_000_000)
+    plain = await plain_seconds(cores[:1], steps) / await plain_seconds(cores, steps)
+    for work, (one, two) in zip(["only asks a model", "also computes"], rates.values(), strict=True):
+        ratio = two / one / plain
+        figure = f"{ratio:.0%} of the {plain:.2f}× of plain processes ({two:.0f} against {one:.0f} events a second)"
+        row(f"a Python agent that {work}: two hosts against one, a core each", figure, "at least 90%", ratio >= 0.9)
+
+
+async def conversations(options: argparse.Namespace) -> None:
+    seconds = []
+    for is_shared in [False, True]:
+        with Bench(options) as bench:
+            await bench.start(hosts=1, is_shared=is_shared)
+            bench.seconds, count = 2, bench.scaled(2000)
+            seconds.append(await bench.load("converse", count))
+    folder, shared = seconds
+    figure = f"{shared / folder:.2f}× ({shared:.1f} s against {folder:.1f} s)"
+    row(f"{count:,} conversations on a shared ledger, against a folder", figure, "at most 1.3×", shared <= 1.3 * folder)
+
+
+async def ceiling(options: argparse.Namespace) -> None:
+    with Bench(options) as bench:
+        await bench.start(hosts=2)
+        leader = bench.hosts[0]
+        for pieces, events in [(1, bench.scaled(4000)), (200, bench.scaled(1000))]:
+            bench.seconds, bench.pieces = 0, pieces
+            bench.mock.calls.clear()
+            before = leader.processor_seconds()
+            rate = events / await bench.load("ask", events, clients=128)
+            each_ms = 1000 * (leader.processor_seconds() - before) / events
+            figure = f"{rate:.0f}; the leader works {each_ms:.1f} ms for each, and makes {bench.shares()[0]:.0%} itself"
+            row(f"model calls a second through one leader, pieces of an answer: {pieces}", figure)
+
+
+async def kill(options: argparse.Namespace) -> None:
+    with Bench(options) as bench:
+        await bench.start(hosts=3)
+        chats = await bench.hold(max(64, 8 * len(os.sched_getaffinity(0))))
+        first = {call.question: call.host for call in bench.mock.calls}
+        bench.mock.calls.clear()
+        leader = bench.hosts[0]
+        await leader.stop(signal.SIGKILL)
+        await until("a new leader to repeat a call", lambda: asyncio.sleep(0, bench.mock.calls))
+        bench.release.set()
+        await chats
+        sent, again = Counter(first.values()), Counter(first[call.question] for call in bench.mock.calls)
+    figure = ", ".join(f"{again[host.name]} of {sent[host.name]} from {host.name}" for host in bench.hosts)
+    work = f"calls sent twice after kill -9 of the leader, {leader.name}"
+    row(work, figure, "only its own", set(again) == {leader.name})
+
+
+async def sigterm(options: argparse.Namespace) -> None:
+    with Bench(options) as bench:
+        await bench.start(hosts=2)
+        leader, worker = bench.hosts
+        chats: list[asyncio.Future] = [await bench.hold(bench.scaled(64))]
+        sent: dict[str, float] = {}
+
+        async def stop() -> float:
+            await asyncio.sleep(3)
+            signalled = time.monotonic()
+            asyncio.get_running_loop().call_later(5, bench.release.set)
+            await leader.stop(signal.SIGTERM)
+            await until("the other host to lead", worker.leads)
+            await asyncio.sleep(3)
+            return signalled
+
+        stopping = asyncio.create_task(stop())
+        while not stopping.done():
+            question = f"new-{len(sent)}"
+            sent[question] = time.monotonic()
+            chats.append(asyncio.create_task(bench.chat("ask", question, worker)))
+            await asyncio.sleep(1 / bench.scaled(20))
+        signalled = stopping.result()
+        await asyncio.gather(*chats)
+    arrived = {call.question: call.time for call in reversed(bench.mock.calls)}
+    before = max(arrived[question] - began for question, began in sent.items() if arrived[question] < signalled)
+    after = max(arrived[question] - began for question, began in sent.items() if arrived[question] >= signalled)
+    figure = f"{after:.2f} s, against {before:.2f} s before; {len(bench.mock.calls) - len(arrived)} calls sent twice"
+    row("longest time from a request to its model call after SIGTERM of the leader", figure, "under 1 s", after < 1)
+
+
+PARTS = {part.__name__: part for part in [share, python, conversations, ceiling, kill, sigterm]}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("manes", type=Path, help="the program to measure")
+    parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, help="the parts to run")
+    parser.add_argument("--servers", type=int, choices=[1, 3], default=1, help="number of NATS servers")
+    parser.add_argument("--scale", type=float, default=1, help="factor for the numbers of events")
+    options = parser.parse_args()
+    print("| work | measured | target |\n|---|---|---|")
+    for name in options.only:
+        run(PARTS[name](options))
+
+
+if __name__ == "__main__":
+    main()
