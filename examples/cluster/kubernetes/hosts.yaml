@@ -66,12 +66,12 @@ spec:
             httpGet: { path: /healthz, port: metrics }
             timeoutSeconds: 5
             failureThreshold: 6
-          # No host is ready while the leader changes. That must not empty the service, because requests can wait.
+          # A standby stays ready while the leader changes. A leader that has lost NATS has to leave the service soon.
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
-            periodSeconds: 3
-            timeoutSeconds: 3
-            failureThreshold: 6
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 2
           lifecycle:
             # The service needs a moment until it sends no more connections here.
             preStop:
