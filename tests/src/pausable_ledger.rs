@@ -143,6 +143,9 @@ impl Ledger for PausableLedger {
     fn erase(&self, erase: EraseRequest) -> BoxFuture<'_, Result<ErasedBodies, LedgerError>> {
         self.inner.erase(erase)
     }
+    fn scrub(&self) -> BoxFuture<'_, Result<(), LedgerError>> {
+        self.inner.scrub()
+    }
     fn close(&self) -> BoxFuture<'_, Result<(), LedgerError>> {
         self.inner.close()
     }

@@ -166,6 +166,8 @@ async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, Serve
         let entries = ledger.read_durable(next, WINDOW);
         for entry in entries.map_err(ServerError::new)? {
             if entry.envelope.kind() == RecordKind::Event
+                // The event may have been erased while the earlier ones were published.
+                && let Some(entry) = ledger.read(entry.index, 1).map_err(ServerError::new)?.pop()
                 && let Some(event) = entry
                     .body
                     .as_ref()

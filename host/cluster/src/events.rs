@@ -6,11 +6,13 @@
 
 use crate::connect::{describe, stream_of};
 use crate::nats::NatsServer;
-use crate::server::ServerError;
+use crate::server::{RECORD_HEADER, ServerError};
 use async_nats::HeaderMap;
 use async_nats::jetstream::consumer::{AckPolicy, Consumer, pull};
 use async_nats::jetstream::message::PublishMessage;
-use async_nats::jetstream::stream::{Config, DiscardPolicy, RetentionPolicy, Stream};
+use async_nats::jetstream::stream::{
+    Config, DiscardPolicy, LastRawMessageErrorKind, RetentionPolicy, Stream,
+};
 use async_nats::jetstream::{AckKind, Message};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
@@ -25,8 +27,6 @@ const CONFIRM_MAX: Duration = Duration::from_secs(10);
 const PUBLISHED_BYTES_MAX: i64 = 1 << 30;
 /// Upper bound for the size of a message's headers.
 const HEADERS_BYTES: usize = 1024;
-/// Header with the number of the event's record.
-const RECORD: &str = "Manes-Record";
 
 /// Messages of other programs that wait to become events.
 #[expect(missing_debug_implementations, reason = "the client's stream has none")]
@@ -148,21 +148,16 @@ impl OutgoingEvents {
             max_bytes: PUBLISHED_BYTES_MAX,
             ..settings(&server, "out", &prefix)
         };
-        let mut stream = open(&server, config).await?;
-        let last = stream
-            .info()
+        let stream = open(&server, config).await?;
+        // The message with the last sequence number may be erased.
+        let next = match stream
+            .get_last_raw_message_by_subject(&format!("{prefix}>"))
             .await
-            .map_err(|error| failed(&error))?
-            .state
-            .last_sequence;
-        let next = match last {
-            0 => 0,
+        {
+            Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => 0,
             last => {
-                let last = stream
-                    .get_raw_message(last)
-                    .await
-                    .map_err(|error| failed(&error))?;
-                let record = last.headers.get(RECORD);
+                let last = last.map_err(|error| failed(&error))?;
+                let record = last.headers.get(RECORD_HEADER);
                 record
                     .and_then(|record| record.as_str().parse::<u64>().ok())
                     .map_or(0, |record| record + 1)
@@ -194,7 +189,7 @@ impl OutgoingEvents {
         let mut headers = HeaderMap::new();
         headers.insert("Nats-Msg-Id", id);
         headers.insert("Content-Type", "application/cloudevents+json");
-        headers.insert(RECORD, record.to_string().as_str());
+        headers.insert(RECORD_HEADER, record.to_string().as_str());
         let message = PublishMessage::build()
             .payload(event.into())
             .headers(headers);

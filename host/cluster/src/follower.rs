@@ -3,9 +3,13 @@
 //! Invariant: all hosts take the same messages as blocks and skip the same others, so their copies are
 //! equal.
 
+mod archived;
+
+use crate::archive::{Anchor, ArchiveReader, damaged};
 use crate::message;
 use crate::position::LogPosition;
 use crate::server::{LedgerServer, LogMessage, ServerError};
+use bytes::Bytes;
 use manes_format::ids::{Digest, LedgerId};
 use manes_format::verify::ChainVerifier;
 use manes_ledger::records::Records as _;
@@ -96,22 +100,23 @@ impl Follower {
         server: &Arc<dyn LedgerServer>,
         place: &CopyPlace,
     ) -> Result<OpenedLedger, ClusterError> {
-        let mut first = None;
-        let mut after = 0;
-        let verifier = ChainVerifier::new();
-        while first.is_none()
-            && let Some(found) = server.next(after)?
+        let open = |first: Option<&[u8]>| {
+            LedgerCopy::open(
+                &place.folder,
+                &place.home,
+                place.system.clone(),
+                &place.options,
+                first,
+            )
+        };
+        let (first, after) = first_block(&**server)?;
+        let mut copy = open(first.as_deref());
+        if matches!(copy, Err(OpenError::NoLedger { .. }))
+            && let Some(mut archive) = ArchiveReader::open(&**server)?
         {
-            after = found.sequence;
-            first = message::next_block(&**server, &found, NextBlock(&verifier))?;
+            let blocks = archive.blocks(0)?.unwrap_or_default();
+            copy = open(Some(&blocks.first().ok_or_else(damaged)?.encode()));
         }
-        let copy = LedgerCopy::open(
-            &place.folder,
-            &place.home,
-            place.system.clone(),
-            &place.options,
-            first.as_deref(),
-        );
         let copy = match copy {
             Err(OpenError::NoLedger { .. }) => return Ok(OpenedLedger::Missing { last: after }),
             copy => copy?,
@@ -195,7 +200,13 @@ impl Follower {
     pub(crate) fn follow(&mut self) -> Result<bool, ClusterError> {
         let messages = self.server.read(self.last, WINDOW)?;
         for message in &messages {
-            self.take(message)?;
+            if !self.take(message)? {
+                break;
+            }
+        }
+        // A copy that is far behind collects the erasures, and rewrites each segment once.
+        if messages.len() < WINDOW {
+            self.copy.apply_erasures()?;
         }
         self.copy.save_if_due();
         Ok(!messages.is_empty())
@@ -204,7 +215,12 @@ impl Follower {
     /// Stores the artifacts of a component. The interpreter comes first, so that a crash leaves no program without it.
     fn fetch_component(&self, digest: &Digest) -> Result<(), ClusterError> {
         let fetch = |digest: &Digest| {
-            let content = message::content(&*self.server, digest)?;
+            let mut content = message::content(&*self.server, digest)?;
+            if content.is_none()
+                && let Some(archive) = ArchiveReader::open(&*self.server)?
+            {
+                content = archive.artifact(digest)?;
+            }
             if content.is_none() {
                 tracing::warn!(%digest, "the server does not have this component");
             }
@@ -228,21 +244,37 @@ impl Follower {
         Ok(())
     }
 
-    fn take(&mut self, message: &LogMessage) -> Result<(), ClusterError> {
+    /// Adds the next block to the copy, after its components.
+    fn add(&mut self, block: &[u8]) -> Result<(), ClusterError> {
+        for digest in self.copy.missing_artifacts(block) {
+            self.fetch_component(&digest)?;
+        }
+        self.end = Some(self.copy.add(block)?);
+        Ok(())
+    }
+
+    /// Returns false if reading continues at another place than after this message.
+    fn take(&mut self, message: &LogMessage) -> Result<bool, ClusterError> {
         let next = message::next_block(&*self.server, message, self.copy.next_block())?;
-        if let Some(block) = next {
-            for digest in self.copy.missing_artifacts(&block) {
-                self.fetch_component(&digest)?;
-            }
-            self.end = Some(self.copy.add(&block)?);
-            (self.before, self.is_found) = (self.last, true);
-        } else if !self.is_found
-            && message::header(&message.payload).is_some_and(|(_, hash)| Some(hash) == self.end)
-        {
+        let (is_end, records_before) = if let Some(block) = next {
+            self.add(&block)?;
+            (true, 0)
+        } else if let Some((header, hash)) = message::header(&message.payload) {
+            (!self.is_found && Some(hash) == self.end, header.first)
+        } else if let Some(anchor) = Anchor::decode(&message.payload) {
+            let is_end = !self.is_found && Some(anchor.last) == self.end;
+            (is_end && self.anchor_in(message)?.is_some(), anchor.records)
+        } else {
+            (false, 0)
+        };
+        if records_before > self.copy.records() && self.catch_up()? {
+            return Ok(false);
+        }
+        if is_end {
             (self.before, self.is_found) = (self.last, true);
         }
         self.last = message.sequence;
-        Ok(())
+        Ok(true)
     }
 
     /// Stores the position in the log for the next start.
@@ -260,9 +292,21 @@ impl Follower {
             record,
         };
         let mut common = 0;
+        // An interrupted restoration can leave anchors and nothing else.
+        let mut is_empty = true;
         self.last = 0;
         while let Some(message) = self.server.next(self.last)? {
             self.last = message.sequence;
+            if let Some(anchor) = self.anchor_in(&message)? {
+                let last = anchor.records.saturating_sub(1);
+                match self.copy.block_of(last)? {
+                    Some(own) if own.hash() == anchor.last => common = anchor.records,
+                    Some(_) => return Err(other(last)),
+                    None => return Ok(self.copy.records()),
+                }
+            } else if Anchor::decode(&message.payload).is_none() {
+                is_empty = false;
+            }
             let Some((header, hash)) = message::header(&message.payload) else {
                 continue;
             };
@@ -279,8 +323,8 @@ impl Follower {
             }
             common += header.count;
         }
-        match (common, self.last) {
-            (0, 0) => Err(ClusterError::EmptyLog {
+        match (common, is_empty) {
+            (0, true) => Err(ClusterError::EmptyLog {
                 folder: self.place.folder.clone(),
                 records: self.copy.records(),
             }),
@@ -292,27 +336,56 @@ impl Follower {
     /// Appends the blocks of the copy to the log, beginning with record `next`. Returns false if the log
     /// changed in the meantime.
     fn append_from(&mut self, mut next: u64) -> Result<bool, ClusterError> {
+        let blocks = self.copy.blocks();
+        let erased = blocks.erased_since(blocks.shared_since()?)?;
+        if erased.first_from(next).is_some() {
+            return self.restore_archive(&erased);
+        }
         while let Some(block) = self.copy.block_of(next)? {
             for artifact in self.copy.artifacts_of(&block)? {
                 message::put_content(&*self.server, &Digest::of(&artifact), &artifact)?;
             }
             let message = message::encode(&*self.server, &block.encode())?;
-            match self.server.append(&message, self.last) {
-                Ok(sequence) => (self.before, self.last) = (self.last, sequence),
-                Err(error) => {
-                    let last = self.server.last()?;
-                    if last.map_or(0, |last| last.sequence) == self.last {
-                        return Err(error.into());
-                    }
-                    // Another host may be appending the same blocks.
-                    tracing::debug!(%error, "the log has changed");
-                    return Ok(false);
-                }
+            if !self.append(&message)? {
+                return Ok(false);
             }
             next += block.envelopes.len() as u64;
         }
         Ok(true)
     }
+
+    /// Appends a message after the last one that was read. Returns false if the log changed in the meantime.
+    fn append(&mut self, message: &Bytes) -> Result<bool, ServerError> {
+        match self.server.append(message, self.last) {
+            Ok(sequence) => (self.before, self.last) = (self.last, sequence),
+            Err(error) => {
+                let last = self.server.last()?;
+                if last.map_or(0, |last| last.sequence) == self.last {
+                    return Err(error);
+                }
+                // Another host may be appending the same blocks.
+                tracing::debug!(%error, "the log has changed");
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// The first block of the ledger if it is in the log, and the sequence number of the last message that was read.
+fn first_block(server: &dyn LedgerServer) -> Result<(Option<Bytes>, u64), ServerError> {
+    let (mut first, mut after) = (None, 0);
+    let verifier = ChainVerifier::new();
+    while first.is_none()
+        && let Some(found) = server.next(after)?
+    {
+        if Anchor::decode(&found.payload).is_some() && Anchor::current(server)?.is_some() {
+            break;
+        }
+        after = found.sequence;
+        first = message::next_block(server, &found, NextBlock(&verifier))?;
+    }
+    Ok((first, after))
 }
 
 /// Adds all new records to the copy, and closes it. Returns the ledger's id and the number of its
@@ -333,9 +406,12 @@ pub(crate) fn update_copy(
 }
 
 /// The ledger's id and the number of its records, according to the last message of the log. `None` if
-/// that message is not a block.
+/// that message is neither a block nor an anchor.
 pub(crate) fn end(server: &dyn LedgerServer) -> Result<Option<(LedgerId, u64)>, ClusterError> {
     let last = server.last()?;
+    if let Some(anchor) = last.as_ref().and_then(|last| Anchor::decode(&last.payload)) {
+        return Ok(Some((anchor.ledger, anchor.records)));
+    }
     let header = last.and_then(|last| message::header(&last.payload));
     Ok(header.map(|(header, _)| (header.ledger, header.first + header.count)))
 }

@@ -9,14 +9,18 @@
 //! it does not exist yet and this host sends the same bytes again. A second copy can never be stored,
 //! because the first one has changed the end of the log.
 
+use crate::archive::Anchor;
+use crate::cut::{CutError, LogCut};
 use crate::message;
 use crate::position::LogPosition;
-use crate::server::{HostInfo, LedgerServer, Presence, ServerError};
+use crate::server::{HostInfo, LedgerServer, Presence, ServerError, persist};
 use bytes::Bytes;
 use manes_format::ids::Digest;
-use manes_ledger::{DerivedFiles, NextBlock, SharedLog, SharedLogError};
+use manes_ledger::{
+    DerivedFiles, LedgerError, NextBlock, PendingCut, SharedLog, SharedLogError, StoredBlocks,
+};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 /// How often a block is sent again because a stranger has written into the log meanwhile.
 const STRANGERS_MAX: u32 = 10;
@@ -146,6 +150,11 @@ impl LeaderLog {
                 self.stored(end, own, found.sequence);
                 return Ok(true);
             }
+            // Another leader may have cut the log, and its first block with it.
+            let anchor = Anchor::current(&*self.server).map_err(unavailable)?;
+            if anchor.is_some_and(|(sequence, _)| sequence > end.last) {
+                return Err(SharedLogError::Superseded);
+            }
             // A stranger has copied the header of this block. The other hosts take the first complete copy and skip
             // the others, so this host sends the block again.
             if let Some(own) = own
@@ -203,6 +212,52 @@ impl SharedLog for LeaderLog {
     fn put_artifact(&self, digest: &Digest, content: &[u8]) -> Result<(), SharedLogError> {
         message::put_content(&*self.server, digest, content).map_err(unavailable)
     }
+
+    fn allow_erasure(&self) -> Result<(), LedgerError> {
+        self.server
+            .allow_erasure()
+            .map_err(|error| LedgerError::SharedErasure {
+                why: error.to_string(),
+            })
+    }
+
+    fn prepare_cut(
+        self: Arc<Self>,
+        blocks: StoredBlocks<'_>,
+    ) -> Result<Option<Box<dyn PendingCut>>, LedgerError> {
+        // Other hosts take this one for the leader as long as the log exists, and a cut must not prolong that.
+        let (log, server) = (Arc::downgrade(&self), self.server.clone());
+        drop(self);
+        let cut = LogCut::prepare(&*server, blocks).map_err(unfinished)?;
+        Ok(cut.map(|cut| Box::new(LeaderCut { log, server, cut }) as _))
+    }
+}
+
+/// A cut whose anchor the leader appends like a block.
+#[derive(Debug)]
+struct LeaderCut {
+    log: Weak<LeaderLog>,
+    server: Arc<dyn LedgerServer>,
+    cut: LogCut,
+}
+
+impl PendingCut for LeaderCut {
+    fn commit(&mut self, blocks: StoredBlocks<'_>, next: NextBlock<'_>) -> Result<(), LedgerError> {
+        let log = self.log.upgrade().ok_or(LedgerError::Closed)?;
+        let anchor = self.cut.anchor(&*self.server, blocks).map_err(unfinished)?;
+        let mut end = log.end.lock().unwrap_or_else(PoisonError::into_inner);
+        log.append_after(&mut end, &anchor, next)?;
+        persist(|| self.server.purge(end.last)).map_err(unfinished)?;
+        // Only a host that still leads may remove pieces.
+        log.look(&mut end, None, next)?;
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>) {
+        if let Err(error) = self.cut.remove_unused(&*self.server) {
+            tracing::warn!(%error, "cannot free space on the server; the next erasure frees it");
+        }
+    }
 }
 
 impl Drop for LeaderLog {
@@ -216,4 +271,13 @@ impl Drop for LeaderLog {
 
 fn unavailable(error: ServerError) -> SharedLogError {
     SharedLogError::Unavailable { reason: error.0 }
+}
+
+fn unfinished(error: impl Into<CutError>) -> LedgerError {
+    match error.into() {
+        CutError::Ledger(error) => error,
+        CutError::Server(error) => LedgerError::SharedErasure {
+            why: format!("{error}. The server keeps the content until the erasure is repeated"),
+        },
+    }
 }

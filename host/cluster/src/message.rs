@@ -18,6 +18,8 @@ pub(crate) const PART_BYTES: usize = 512 << 10;
 const BLOCK: u8 = 0;
 /// First byte of a message with the SHA-256 of a large block, and this block without its records.
 const LARGE_BLOCK: u8 = 1;
+/// First byte of a message that leads to the archive.
+pub(crate) const ANCHOR: u8 = 2;
 /// Bytes of a SHA-256.
 const DIGEST_BYTES: usize = 32;
 

@@ -1,12 +1,16 @@
 //! A server in memory, for tests. It can lose messages, answers and its latest messages.
 
+use crate::archive::Anchor;
 use crate::follower::{self, ClusterError, CopyPlace, Follower, OpenedLedger};
-use crate::server::{HostInfo, LeaderState, LedgerServer, LogMessage, Presence, ServerError};
+use crate::identity::Term;
+use crate::server::{
+    ErasingServer, HostInfo, LeaderState, LedgerServer, LogMessage, Presence, ServerError,
+};
 use crate::standby;
 use bytes::Bytes;
 use manes_format::ids::Digest;
-use manes_ledger::EmbeddedLedger;
-use std::collections::HashMap;
+use manes_ledger::{EmbeddedLedger, RecordRanges};
+use std::collections::{BTreeSet, HashMap};
 use std::fmt::Debug;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -49,7 +53,8 @@ pub(crate) struct Messages {
     /// Sequence number of the last message, with the messages that are not in the log.
     pub(crate) end: u64,
     pub(crate) log: Vec<LogMessage>,
-    parts: HashMap<(Digest, usize), Bytes>,
+    parts: HashMap<(Digest, usize), LogMessage>,
+    pub(crate) archive: HashMap<(Digest, usize), Bytes>,
     leaders: Vec<HostInfo>,
 }
 
@@ -114,6 +119,35 @@ impl SimulatedServer {
         log.truncate(kept);
     }
 
+    /// True if `text` can be read on the server: in a message, or in the archive of any anchor.
+    #[must_use]
+    pub fn has(&self, text: &[u8]) -> bool {
+        let messages = self.messages();
+        let plain = messages.log.iter().chain(messages.parts.values());
+        let plain: Vec<Bytes> = plain.map(|message| message.payload.clone()).collect();
+        drop(messages);
+        let has = |bytes: &[u8]| bytes.windows(text.len()).any(|window| window == text);
+        let indexes = plain
+            .iter()
+            .filter_map(|message| Anchor::decode(message)?.read_index(self).ok()?);
+        let mut runs = indexes
+            .flat_map(|index| index.runs)
+            .filter_map(|run| run.piece.get(self).ok()?);
+        plain.iter().any(|message| has(message)) || runs.any(|run| has(&run))
+    }
+
+    /// Changes the content of the server, unless the request is lost.
+    fn change(&self, change: impl FnOnce(&mut Messages)) -> Result<(), ServerError> {
+        let fate = self.connection.fate();
+        if fate != Fate::Lost {
+            change(&mut self.messages());
+        }
+        match fate {
+            Fate::Stored => Ok(()),
+            Fate::AnswerLost | Fate::Lost => Err(ServerError::new("no answer")),
+        }
+    }
+
     pub(crate) fn messages(&self) -> MutexGuard<'_, Messages> {
         self.messages.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -128,6 +162,44 @@ impl Messages {
             payload,
         });
         self.end
+    }
+}
+
+impl ErasingServer for SimulatedServer {
+    fn allow_erasure(&self) -> Result<(), ServerError> {
+        Ok(())
+    }
+
+    fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {
+        self.change(|messages| drop(messages.archive.insert((*piece, number), part.clone())))
+    }
+
+    fn archived(&self, piece: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
+        Ok(self.messages().archive.get(&(*piece, number)).cloned())
+    }
+
+    fn pieces(&self) -> Result<BTreeSet<Digest>, ServerError> {
+        Ok(self
+            .messages()
+            .archive
+            .keys()
+            .map(|(piece, _)| *piece)
+            .collect())
+    }
+
+    fn remove_piece(&self, piece: &Digest) -> Result<(), ServerError> {
+        self.change(|messages| messages.archive.retain(|(name, _), _| name != piece))
+    }
+
+    fn clear_traces(&self, _: &RecordRanges) -> Result<(), ServerError> {
+        Ok(())
+    }
+
+    fn purge(&self, before: u64) -> Result<(), ServerError> {
+        self.change(|messages| {
+            messages.log.retain(|message| message.sequence >= before);
+            messages.parts.retain(|_, part| part.sequence >= before);
+        })
     }
 }
 
@@ -167,15 +239,23 @@ impl LedgerServer for SimulatedServer {
     fn put_part(&self, content: &Digest, number: usize, part: Bytes) -> Result<(), ServerError> {
         let mut messages = self.messages();
         messages.end += 1;
+        let part = LogMessage {
+            sequence: messages.end,
+            payload: part,
+        };
         messages.parts.insert((*content, number), part);
         Ok(())
     }
 
     fn part(&self, content: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
-        Ok(self.messages().parts.get(&(*content, number)).cloned())
+        Ok(self
+            .messages()
+            .parts
+            .get(&(*content, number))
+            .map(|part| part.payload.clone()))
     }
 
-    fn leader(&self) -> LeaderState {
+    fn leader(&self, _: &Term, _: [u8; 16]) -> LeaderState {
         let leader = self.messages().leaders.last().cloned();
         leader.map_or(LeaderState::Absent, LeaderState::Leads)
     }

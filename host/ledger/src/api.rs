@@ -321,6 +321,13 @@ pub trait Ledger: RecordSink {
     /// `NoSpace`: nothing was erased. `Poisoned`: the bodies may be erased.
     fn erase(&self, erase: EraseRequest) -> BoxFuture<'_, Result<ErasedBodies, LedgerError>>;
 
+    /// Removes all erased bodies from the server of a shared ledger, on the calling thread. Call it after the last
+    /// [`Ledger::erase`] of a series, when the derived databases have lost these bodies too.
+    ///
+    /// # Errors
+    /// The server may still have the bodies. The next call on any leader removes them.
+    fn scrub(&self) -> BoxFuture<'_, Result<(), LedgerError>>;
+
     /// Closes the ledger: writes all batches that were submitted before, signs a checkpoint and
     /// frees unused disk space. Later appends and artifacts fail with [`LedgerError::Closed`]. Reads still work.
     ///

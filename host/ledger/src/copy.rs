@@ -17,6 +17,7 @@ use crate::opening;
 use crate::options::LedgerOptions;
 use crate::records::Records;
 use crate::shared_log::{CommittedLog, NextBlock, SharedLog};
+use crate::stored_blocks::StoredBlocks;
 use crate::writer::LedgerWriter;
 use bytes::Bytes;
 use manes_format::block::Block;
@@ -35,6 +36,8 @@ use std::sync::Arc;
 pub struct LedgerCopy {
     writer: LedgerWriter,
     writes_in_task: bool,
+    /// The position from which on the copy may have erasures that it has not applied.
+    unapplied: Option<u64>,
 }
 
 impl LedgerCopy {
@@ -54,6 +57,7 @@ impl LedgerCopy {
         let mut writer = opening::open_copy(folder, home, system, options, first_block)?;
         writer.chain.forget_past();
         Ok(Self {
+            unapplied: Some(writer.store.applied_erasures()),
             writer,
             writes_in_task: options.writes_in_task,
         })
@@ -160,7 +164,28 @@ impl LedgerCopy {
     /// # Errors
     /// The block breaks a rule of the ledger, or the disk failed. The copy must then be opened again.
     pub fn add(&mut self, block: &[u8]) -> Result<Digest, LedgerError> {
-        self.writer.add_foreign_block(block)
+        let first = self.records();
+        let (hash, erases) = self.writer.add_foreign_block(block)?;
+        self.unapplied = self.unapplied.or_else(|| erases.then_some(first));
+        Ok(hash)
+    }
+
+    /// Removes the bodies that the leaders have erased, from this copy and from its derived files.
+    ///
+    /// # Errors
+    /// The copy is damaged, or the disk has failed or is full. The next call finishes the work, also after a restart.
+    pub fn apply_erasures(&mut self) -> Result<(), LedgerError> {
+        if let Some(from) = self.unapplied {
+            self.writer.apply_erasures(from)?;
+            self.unapplied = None;
+        }
+        Ok(())
+    }
+
+    /// The blocks of this copy, for a log that has lost them.
+    #[must_use]
+    pub fn blocks(&self) -> StoredBlocks<'_> {
+        StoredBlocks(&self.writer.store)
     }
 
     /// The block that contains the record at `index`, as it is in the log.
@@ -216,8 +241,11 @@ fn artifacts_in(block: &Block) -> Vec<Digest> {
 }
 
 impl LedgerWriter {
-    /// Verifies a block that another host has sealed, and writes it.
-    pub(super) fn add_foreign_block(&mut self, bytes: &[u8]) -> Result<Digest, LedgerError> {
+    /// Verifies a block that another host has sealed, and writes it. Returns its hash, and whether it has an erasure.
+    pub(super) fn add_foreign_block(
+        &mut self,
+        bytes: &[u8],
+    ) -> Result<(Digest, bool), LedgerError> {
         self.store.health.check()?;
         let refused = |reason: &dyn Display| {
             let health = &self.store.health;
@@ -232,7 +260,13 @@ impl LedgerWriter {
             .chain
             .add(block)
             .map_err(|violation| refused(&violation))?;
-        self.write_sealed(verified).map(|added| added.block)
+        let erases = verified
+            .checked
+            .envelopes
+            .iter()
+            .any(|envelope| envelope.kind() == RecordKind::Erasure);
+        self.write_sealed(verified)
+            .map(|added| (added.block, erases))
     }
 
     /// Continues with the new key, if a crash interrupted a key rotation after the ledger enrolled that

@@ -10,12 +10,13 @@ use manes_system::disk::{Disk, DiskFile, OpenMode, read_from};
 use manes_system::disk::{ensure_dir, remove_if_exists};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Version of the stored values. It changes with every stored type and with the meaning of its
 /// values.
-const VERSION: u32 = 11;
+const VERSION: u32 = 12;
 /// Bytes before a stored value: the version and a checksum.
 const HEAD_BYTES: usize = 4 + 8;
 
@@ -61,6 +62,22 @@ impl DerivedFiles {
             // If the file cannot be removed, it stays unchanged.
             let _removed = remove_if_exists(self.disk.as_ref(), path);
         }
+    }
+
+    /// Removes the SQLite databases with their logs. No other derived file has the content of bodies.
+    pub(super) fn remove_databases(&self) -> io::Result<()> {
+        let mut names = match self.disk.list(&self.folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            names => names?,
+        };
+        names.retain(|name| name.contains(".sqlite"));
+        // A database goes before its log, without which it may be inconsistent.
+        names.sort_unstable();
+        for name in names {
+            remove_if_exists(self.disk.as_ref(), &self.path(&name))?;
+            self.disk.sync_dir(&self.folder)?;
+        }
+        Ok(())
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {

@@ -16,6 +16,7 @@ use crate::options::LedgerOptions;
 use crate::reader::LedgerReader;
 use crate::shared_log::SharedLog;
 use crate::store::BlockStore;
+use crate::stored_blocks::StoredBlocks;
 use crate::writer::{LedgerWriter, PendingBatch, ReplySender, WriterMessage, batch_bytes};
 use bytes::Bytes;
 use manes_format::block::Block;
@@ -25,7 +26,7 @@ use manes_system::System;
 use manes_system::disk::MemoryDisk;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, PoisonError, Weak};
 use std::thread::{self, JoinHandle};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
@@ -41,9 +42,6 @@ pub struct EmbeddedLedger {
     log: Option<Weak<dyn SharedLog>>,
     restored: Option<u64>,
     durable: watch::Receiver<u64>,
-    /// Held while an artifact is stored: two artifacts of the same name would write the same new
-    /// file.
-    artifacts: Mutex<()>,
     // Fields are dropped in this order: dropping the sender ends the thread, dropping `thread`
     // waits for it.
     sender: mpsc::UnboundedSender<WriterMessage>,
@@ -131,6 +129,19 @@ impl EmbeddedLedger {
     #[must_use]
     pub const fn restored(&self) -> Option<u64> {
         self.restored
+    }
+
+    fn shared_log(&self) -> Result<Option<Arc<dyn SharedLog>>, LedgerError> {
+        let log = self.log.as_ref().map(Weak::upgrade);
+        log.map(|log| log.ok_or_else(|| self.store.ended()))
+            .transpose()
+    }
+
+    fn allow_erasure(&self, erase: &EraseRequest) -> Result<(), LedgerError> {
+        match self.shared_log()? {
+            Some(log) if !erase.dry_run => log.allow_erasure(),
+            _ => Ok(()),
+        }
     }
 
     fn submit(
@@ -321,11 +332,11 @@ impl Ledger for EmbeddedLedger {
         }
         self.store.health.check()?;
         let _guard = self
+            .store
             .artifacts
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        if let Some(log) = &self.log {
-            let log = log.upgrade().ok_or_else(|| self.store.ended())?;
+        if let Some(log) = self.shared_log()? {
             log.put_artifact(&Digest::of(bytes), bytes)?;
         }
         artifacts::put_artifact(&self.store.files, &self.store.health, bytes)
@@ -365,21 +376,19 @@ impl Ledger for EmbeddedLedger {
 
     fn erase(&self, erase: EraseRequest) -> BoxFuture<'_, Result<ErasedBodies, LedgerError>> {
         Box::pin(async move {
-            if self.log.is_some() {
-                return Err(LedgerError::SharedErasure);
-            }
             if erase.records.is_empty() {
-                return Ok(ErasedBodies::default());
+                return self.allow_erasure(&erase).map(|()| ErasedBodies::default());
             }
             // Two erasures at the same time would write the same new file.
             let _guard = self.erasing.lock().await;
-            let found = self.store.count_erasable(&erase)?;
+            let found = self.store.count_erasable(erase.segment, &erase.records)?;
             if erase.dry_run || found.bodies == 0 {
                 return Ok(found);
             }
+            self.allow_erasure(&erase)?;
             self.ask_and_delay_positions(|reply| WriterMessage::EndSegment(erase.segment, reply))
                 .await?;
-            let prepared = self.store.prepare_erasure(&erase)?;
+            let prepared = self.store.prepare_erasure(erase.segment, &erase.records)?;
             if let Err(error) = self
                 .ask_and_delay_positions(|reply| WriterMessage::Erase(erase.clone(), reply))
                 .await
@@ -388,6 +397,22 @@ impl Ledger for EmbeddedLedger {
                 return Err(error);
             }
             self.store.finish_erasure(erase.segment, prepared)
+        })
+    }
+
+    fn scrub(&self) -> BoxFuture<'_, Result<(), LedgerError>> {
+        Box::pin(async move {
+            // A cut that covers an erasure record must know it from the beginning.
+            let _guard = self.erasing.lock().await;
+            if let Some(log) = self.shared_log()?
+                && let Some(cut) = log.prepare_cut(StoredBlocks(&self.store))?
+            {
+                self.ask(|reply| WriterMessage::Cut(cut, reply))
+                    .await?
+                    .finish();
+                self.store.note_applied_erasures();
+            }
+            Ok(())
         })
     }
 
@@ -426,7 +451,6 @@ pub(super) fn start(mut writer: LedgerWriter, in_task: bool) -> Result<EmbeddedL
         log,
         restored,
         durable,
-        artifacts: Mutex::new(()),
         sender,
         thread: WriterThread(thread),
         large: Semaphore::new(1),

@@ -9,10 +9,14 @@
 //! for its block, see [`BlockStore::read_verified`].
 
 use crate::api::{EraseRequest, ErasedBodies};
+use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
 use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, LocatedBlock};
+use crate::ranges::erase_in;
+use crate::shared_log::{NextBlock, PendingCut};
 use crate::store::BlockStore;
+use crate::stored_blocks::StoredBlocks;
 use crate::writer::LedgerWriter;
 use manes_format::absent::Erasure;
 use manes_format::block::{Block, BlockHeader, StoredBody};
@@ -24,11 +28,14 @@ use std::collections::HashSet;
 use std::io::ErrorKind::NotFound;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 /// The error for a segment that cannot be rewritten.
 const DAMAGED: &str =
     "its blocks differ from the verified ones; restore the ledger's folder from a copy, then retry";
+
+/// The derived file with the position before which a copy has applied all erasures.
+const APPLIED: &str = "erased";
 
 /// The content of a segment without some of its bodies.
 struct RewrittenSegment {
@@ -61,30 +68,105 @@ impl LedgerWriter {
             records: erase.records.clone(),
         };
         let record = self.chain.erasure(&erasure, &erase.principal);
-        self.write_block(vec![record]).map(drop)
+        self.write_block(vec![record])?;
+        self.tail.sync().map_err(|error| self.failed(error))
+    }
+
+    /// Applies the erasures at position `from` or later to a copy, whose segments differ from those of the leader.
+    pub(super) fn apply_erasures(&mut self, from: u64) -> Result<(), LedgerError> {
+        let erased = StoredBlocks(&self.store).erased_since(from)?;
+        if erased.is_empty() {
+            return Ok(());
+        }
+        self.tail.sync().map_err(|error| self.failed(error))?;
+        for (segment, records) in (0..).zip(self.store.segments()) {
+            if erased.overlaps(records)
+                && self
+                    .store
+                    .count_erasable(segment, erased.as_slice())?
+                    .bodies
+                    > 0
+            {
+                self.end_segment(segment)?;
+                let prepared = self.store.prepare_erasure(segment, erased.as_slice())?;
+                self.store.finish_erasure(segment, prepared)?;
+            }
+        }
+        // These files may be older than this copy, which then does not use them.
+        let home = self.heads.keystore().home();
+        let derived = DerivedFiles::new(self.store.files.disk.clone(), home, &self.store.id);
+        derived
+            .remove_databases()
+            .map_err(LedgerError::read(&derived.path("")))?;
+        self.store.note_applied_erasures();
+        // The last block of the stored snapshot may have moved.
+        if self.chain.is_enrolled() {
+            self.sign_checkpoint()?;
+            self.save_snapshot();
+        }
+        Ok(())
+    }
+
+    /// Cuts the shared log, while no block or artifact is under way.
+    pub(super) fn cut_log(&self, cut: &mut dyn PendingCut) -> Result<(), LedgerError> {
+        self.store.health.check()?;
+        let _guard = self
+            .store
+            .artifacts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        cut.commit(StoredBlocks(&self.store), NextBlock(self.chain.verifier()))
     }
 }
 
 impl BlockStore {
+    /// The position before which this copy has applied all erasures.
+    pub(super) fn applied_erasures(&self) -> u64 {
+        let Some(derived) = self.derived() else {
+            return 0;
+        };
+        match derived.load(APPLIED) {
+            Some(position) if position <= self.records() => position,
+            // The note belongs to a copy that this one has replaced.
+            Some(_) => {
+                derived.remove(&derived.path(APPLIED));
+                0
+            }
+            None => 0,
+        }
+    }
+
+    /// Notes that this copy has applied all of its erasures.
+    pub(super) fn note_applied_erasures(&self) {
+        if let Some(derived) = self.derived() {
+            derived.save(APPLIED, &self.records());
+        }
+    }
+
     /// Counts the bodies that can be erased.
-    pub(super) fn count_erasable(&self, erase: &EraseRequest) -> Result<ErasedBodies, LedgerError> {
-        Ok(self.rewrite(erase.segment, &erase.records)?.erased)
+    pub(super) fn count_erasable(
+        &self,
+        segment: u32,
+        records: &[Range<u64>],
+    ) -> Result<ErasedBodies, LedgerError> {
+        Ok(self.rewrite(segment, records)?.erased)
     }
 
     /// Writes the new segment beside the old one, which must not get more blocks.
     pub(super) fn prepare_erasure(
         &self,
-        erase: &EraseRequest,
+        segment: u32,
+        records: &[Range<u64>],
     ) -> Result<StagedSegment, LedgerError> {
         let RewrittenSegment {
             file,
             blocks,
             erased,
-        } = self.rewrite(erase.segment, &erase.records)?;
-        let path = self.files.segment(erase.segment);
+        } = self.rewrite(segment, records)?;
+        let path = self.files.segment(segment);
         // The new segment must contain every block of the old one.
         if !self
-            .block_hashes_of(erase.segment)?
+            .block_hashes_of(segment)?
             .iter()
             .eq(blocks.iter().map(|(_, hash)| hash))
         {
@@ -208,20 +290,6 @@ fn rewrite(bytes: &[u8], segment: u32, records: &[Range<u64>]) -> Option<Rewritt
         new.erased.bytes += (old.len() - length) as u64;
     }
     Some(new)
-}
-
-/// Removes the bodies of `records` from a block whose first record is `first`. Returns the number
-/// of removed bodies.
-fn erase_in(block: &mut Block, first: u64, records: &[Range<u64>]) -> u64 {
-    let mut erased = 0;
-    for (record, body) in (first..).zip(&mut block.bodies) {
-        let range = records.get(records.partition_point(|range| range.end <= record));
-        if range.is_some_and(|range| range.contains(&record)) && *body != StoredBody::Absent {
-            *body = StoredBody::Absent;
-            erased += 1;
-        }
-    }
-    erased
 }
 
 /// Removes blobs to which no block refers. Returns their size in bytes. Only earlier versions wrote

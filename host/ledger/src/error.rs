@@ -1,7 +1,6 @@
 //! Errors of a ledger, and the state in which each error leaves the ledger.
 
 use crate::keystore::KeystoreError;
-use crate::shared_log::SharedLogError;
 use manes_format::ids::{LedgerId, PublicKey};
 use manes_format::verify::{ExtendsError, Violation};
 use std::io;
@@ -49,11 +48,12 @@ pub enum LedgerError {
         /// The reason.
         why: String,
     },
-    /// Several hosts share the ledger. The other hosts and the log would keep the erased content.
-    #[error(
-        "cannot erase content of a ledger that several hosts share: the other hosts would keep it"
-    )]
-    SharedErasure,
+    /// The server of a shared ledger, or one of its hosts, would keep erased content.
+    #[error("cannot erase content of the shared ledger: {why}")]
+    SharedErasure {
+        /// The reason, and what to do about it.
+        why: String,
+    },
     /// The log that several hosts share did not store an artifact, or this host does not lead any
     /// more. In the second case, every append fails from then on. A host that opens its copy again
     /// follows the host that leads.
@@ -265,4 +265,23 @@ impl OpenError {
             }
         }
     }
+}
+
+/// Why a block is not known to be in the log.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum SharedLogError {
+    /// The log has not confirmed the block. The block may be in the log or not. The caller repeats
+    /// the call with the same block until the result is known.
+    #[error("the shared ledger is not available: {reason}")]
+    Unavailable {
+        /// The last error, and what to do about it.
+        reason: Arc<str>,
+    },
+    /// Another host has appended a block, or this host could not begin to lead. It must read the log
+    /// again.
+    #[error("another host leads this ledger now")]
+    Superseded,
+    /// The log has lost messages that it had confirmed. This host must restore them from its copy.
+    #[error("the server has lost the end of this ledger, and this host restores it from its copy")]
+    Lost,
 }

@@ -88,10 +88,12 @@ impl LedgerFiles {
     pub(super) fn remove_unfinished(&self) -> io::Result<()> {
         let names = self.disk.list(&self.artifacts())?;
         let unfinished = names.iter().filter(|name| name.ends_with(".new"));
-        let paths = unfinished.map(|name| self.artifacts().join(name));
-        paths
-            .into_iter()
-            .try_for_each(|path| remove_if_exists(self.disk.as_ref(), &path))
+        for name in unfinished {
+            remove_if_exists(self.disk.as_ref(), &self.artifacts().join(name))?;
+            // A segment that came back after a power cut could have bodies that were erased since.
+            self.disk.sync_dir(&self.artifacts())?;
+        }
+        Ok(())
     }
 
     /// The numbers of the segments, in ascending order. Ignores files with other names.

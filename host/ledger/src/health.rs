@@ -4,8 +4,7 @@
 //! the pages, and it reports the error only once. So a second sync that succeeds proves nothing.
 //! Only opening the ledger again shows which records survived.
 
-use crate::error::LedgerError;
-use crate::shared_log::SharedLogError;
+use crate::error::{LedgerError, SharedLogError};
 use manes_format::verify::Violation;
 use manes_system::disk::ReplaceError;
 use manes_system::disk::is_out_of_descriptors;

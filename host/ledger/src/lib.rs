@@ -13,9 +13,9 @@
 //! | `opening`, `scan`, `snapshot` | verification at a start; telling a torn end from damage |
 //! | `store`, `index`, `decoded` | reads, checked against the verified chain; finding records |
 //! | `derived` | files that can be rebuilt from the blocks; they speed up starts and lookups |
-//! | `erasing` | removing old bodies, after a record that names them |
+//! | `erasing`, `ranges` | removing old bodies, after a record that names them |
 //! | `backup` | a verified copy, taken while the host runs |
-//! | `shared_log`, `copy` | a ledger that several hosts share: its log, and the copy of each host |
+//! | `shared_log`, `copy`, `stored_blocks` | a ledger that several hosts share: its log, and the copy of each host |
 //! | `health` | stops all writes after the first failure |
 //!
 //! Invariants:
@@ -50,6 +50,7 @@ mod opening;
 mod options;
 mod pace;
 mod positions;
+mod ranges;
 mod reader;
 pub mod records;
 mod rekey;
@@ -57,6 +58,7 @@ mod scan;
 mod shared_log;
 mod snapshot;
 mod store;
+mod stored_blocks;
 mod tag;
 #[cfg(test)]
 mod tests;
@@ -72,9 +74,11 @@ pub use copy::LedgerCopy;
 pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;
-pub use error::{LedgerError, OpenError};
+pub use error::{LedgerError, OpenError, SharedLogError};
 pub use options::{LedgerOptions, RollbackPolicy};
+pub use ranges::RecordRanges;
 pub use reader::LedgerReader;
 pub use scan::LedgerEnd;
-pub use shared_log::{NextBlock, SharedLog, SharedLogError};
+pub use shared_log::{NextBlock, PendingCut, SharedLog};
+pub use stored_blocks::StoredBlocks;
 pub use tag::Tag;

@@ -4,12 +4,13 @@
 //! the block into its own folder. The other hosts read the log and keep copies, see
 //! [`crate::LedgerCopy`].
 
+use crate::error::{LedgerError, SharedLogError};
+use crate::stored_blocks::StoredBlocks;
 use manes_format::block::Block;
 use manes_format::ids::Digest;
 use manes_format::verify::ChainVerifier;
 use std::fmt::Debug;
 use std::sync::Arc;
-use thiserror::Error;
 
 /// Tells whether bytes in the log are the next block after this chain. All hosts skip all other bytes.
 #[derive(Debug, Clone, Copy)]
@@ -70,23 +71,31 @@ pub trait SharedLog: Send + Sync + Debug + 'static {
     /// # Errors
     /// [`SharedLogError::Unavailable`].
     fn put_artifact(&self, digest: &Digest, content: &[u8]) -> Result<(), SharedLogError>;
+
+    /// Makes sure that the server and the running hosts can erase, before a record says that they do.
+    ///
+    /// # Errors
+    /// [`LedgerError::SharedErasure`].
+    fn allow_erasure(&self) -> Result<(), LedgerError>;
+
+    /// Does the slow part of removing erased bodies from the log, while the ledger grows. `None` if the log has none.
+    ///
+    /// # Errors
+    /// The server has failed, or the copy cannot be read.
+    fn prepare_cut(
+        self: Arc<Self>,
+        blocks: StoredBlocks<'_>,
+    ) -> Result<Option<Box<dyn PendingCut>>, LedgerError>;
 }
 
-/// Why a block is not known to be in the log.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum SharedLogError {
-    /// The log has not confirmed the block. The block may be in the log or not. The caller repeats
-    /// the call with the same block until the result is known.
-    #[error("the shared ledger is not available: {reason}")]
-    Unavailable {
-        /// The last error, and what to do about it.
-        reason: Arc<str>,
-    },
-    /// Another host has appended a block, or this host could not begin to lead. It must read the log
-    /// again.
-    #[error("another host leads this ledger now")]
-    Superseded,
-    /// The log has lost messages that it had confirmed. This host must restore them from its copy.
-    #[error("the server has lost the end of this ledger, and this host restores it from its copy")]
-    Lost,
+/// A log that is ready to drop its messages, because it has stored their blocks again without the erased bodies.
+pub trait PendingCut: Send + Debug {
+    /// Drops the messages. No block or artifact may be added during this call.
+    ///
+    /// # Errors
+    /// The server has failed, or another host leads. The server still has all blocks.
+    fn commit(&mut self, blocks: StoredBlocks<'_>, next: NextBlock<'_>) -> Result<(), LedgerError>;
+
+    /// Frees space on the server, after [`PendingCut::commit`] has succeeded.
+    fn finish(self: Box<Self>);
 }

@@ -41,6 +41,9 @@ pub(super) struct BlockStore {
     pub(super) closing: AtomicBool,
     /// The latest records, and the positions of the next ones.
     pub(super) places: RecordPositions,
+    /// Held while an artifact is stored: two artifacts of the same name would write the same new file, and a cut of
+    /// the shared log would miss the artifact.
+    pub(super) artifacts: Mutex<()>,
     index: RwLock<LedgerIndex>,
     cache: Mutex<BlockCache>,
 }
@@ -54,6 +57,7 @@ impl BlockStore {
             stuck: AtomicBool::new(false),
             closing: AtomicBool::new(false),
             places: RecordPositions::new(index.records()),
+            artifacts: Mutex::default(),
             index: RwLock::new(index),
             cache: Mutex::default(),
         }

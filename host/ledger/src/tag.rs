@@ -1,4 +1,4 @@
-//! The tags under which the index lists records about users and threads.
+//! The tags under which the index lists records about users, threads and erasures.
 
 use manes_format::ids::{ThreadId, UserId};
 use manes_format::record::{Envelope, RecordKind};
@@ -16,6 +16,10 @@ pub enum Tag {
     User(UserId),
     /// The beginning and the end of each erasure of a user.
     Forgetting,
+    /// The records that name erased bodies.
+    Erasures,
+    /// The records with which a host begins to lead.
+    Leads,
 }
 
 /// A tag as the index stores it. Like the id of a flow, it needs no further hashing.
@@ -29,6 +33,8 @@ impl Tag {
             Self::Spending(user) => (user.0, 1),
             Self::User(user) => (user.0, 2),
             Self::Forgetting => ([0; 16], 0),
+            Self::Erasures => ([0; 16], 1),
+            Self::Leads => ([0; 16], 2),
         };
         key[7] ^= list;
         key
@@ -48,6 +54,8 @@ impl Tag {
             (RecordKind::Forget | RecordKind::Forgotten, _) => {
                 [user(Self::User), Some(Self::Forgetting)]
             }
+            (RecordKind::Erasure, _) => [Some(Self::Erasures), None],
+            (RecordKind::Lead, _) => [Some(Self::Leads), None],
             _ => [None, None],
         };
         tags.into_iter().flatten()

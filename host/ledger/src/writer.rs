@@ -12,11 +12,11 @@ use crate::api::{Appended, BATCH_BYTES_MAX, EraseRequest, KeyChange};
 use crate::chain::{BlockSealer, SealedBlock, frame_bytes_max, record_bytes};
 use crate::checkpoints::CheckpointSigner;
 use crate::decoded::DecodedBlock;
-use crate::error::LedgerError;
+use crate::error::{LedgerError, SharedLogError};
 use crate::open_segment::{OpenSegment, SegmentError};
 use crate::pace::BlockPace;
 use crate::positions::OrderedBatch;
-use crate::shared_log::{CommittedLog, NextBlock, SharedLogError};
+use crate::shared_log::{CommittedLog, NextBlock, PendingCut};
 use crate::snapshot;
 use crate::store::BlockStore;
 use manes_format::block::{Block, BlockHeader};
@@ -65,6 +65,8 @@ pub(super) enum WriterMessage {
     EndSegment(u32, ReplySender<()>),
     /// Record that bodies will be erased.
     Erase(EraseRequest, ReplySender<()>),
+    /// Cut the shared log between two blocks.
+    Cut(Box<dyn PendingCut>, ReplySender<Box<dyn PendingCut>>),
     /// Close the ledger.
     Close(ReplySender<()>),
 }
@@ -211,6 +213,9 @@ impl LedgerWriter {
                 self.finish_without_positions(1);
                 answer(reply, recorded);
             }
+            WriterMessage::Cut(mut cut, reply) => {
+                answer(reply, self.cut_log(&mut *cut).map(|()| cut))
+            }
             WriterMessage::Close(reply) => {
                 // Answer last, so that the caller finds the ledger closed and the lock free.
                 self.store.places.close(self.chain.verifier().records());
@@ -329,7 +334,7 @@ impl LedgerWriter {
 
     /// Stores the state for the next start, which would otherwise read all blocks. A checkpoint
     /// covers these blocks.
-    fn save_snapshot(&mut self) {
+    pub(super) fn save_snapshot(&mut self) {
         let end = self.tail.end();
         self.store
             .keep(|derived, last| snapshot::keep(derived, self.chain.verifier(), last, end));

@@ -11,7 +11,7 @@ pub use manes_api::{CompactionPosition, CompactionStep};
 use crate::query::flows_with_letters;
 use crate::router::RouterSnapshot;
 use manes_format::ids::FlowId;
-use manes_ledger::{EraseRequest, ErasedBodies, Ledger, LedgerError};
+use manes_ledger::{EraseRequest, ErasedBodies, Ledger, LedgerError, RecordRanges};
 use manes_memory::{MemoryError, current_records, forget_flows};
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
@@ -57,10 +57,7 @@ pub async fn compact(
         };
         let old = flows.into_iter().filter(|(flow, _)| !kept.contains(flow));
         let (flows, records): (Vec<FlowId>, Vec<_>) = old.unzip();
-        let records = without(
-            merge_ranges(records.into_iter().flatten().collect()),
-            &current,
-        );
+        let records = without(&records.into_iter().flatten().collect(), &current);
         if records.is_empty() {
             continue;
         }
@@ -98,7 +95,7 @@ fn kept(ledger: &Arc<dyn Ledger>) -> Result<HashSet<FlowId>, LedgerError> {
 }
 
 /// Removes single positions from the ranges.
-fn without(ranges: Vec<Range<u64>>, positions: &BTreeSet<u64>) -> Vec<Range<u64>> {
+fn without(ranges: &RecordRanges, positions: &BTreeSet<u64>) -> Vec<Range<u64>> {
     let split = |range: Range<u64>| {
         let mut from = range.start;
         let mut parts = Vec::new();
@@ -109,18 +106,5 @@ fn without(ranges: Vec<Range<u64>>, positions: &BTreeSet<u64>) -> Vec<Range<u64>
         parts.push(from..range.end);
         parts.into_iter().filter(|part| !part.is_empty())
     };
-    ranges.into_iter().flat_map(split).collect()
-}
-
-/// Sorts the ranges and joins adjacent ones.
-fn merge_ranges(mut ranges: Vec<Range<u64>>) -> Vec<Range<u64>> {
-    ranges.sort_unstable_by_key(|range| range.start);
-    let mut merged: Vec<Range<u64>> = Vec::new();
-    for range in ranges {
-        match merged.last_mut() {
-            Some(last) if last.end >= range.start => last.end = last.end.max(range.end),
-            _ => merged.push(range),
-        }
-    }
-    merged
+    ranges.as_slice().iter().cloned().flat_map(split).collect()
 }

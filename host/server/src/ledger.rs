@@ -8,8 +8,8 @@ use crate::verification::{audit_with_retries, stored_head};
 use axum::extract::State;
 use manes_api::{CheckpointReply, CompactRequest, CompactionStep, ErrorCode, VerifyRequest};
 use manes_format::checkpoint;
-use manes_ledger::remove_unnamed_blobs;
 use manes_runtime::compaction::{self, Compaction};
+use manes_runtime::retention;
 use manes_verify::{AuditFinding, AuditOptions};
 use serde_json::Value;
 use tokio::runtime::Handle;
@@ -89,8 +89,8 @@ pub(crate) async fn compact(
     let erase = move |ledger: &_| {
         let mut step = runtime.block_on(compaction::compact(ledger, &compaction))?;
         if step.next.is_none() && !dry_run {
-            runtime.block_on(memory.scrub())?;
-            step.bytes += remove_unnamed_blobs(&folders.ledger)?;
+            step.bytes +=
+                runtime.block_on(retention::finish(&**ledger, &memory, &folders.ledger))?;
         }
         Ok(Json(step))
     };

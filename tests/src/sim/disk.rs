@@ -353,6 +353,18 @@ impl SimDisk {
         let mut state = self.state();
         let node = state.names.remove(from).ok_or(ErrorKind::NotFound)?;
         state.names.insert(to.to_owned(), node);
+        // A journal cannot create a file after it has moved that file to another directory.
+        if parent(from) != parent(to) {
+            let source = state.pending.entry(parent(from)).or_default();
+            let creates =
+                |change: &mut _| matches!(change, UnsyncedName::Put(_, put) if *put == node);
+            let creation: Vec<_> = source.extract_if(.., creates).collect();
+            state
+                .pending
+                .entry(parent(to))
+                .or_default()
+                .extend(creation);
+        }
         state
             .pending
             .entry(parent(to))

@@ -15,6 +15,7 @@
 mod check;
 pub mod cuttable_ledger;
 pub mod disk;
+pub mod erasure;
 mod jobs;
 pub mod machine;
 pub mod run;
@@ -23,5 +24,6 @@ pub mod world;
 
 pub use disk::{DiskOperation, OmittedSync, SimDisk};
 pub use machine::{CutPoint, Machine};
-pub use run::{Interruption, SimOutcome, SimPlan, boot, boot_with, open, simulate};
+pub use run::{Interruption, SimOutcome, SimPlan, boot, boot_with, open, providers, simulate};
+pub use shared::SharedMachines;
 pub use world::{SimNet, system};

@@ -23,9 +23,9 @@ const LOST: usize = 5;
 
 /// The server, and the machine on which no host runs at the moment.
 #[derive(Debug)]
-pub(super) struct SharedMachines {
-    server: SimulatedServer,
-    pub(super) other: SimDisk,
+pub struct SharedMachines {
+    pub(super) server: SimulatedServer,
+    pub other: SimDisk,
 }
 
 /// The connection of a host. The machine may be cut off before or after each message.
@@ -67,14 +67,30 @@ fn place(disk: &SimDisk, system: System) -> CopyPlace {
 
 impl SharedMachines {
     /// Creates a ledger on the machine with `disk`, and enrols the key of a second machine.
-    pub(super) fn new(
-        machine: &Machine,
+    ///
+    /// # Errors
+    /// Fails if the ledger fails.
+    pub fn new(machine: &Machine, disk: &SimDisk, system: impl FnMut() -> System) -> Result<Self> {
+        let shared = Self {
+            server: SimulatedServer::default(),
+            other: SimDisk::new(machine.clone()),
+        };
+        shared.enrol(disk, &shared.other, system)?;
+        Ok(shared)
+    }
+
+    /// Lets the first machine, which has `disk`, enrol the key of the machine with `other`.
+    ///
+    /// # Errors
+    /// Fails if the ledger fails.
+    pub fn enrol(
+        &self,
         disk: &SimDisk,
+        other: &SimDisk,
         mut system: impl FnMut() -> System,
-    ) -> Result<Self> {
-        let other = SimDisk::new(machine.clone());
-        let server = SimulatedServer::default();
-        let (first, second) = (place(disk, system()), place(&other, system()));
+    ) -> Result<()> {
+        let server = &self.server;
+        let (first, second) = (place(disk, system()), place(other, system()));
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .start_paused(true)
@@ -83,19 +99,21 @@ impl SharedMachines {
             let ledger = server.lead(&first)?;
             server.update_copy(&second)?;
             let keystore = |disk: &SimDisk| Keystore::new(Path::new(HOME), Arc::new(disk.clone()));
-            let key = keystore(&other).host(&ledger.id())?;
+            let key = keystore(other).host(&ledger.id())?;
             let key = keys::public(&key.context("the second machine has no key")?);
             let signature = keystore(disk).sign_key(&ledger.id(), KEY_ENROLLED, &key)?;
             let signature = signature.context("the first machine has no root key")?;
             let enrolment = KeyChange::Enrol { key, signature };
             ledger.change_keys(enrolment).await?;
             anyhow::Ok(ledger.close().await?)
-        })?;
-        Ok(Self { server, other })
+        })
     }
 
     /// Starts to lead on the machine with `disk`. `seed` decides which messages are lost.
-    pub(super) fn lead(
+    ///
+    /// # Errors
+    /// The machine was cut off, or another host leads.
+    pub fn lead(
         &self,
         machine: &Machine,
         disk: &SimDisk,

@@ -10,8 +10,10 @@ use manes_runtime::host::{PreparedManifest, Submission};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
 use manes_system::System;
-use manes_tests::components;
+use manes_tests::seed::rotation;
+use manes_tests::sim::erasure::simulate_erasure;
 use manes_tests::sim::{CutPoint, Machine, SimDisk, boot_with};
+use manes_tests::{Seed, components};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -95,5 +97,15 @@ fn a_user_is_erased_if_the_host_is_killed_at_any_step() -> Result<()> {
             break;
         }
     }
+    Ok(())
+}
+
+#[test]
+fn erasing_a_shared_ledger_survives_crashes_and_changes_of_the_leader() -> Result<()> {
+    let mut erased = 0;
+    for seed in (0..12).map(|run| rotation() * 12 + run) {
+        erased += simulate_erasure(Seed::new(seed)).with_context(|| format!("seed {seed}"))?;
+    }
+    ensure!(erased > 12, "only {erased} bodies were erased");
     Ok(())
 }

@@ -9,7 +9,8 @@ use crate::error::{LedgerError, OpenError};
 use crate::keystore::Keystore;
 use crate::options::LedgerOptions;
 use crate::records::Records as _;
-use crate::shared_log::{NextBlock, SharedLog, SharedLogError};
+use crate::shared_log::{NextBlock, PendingCut, SharedLog};
+use crate::{SharedLogError, StoredBlocks};
 use manes_format::ids::{Digest, PublicKey};
 use manes_format::record::RecordKind;
 use manes_format::verify::KEY_ENROLLED;
@@ -96,6 +97,17 @@ impl HostLog {
 }
 
 impl SharedLog for HostLog {
+    fn allow_erasure(&self) -> Result<(), LedgerError> {
+        Ok(())
+    }
+
+    fn prepare_cut(
+        self: Arc<Self>,
+        _: StoredBlocks<'_>,
+    ) -> Result<Option<Box<dyn PendingCut>>, LedgerError> {
+        Ok(None)
+    }
+
     fn append(&self, block: &[u8], _: NextBlock<'_>) -> Result<(), SharedLogError> {
         let mut known = self.known.lock().unwrap();
         self.see(*known)?;

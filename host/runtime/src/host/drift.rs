@@ -128,6 +128,7 @@ fn compare(
     let settings = [
         ("results", ours.results != theirs.results),
         ("cloudevents", ours.cloudevents != theirs.cloudevents),
+        ("retain", ours.retain != theirs.retain),
         ("budget", ours.budget != theirs.budget),
         ("flow", ours.flow != theirs.flow),
         ("model", ours.model != theirs.model),

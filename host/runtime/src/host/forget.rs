@@ -45,7 +45,7 @@ impl Host {
     /// must not drop the future.
     ///
     /// # Errors
-    /// The ledger is shared, or the disk has failed or is full. The next call, or the next host, finishes an erasure that has begun.
+    /// The disk or the server of a shared ledger has failed or is full. The next call, or the next host, finishes an erasure that has begun.
     pub async fn forget(
         &self,
         name: &str,
@@ -59,8 +59,6 @@ impl Host {
         let Some(user) = found.map(|user| user.id()) else {
             return Ok(ForgetReply::default());
         };
-        // A ledger that cannot erase refuses here, before anything has changed.
-        self.erase(0, Vec::new(), principal).await?;
         let flows = blocking(async { self.flows_of(user) }).await?;
         let records = blocking(self.records_of(user, &flows)).await?;
         let entries = self.memory().entries().await?.count(user)?;
@@ -76,6 +74,8 @@ impl Host {
             record: None,
         };
         if !dry_run {
+            // A ledger that cannot erase refuses here, before anything has changed.
+            blocking(self.erase(0, Vec::new(), principal)).await?;
             self.end_tokens_after(name, blocking(self.begin_forgetting(user, principal)))
                 .await?;
             reply.record = self.finish_forgetting().await?;
@@ -150,9 +150,13 @@ impl Host {
             let own = bodies
                 .range(records)
                 .map(|position| *position..position + 1);
-            self.erase(segment, own.collect(), principal).await?;
+            let own: Vec<_> = own.collect();
+            if !own.is_empty() {
+                self.erase(segment, own, principal).await?;
+            }
         }
-        Ok(self.memory().scrub().await?)
+        self.memory().scrub().await?;
+        Ok(self.ledger().scrub().await?)
     }
 
     async fn erase(

@@ -133,6 +133,22 @@ fn a_shared_ledger_of_0_2_continues_from_the_server_alone() {
 }
 
 #[test]
+fn a_shared_ledger_of_0_2_is_compacted_and_continues_from_its_archive() {
+    let release = Release::copy("0.2.0-shared");
+    let checkpoint = release.checkpoint();
+    let erased = release.manes(&["compact", "--older-than", "0s"]).json();
+    assert_ne!(erased["bodies"], 0);
+    for folder in ["copies", "derived"] {
+        fs::remove_dir_all(release.desk.home().join(folder)).expect("removed");
+    }
+    let up = Up::ready(release.manes(&["up"]));
+    release.manes(&["resume", "packer"]).ok();
+    release.finish("task");
+    assert_eq!(up.terminate().code, Some(0));
+    release.verify(&checkpoint);
+}
+
+#[test]
 fn a_flow_that_0_2_has_exported_verifies_and_replays() {
     let (desk, file) = (Desk::new(""), golden("0.2.0-waiting/flow.manes"));
     Cmd::bare(&desk).arg("verify").arg(&file).ok();

@@ -32,7 +32,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         keys(
             &serde_json::json!({
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
-                "budget": top["budget"], "unstreamed": top["unstreamed"]
+                "budget": top["budget"], "unstreamed": top["unstreamed"], "retain": top["retain"]
             }),
             &[]
         )

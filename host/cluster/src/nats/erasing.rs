@@ -1,0 +1,320 @@
+//! The archive as a stream, and the removal of messages from the files of NATS servers.
+//!
+//! A server stores a stream in files of up to 8 MiB, and a purge removes only whole files. In a cluster, each message
+//! is also in a Raft log, which loses its old files of 4 MiB whenever it has grown by 8 MiB. So erased content leaves
+//! the disk only if enough other bytes follow it, and this module sends such filler.
+
+use super::{NatsServer, raw};
+use crate::connect::{describe, filler_subject, stream_of};
+use crate::message::PART_BYTES;
+use crate::server::{ErasingServer, RECORD_HEADER, ServerError, persist};
+use async_nats::jetstream::ErrorCode;
+use async_nats::jetstream::message::PublishMessage;
+use async_nats::jetstream::response::Response;
+use async_nats::jetstream::stream::LastRawMessageErrorKind;
+use bytes::Bytes;
+use manes_format::ids::Digest;
+use manes_ledger::RecordRanges;
+use ring::rand::{SecureRandom as _, SystemRandom};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// Number of messages of filler after which no file of a stream or of its Raft log has an earlier message.
+const FILLER_PARTS: usize = (16 << 20) / PART_BYTES;
+
+// The streams of a ledger, by the end of their names.
+const LOG: &str = "";
+const ARCHIVE: &str = "_archive";
+const IN: &str = "_in";
+const OUT: &str = "_out";
+
+impl NatsServer {
+    fn stream_name(&self, stream: &str) -> String {
+        format!("{}{stream}", stream_of(&self.name))
+    }
+
+    /// Sends a request about a stream. It uses plain JSON, so that an update keeps settings that the client does not know.
+    fn request(
+        &self,
+        verb: &str,
+        stream: &str,
+        request: &Value,
+    ) -> Result<Response<Value>, ServerError> {
+        let subject = format!("STREAM.{verb}.{}", self.stream_name(stream));
+        let (context, to, request) = (self.context().clone(), subject.clone(), request.clone());
+        let answer = self.ask_stream_leader(async move {
+            context
+                .request(to, &request)
+                .await
+                .map_err(|error| ServerError::new(describe(&error)))
+        });
+        answer.map_err(|error| without_permission(&error, &format!("$JS.API.{subject}")))
+    }
+
+    /// Like [`NatsServer::request`], but a refusal is an error. `None` if the stream does not exist.
+    fn order(
+        &self,
+        verb: &str,
+        stream: &str,
+        request: &Value,
+    ) -> Result<Option<Value>, ServerError> {
+        match self.request(verb, stream, request)? {
+            Response::Ok(answer) => Ok(Some(answer)),
+            Response::Err { error } if error.error_code() == ErrorCode::STREAM_NOT_FOUND => {
+                Ok(None)
+            }
+            Response::Err { error } => Err(ServerError::new(format!(
+                "the stream {} refuses the request {verb}: {error}; docs/retention.md lists what erasing needs",
+                self.stream_name(stream)
+            ))),
+        }
+    }
+
+    /// A value in the description of a stream. It is null if the stream does not exist.
+    fn info(&self, stream: &str, pointer: &str, request: &Value) -> Result<Value, ServerError> {
+        let mut info = self.order("INFO", stream, request)?.unwrap_or_default();
+        Ok(info
+            .pointer_mut(pointer)
+            .map(Value::take)
+            .unwrap_or_default())
+    }
+
+    fn archive_subject(&self, piece: &Digest, part: impl std::fmt::Display) -> String {
+        self.subject(&format!("archive.{piece}.{part}"))
+    }
+
+    /// Creates the stream of the archive, unless it exists.
+    fn create_archive(&self) -> Result<(), ServerError> {
+        let subjects = json!([self.subject("archive.>")]);
+        if self.info(ARCHIVE, "/config/subjects", &json!({}))? == subjects {
+            return Ok(());
+        }
+        let settings = json!({
+            "name": self.stream_name(ARCHIVE),
+            "description": "The old records of a ledger of Manes. Do not delete or change its messages.",
+            "subjects": subjects,
+            "storage": "file",
+            "num_replicas": self.replicas(),
+            "discard": "new",
+            "deny_delete": true,
+        });
+        self.order("CREATE", ARCHIVE, &settings).map(drop)
+    }
+
+    /// Adds the subject for filler to the stream of the log. Version 0.2.0 refuses the stream from then on. It would
+    /// take a log without its first block for an empty one.
+    fn add_filler_subject(&self) -> Result<(), ServerError> {
+        let filler = json!(filler_subject(&self.name));
+        let mut settings = self.info(LOG, "/config", &json!({}))?;
+        if let Some(Value::Array(subjects)) = settings.get_mut("subjects")
+            && !subjects.contains(&filler)
+        {
+            subjects.push(filler);
+            self.order("UPDATE", LOG, &settings)?;
+        }
+        Ok(())
+    }
+
+    /// The sequence number and the record of the first published event at the sequence number `from` or later.
+    fn published(&self, mut from: u64) -> Result<Option<(u64, u64)>, ServerError> {
+        let (context, name, subject) = (
+            self.context().clone(),
+            self.stream_name(OUT),
+            self.subject("out.>"),
+        );
+        self.ask_stream_leader(async move {
+            let stream = context
+                .get_stream_no_info(name)
+                .await
+                .map_err(ServerError::new)?;
+            loop {
+                let found = match stream
+                    .raw_message_builder()
+                    .next_by_subject(&subject)
+                    .sequence(from)
+                    .send()
+                    .await
+                {
+                    Ok(found) => found,
+                    Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {
+                        return Ok(None);
+                    }
+                    Err(error) => return Err(ServerError::new(describe(&error))),
+                };
+                match found
+                    .headers
+                    .get(RECORD_HEADER)
+                    .and_then(|record| record.as_str().parse().ok())
+                {
+                    Some(record) => return Ok(Some((found.sequence, record))),
+                    None => from = found.sequence + 1,
+                }
+            }
+        })
+    }
+
+    /// The sequence number after the published events of all records before `wanted`. Events are published in order.
+    fn search_published(&self, wanted: u64, mut among: Range<u64>) -> Result<u64, ServerError> {
+        while !among.is_empty() {
+            let middle = among.start.midpoint(among.end);
+            match persist(|| self.published(middle))? {
+                Some((sequence, record)) if record < wanted => among.start = sequence + 1,
+                _ => among.end = middle,
+            }
+        }
+        Ok(among.start)
+    }
+
+    /// Deletes the published events of these records one by one, because consumers may still need the others. The server
+    /// overwrites them.
+    fn delete_published(&self, erased: &RecordRanges) -> Result<(), ServerError> {
+        let Some(last) = persist(|| self.info(OUT, "/state/last_seq", &json!({})))?.as_u64() else {
+            return Ok(());
+        };
+        let mut from = 1;
+        while let Some((sequence, record)) = persist(|| self.published(from))?
+            && let Some(wanted) = erased.first_from(record)
+        {
+            from = sequence + 1;
+            if wanted > record {
+                from = self.search_published(wanted, from..last + 1)?;
+                continue;
+            }
+            persist(
+                || match self.order("MSG.DELETE", OUT, &json!({ "seq": sequence })) {
+                    Err(error) if self.published(sequence)? == Some((sequence, record)) => {
+                        Err(error)
+                    }
+                    _ => Ok(()),
+                },
+            )?;
+        }
+        Ok(())
+    }
+}
+
+impl ErasingServer for NatsServer {
+    fn allow_erasure(&self) -> Result<(), ServerError> {
+        if let Some(old) = self.hosts()?.iter().find(|status| !status.erases) {
+            return Err(ServerError::new(format!(
+                "the host on {} has an older version of Manes, and would keep the content; upgrade or stop it",
+                old.host
+            )));
+        }
+        // These requests remove nothing. They only show whether the server allows them.
+        for stream in [LOG, IN, OUT, ARCHIVE] {
+            persist(|| self.order("PURGE", stream, &json!({ "seq": 1 })))?;
+        }
+        persist(|| self.request("MSG.DELETE", OUT, &json!({ "seq": i64::MAX })))?;
+        persist(|| self.create_archive())?;
+        persist(|| self.archived(&Digest::default(), 0))?;
+        persist(|| self.add_filler_subject())
+    }
+
+    fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {
+        let message = PublishMessage::build()
+            .payload(part.clone())
+            .expected_last_subject_sequence(0);
+        match self.publish(self.archive_subject(piece, number), message) {
+            Err(error) if self.archived(piece, number)?.as_ref() != Some(part) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    fn archived(&self, piece: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
+        let (context, name) = (self.context().clone(), self.stream_name(ARCHIVE));
+        let permission = format!("$JS.API.STREAM.MSG.GET.{name}");
+        let subject = self.archive_subject(piece, number);
+        let part = self.ask_stream_leader(async move {
+            let stream = context
+                .get_stream_no_info(name)
+                .await
+                .map_err(ServerError::new)?;
+            // The first message counts, so a part cannot be replaced later.
+            match stream
+                .raw_message_builder()
+                .next_by_subject(subject)
+                .sequence(1)
+                .send()
+                .await
+            {
+                Err(error) if is_without_stream(&error.kind()) => Ok(None),
+                answer => Ok(raw(answer)?.map(|found| found.payload)),
+            }
+        });
+        part.map_err(|error| without_permission(&error, &permission))
+    }
+
+    fn pieces(&self) -> Result<BTreeSet<Digest>, ServerError> {
+        let mut subjects = Vec::new();
+        loop {
+            let page =
+                json!({ "subjects_filter": self.subject("archive.*.0"), "offset": subjects.len() });
+            match self.info(ARCHIVE, "/state/subjects", &page)? {
+                Value::Object(page) if !page.is_empty() => {
+                    subjects.extend(page.into_iter().map(|(subject, _)| subject))
+                }
+                _ => break,
+            }
+        }
+        Ok(subjects
+            .iter()
+            .filter_map(|subject| subject.rsplit('.').nth(1)?.parse().ok())
+            .collect())
+    }
+
+    fn remove_piece(&self, piece: &Digest) -> Result<(), ServerError> {
+        self.order(
+            "PURGE",
+            ARCHIVE,
+            &json!({ "filter": self.archive_subject(piece, "*") }),
+        )
+        .map(drop)
+    }
+
+    fn clear_traces(&self, erased: &RecordRanges) -> Result<(), ServerError> {
+        // A Raft log would compress other bytes.
+        let mut random = vec![0; PART_BYTES];
+        SystemRandom::new()
+            .fill(&mut random)
+            .map_err(ServerError::new)?;
+        let random = Bytes::from(random);
+        for _ in 0..FILLER_PARTS {
+            persist(|| {
+                self.publish(
+                    filler_subject(&self.name),
+                    PublishMessage::build().payload(random.clone()),
+                )
+            })?;
+        }
+        self.delete_published(erased)?;
+        if self.replicas() > 1 {
+            // Other programs would receive messages in these streams. A purge of nothing reaches only the Raft log.
+            let nothing = json!({ "seq": 1, "filter": "x".repeat(PART_BYTES) });
+            for stream in [IN, OUT].repeat(FILLER_PARTS) {
+                persist(|| self.order("PURGE", stream, &nothing))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn purge(&self, before: u64) -> Result<(), ServerError> {
+        // The server takes 0 for all messages.
+        let purged = self.order("PURGE", LOG, &json!({ "seq": before.max(1) }))?;
+        purged
+            .map(drop)
+            .ok_or_else(|| ServerError::new("the stream of the ledger does not exist"))
+    }
+}
+
+fn is_without_stream(error: &LastRawMessageErrorKind) -> bool {
+    matches!(error, LastRawMessageErrorKind::JetStream(error) if error.error_code() == ErrorCode::STREAM_NOT_FOUND)
+}
+
+/// A server does not answer a request that the user may not send.
+fn without_permission(error: &ServerError, subject: &str) -> ServerError {
+    ServerError::new(format!(
+        "{error}, or this user may not publish on {subject}; docs/retention.md lists the permissions"
+    ))
+}

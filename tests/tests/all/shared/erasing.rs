@@ -1,0 +1,148 @@
+//! `manes forget`, `manes compact` and `retain` leave no content in the files of hosts and servers.
+
+use super::server::{NatsCluster, NatsServer};
+use super::{manes, manifest, run, two_machines};
+use crate::cli::cmd::{Cmd, until};
+use crate::cli::desk::{Desk, Up, component, repository};
+use serde_json::json;
+use std::path::PathBuf;
+
+/// The files in these folders that have the canary.
+fn with_canary(folders: &[PathBuf]) -> String {
+    Cmd::program("grep")
+        .args(["-rlFs", "-Dskip", "anary42"])
+        .args(folders)
+        .run()
+        .stdout
+}
+
+fn canary_leaves(folders: &[PathBuf]) {
+    for folder in folders.chunks(1) {
+        until(&format!("no canary in {folder:?}"), || {
+            with_canary(folder).is_empty().then_some(())
+        });
+    }
+}
+
+/// The text of a page between `begin` and the end of its block of code.
+fn documented(page: &str, begin: &str) -> String {
+    let page = std::fs::read_to_string(repository().join("docs").join(page)).unwrap();
+    page.split_once(begin)
+        .unwrap()
+        .1
+        .split_once("```")
+        .unwrap()
+        .0
+        .to_owned()
+}
+
+#[test]
+fn a_forgotten_user_is_in_no_file_of_three_servers_or_of_a_former_leader() {
+    let cluster = NatsCluster::start();
+    let ledger = cluster.ledger("orders");
+    let remembering = format!(
+        "[agent.b]\ncomponent = {:?}\nsubscribe = [\"do\"]\npublish = [\"memory.*\"]\nmemory = [\"*\"]\n\
+         capabilities = [\"manes:schedule/schedules\"]\n",
+        component("remember")
+    );
+    let (first, leader, second) = two_machines(&ledger, &remembering);
+    let command = |desk: &Desk, words: &str| manes(desk, &ledger).args(words.split(' '));
+    let published = || {
+        let info = cluster.nodes[0]
+            .client()
+            .request("$JS.API.STREAM.INFO.MANES_orders_out", &json!({}));
+        info["state"]["messages"].as_u64()
+    };
+    cluster.leader("MANES_orders_in");
+    let mut client = cluster.nodes[0].client();
+    // The spaces make a block that is stored in parts.
+    for (user, spaces) in [
+        ("bob", 0),
+        ("canary42", 600_000),
+        ("eve", 0),
+        ("canary42", 0),
+    ] {
+        let steps = format!("{}{}", json!([["put", "user/x", user]]), " ".repeat(spaces));
+        client.publish_with(&[("ce-manesuser", user)], "manes.orders.in.do", &steps);
+    }
+    until("the events and their results", || {
+        (published() == Some(8)).then_some(())
+    });
+    leader.terminate();
+    let leader = Up::ready(command(&second, "up"));
+    let stores: Vec<PathBuf> = cluster.nodes.iter().map(NatsServer::store).collect();
+    assert!(
+        with_canary(&stores).contains("$SYS"),
+        "the Raft logs have the canary"
+    );
+
+    assert_eq!(command(&second, "forget canary42 --yes").json()["flows"], 2);
+    assert_eq!(with_canary(&[second.home()]), "");
+    canary_leaves(&stores);
+    assert_eq!(published(), Some(4));
+    assert!(with_canary(&[first.home()]).contains("memory.sqlite"));
+    for desk in [&first, &Desk::new(&manifest(""))] {
+        assert_eq!(command(desk, "flows").json().as_array().unwrap().len(), 4);
+        assert_eq!(with_canary(&[desk.home()]), "");
+    }
+
+    leader.terminate();
+    let _leader = Up::ready(command(&first, "up"));
+    assert_eq!(
+        command(&first, "memory").json().as_array().unwrap().len(),
+        2
+    );
+    command(&first, "verify").ok();
+    command(&first, "emit a.do []").ok();
+    until("the next event", || (published() == Some(5)).then_some(()));
+}
+
+#[test]
+fn erasing_needs_the_documented_permissions_and_changes_nothing_without_them() {
+    let basic = format!(
+        "authorization{}",
+        documented("cluster.md", "```conf\nauthorization")
+    );
+    let more = format!("publish: [{}", documented("retention.md", "```conf"));
+    let steps = json!([["emit", "a.out", "canary42"]]);
+    for may_erase in [false, true] {
+        let server = NatsServer::start(&basic.replacen("publish: [", &more, may_erase.into()));
+        let ledger = server.ledger("manes:change-me@", "orders");
+        let desk = Desk::new(&manifest(""));
+        let _up = Up::ready(manes(&desk, &ledger).arg("up"));
+        run(&desk, &ledger, &steps).ok();
+        let compact = || manes(&desk, &ledger).args(["compact", "--older-than", "0s"]);
+        compact().arg("--dry-run").ok();
+        if may_erase {
+            compact().ok();
+        } else {
+            compact().refuses(2, &["STREAM.PURGE.MANES_orders", "docs/retention.md"]);
+        }
+        for folder in [desk.home(), server.store()] {
+            let found = with_canary(&[folder]);
+            assert_eq!(found.is_empty(), may_erase, "{found}");
+        }
+        manes(&Desk::new(&manifest("")), &ledger).arg("flows").ok();
+    }
+}
+
+#[test]
+fn retain_erases_old_flows_in_both_kinds_of_ledger() {
+    let server = NatsServer::start("");
+    let desk = Desk::new(&format!("retain = \"0s\"\n{}", manifest("")));
+    Cmd::manes(&desk)
+        .arg("up")
+        .refuses(2, &["a second or more"]);
+    desk.write_manifest(&format!("retain = \"1s\"\n{}", manifest("")));
+    let folders = [desk.ledger(), desk.home(), server.store()];
+    for ledger in [
+        desk.ledger().display().to_string(),
+        server.ledger("", "orders"),
+    ] {
+        run(&desk, &ledger, &json!([["emit", "a.out", "canary42"]])).ok();
+        assert_ne!(with_canary(&folders), "");
+        let _up = Up::ready(manes(&desk, &ledger).arg("up"));
+        canary_leaves(&folders);
+        manes(&desk, &ledger).arg("verify").ok();
+    }
+}
