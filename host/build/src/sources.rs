@@ -164,6 +164,16 @@ impl BuildTarget {
         let Some(language) = self.language() else {
             return true;
         };
+        // A server from a package must not import the project's files.
+        if let (BuildMethod::Source(source), Some(MCP_FUNCTION)) =
+            (&self.method, self.function.as_deref())
+            && self
+                .relative(source)
+                .iter()
+                .any(|part| part == "node_modules")
+        {
+            return file == source;
+        }
         if language.is_test(file) {
             return false;
         }

@@ -34,7 +34,7 @@ pub(crate) struct Cli {
 }
 
 /// Options that every command takes.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct Global {
     /// The ledger's folder, or nats://HOST/NAME for a ledger that several hosts share [default:
     /// `ledger` in the manifest, else .manes/ledger beside it]

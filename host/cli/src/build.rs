@@ -7,7 +7,7 @@ use manes_build::builder;
 use manes_build::interpreters::Interpreter;
 use manes_build::sources::{self, BuildTarget, Sources};
 use manes_build::toolchain::{InstalledToolchain, Toolchain};
-use manes_runtime::manifest::Manifest;
+use manes_runtime::manifest::{MCP_FUNCTION, Manifest};
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, IsTerminal as _};
 use std::path::Path;
@@ -31,6 +31,18 @@ pub(crate) async fn build(manifest: &Manifest, targets: Vec<BuildTarget>) -> any
     install_missing(manifest, &targets, &home).await?;
     let built = builder::build(manifest, &home, targets, |line| print_note!("{line}")).await;
     built.map_err(failed)
+}
+
+/// Builds the interpreters and the MCP servers that have no file yet. Users do not think of these as components.
+pub(crate) async fn complete(manifest: &Manifest) -> anyhow::Result<()> {
+    let mut targets = sources::targets(manifest);
+    targets.retain(|target| {
+        target.function.as_deref() == Some(MCP_FUNCTION) && !target.component.exists()
+    });
+    match targets.is_empty() && manifest.interpreters().all(|(_, file)| file.exists()) {
+        true => Ok(()),
+        false => build(manifest, targets).await,
+    }
 }
 
 fn failed(error: anyhow::Error) -> anyhow::Error {

@@ -4,9 +4,10 @@ use crate::args::Global;
 use crate::build;
 use crate::exit::{CommandExit, coded, ledger_failure, usage};
 use crate::progress::Progress;
-use crate::shared::StandbyRole;
+use crate::standby::{self, StandbyRole};
 use crate::{paths, private, shared};
 use manes_build::builder;
+use manes_cluster::SharedLedger;
 use manes_documents::DocumentsFactory;
 use manes_engine::engine::{Compiler, EngineError, WasmEngine};
 use manes_engine::provider::HostProviders;
@@ -30,6 +31,7 @@ use std::num::NonZeroU32;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// Number of checks whether the copy of a shared ledger has the latest records.
 const COPY_CHECKS: u32 = 100;
@@ -170,11 +172,54 @@ pub(crate) async fn host(global: &Global) -> anyhow::Result<Host> {
     Ok(host)
 }
 
+/// What `manes up` keeps from one of its hosts to the next.
+#[derive(Clone)]
+pub(crate) struct LastingParts {
+    pub(crate) wasm: WasmEngine,
+    pub(crate) providers: Arc<HostProviders>,
+    /// The connection for everything that this process does with the ledger. If the server is cut off
+    /// from the others of its cluster, failed appends make the client change to another server. A second
+    /// connection would stay. `None` if the ledger is in a folder.
+    pub(crate) shared: Option<SharedLedger>,
+    /// `None` if the ledger is in a folder.
+    pub(crate) role: Option<StandbyRole>,
+}
+
+/// The worker of this process, which runs attempts for the leader of a shared ledger.
+pub(crate) fn worker(
+    global: &Global,
+    wasm: &WasmEngine,
+    providers: &Arc<HostProviders>,
+    leaving: watch::Receiver<bool>,
+) -> anyhow::Result<Arc<Worker>> {
+    let prover = CopyProver::new(paths::ledger(global), paths::home()?, wasm.clone());
+    let Services {
+        models,
+        mcp,
+        apis,
+        documents,
+    } = services();
+    let worker = Worker::new(
+        shared::this_host().to_string(),
+        wasm.clone(),
+        providers.clone(),
+        leaving,
+    )?
+    .with_prover(Arc::new(prover))
+    .with_services(
+        global.manifest.clone(),
+        vec![models.clone(), mcp.clone(), apis.clone(), documents.clone()],
+    );
+    Ok(Arc::new(worker))
+}
+
 /// Opens a host in this process that does not start any attempt yet.
 ///
-/// If another host leads a shared ledger, this waits. With a `role`, this process meanwhile runs
-/// attempts for that host.
-pub(crate) async fn idle_host(global: &Global, role: Option<StandbyRole>) -> anyhow::Result<Host> {
+/// If another host leads a shared ledger, this waits. The process of `manes up` meanwhile works for that host.
+pub(crate) async fn idle_host(
+    global: &Global,
+    lasting: Option<LastingParts>,
+) -> anyhow::Result<Host> {
     let manifest = manifest(global)?;
     builder::write_own_components(&manifest)?;
     // This check comes first: a mistake in the manifest must not create a ledger and its keys.
@@ -184,17 +229,21 @@ pub(crate) async fn idle_host(global: &Global, role: Option<StandbyRole>) -> any
     };
     PreparedManifest::glance(&manifest, &own)
         .map_err(|error| with_manifest_line(&manifest, error))?;
-    Box::pin(start(global, Arc::new(manifest), own, role)).await
+    Box::pin(start(global, Arc::new(manifest), own, lasting)).await
 }
 
 async fn start(
     global: &Global,
     mut manifest: Arc<Manifest>,
     own: ProtectedFolders,
-    role: Option<StandbyRole>,
+    lasting: Option<LastingParts>,
 ) -> anyhow::Result<Host> {
-    let wasm = wasm()?;
-    let providers = providers(&wasm);
+    let wasm = lasting
+        .as_ref()
+        .map_or_else(wasm, |lasting| Ok(lasting.wasm.clone()))?;
+    let providers = lasting
+        .as_ref()
+        .map_or_else(|| providers(&wasm), |lasting| lasting.providers.clone());
     let compiling = Progress::with_note("loading components; new ones are compiled once");
     // On another thread, so that a signal can interrupt this.
     let compile = {
@@ -208,20 +257,14 @@ async fn start(
     drop(compiling);
     let system = System::real();
     let opening = Progress::begin("opening the ledger");
-    let shared = match &role {
-        Some(role) => role.shared.clone(),
-        None => shared::connect_or_create(global)?,
+    let (shared, role) = match lasting {
+        Some(lasting) => (lasting.shared, lasting.role),
+        None => (shared::connect_or_create(global)?, None),
     };
     let ledger: Arc<dyn Ledger> = if let Some(shared) = shared {
         let history = role.as_ref().map(|role| role.history.clone());
         let history = history.unwrap_or_default();
-        let worker = role.map(|role| {
-            let name = shared::this_host().to_string();
-            let worker = Worker::new(name, wasm.clone(), providers.clone(), role.leaving)?;
-            let prover = CopyProver::new(paths::ledger(global), paths::home()?, wasm.clone());
-            anyhow::Ok(Arc::new(worker.with_prover(Arc::new(prover))))
-        });
-        let ledger = shared::lead(global, shared, worker.transpose()?, history.clone()).await?;
+        let ledger = standby::lead(global, shared, role, history.clone()).await?;
         let ledger = Arc::new(ledger);
         let records: Arc<dyn Ledger> = ledger.clone();
         if history.has_seen_leader() {
@@ -307,7 +350,7 @@ pub(crate) async fn ledger(
     accept: RollbackPolicy,
 ) -> anyhow::Result<EmbeddedLedger> {
     if let Some(shared) = shared::connect_or_create(global)? {
-        return shared::lead(global, shared, None, Arc::default()).await;
+        return standby::lead(global, shared, None, Arc::default()).await;
     }
     let folder = paths::ledger(global);
     let home = paths::home()?;

@@ -3,11 +3,10 @@
 use crate::args::ListenArgs;
 use crate::exit::usage;
 use crate::output::print_note;
-use manes_runtime::host::Host;
+use manes_runtime::manifest::Manifest;
 use manes_server::{DoorOptions, FrontDoor, TlsFiles, notify};
-use std::sync::Arc;
 
-/// Checks the options. A standby does this long before it listens.
+/// Checks the options.
 pub(crate) fn options(args: &ListenArgs) -> anyhow::Result<Option<DoorOptions>> {
     let Some(address) = args.listen else {
         return Ok(None);
@@ -33,10 +32,9 @@ pub(crate) fn options(args: &ListenArgs) -> anyhow::Result<Option<DoorOptions>> 
     }))
 }
 
-/// Opens the port, and checks the sections of the manifest that need other machines.
-pub(crate) fn open(args: &ListenArgs, host: &Arc<Host>) -> anyhow::Result<Option<FrontDoor>> {
-    let manifest = host.manifest();
-    notify::check(&manifest).map_err(anyhow::Error::msg)?;
+/// Checks the sections of the manifest that need other machines.
+pub(crate) fn check(args: &ListenArgs, manifest: &Manifest) -> anyhow::Result<()> {
+    notify::check(manifest).map_err(anyhow::Error::msg)?;
     if args.listen.is_none() && !manifest.webhook.is_empty() {
         print_note!("no webhook reaches this host, because it has no --listen");
     }
@@ -53,6 +51,8 @@ pub(crate) fn open(args: &ListenArgs, host: &Arc<Host>) -> anyhow::Result<Option
             "the links in notifications open only on this machine; --public-url sets another address"
         );
     }
-    let door = options(args)?.map(|options| FrontDoor::open(host.clone(), options));
-    door.transpose().map_err(anyhow::Error::msg)
+    if args.listen.is_some() {
+        FrontDoor::check_webhooks(manifest).map_err(anyhow::Error::msg)?;
+    }
+    Ok(())
 }

@@ -18,10 +18,12 @@ mod nats_events;
 mod observers;
 mod output;
 mod paths;
+mod peers;
 mod private;
 mod progress;
 mod render;
 mod shared;
+mod standby;
 mod watch;
 
 use args::{Cli, CliCommand};

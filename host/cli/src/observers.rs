@@ -7,8 +7,7 @@ use crate::paths;
 use anyhow::Context as _;
 use manes_runtime::host::Host;
 use manes_server::{Dashboard, Router};
-use manes_telemetry::{Metrics, TraceExporter};
-use std::net::SocketAddr;
+use manes_telemetry::{Metrics, MetricsPage, TraceExporter};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -16,12 +15,12 @@ use tokio::task::JoinHandle;
 /// The listeners for observers of a host.
 pub(crate) struct Observers {
     dashboard: Option<(Dashboard, TcpListener)>,
-    metrics: Option<(SocketAddr, TcpListener)>,
+    metrics: Option<MetricsPage>,
     traces: Option<TraceExporter>,
 }
 
 /// Where the observers of a host find it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct ObserverLinks {
     /// The dashboard. The link works once.
     pub(crate) dashboard: Option<String>,
@@ -32,17 +31,12 @@ pub(crate) struct ObserverLinks {
 }
 
 impl Observers {
-    /// Opens the ports.
-    pub(crate) async fn open(args: &UpArgs, host: &Host) -> anyhow::Result<Self> {
-        let metrics = match args.metrics {
-            Some(address) => {
-                let listener = TcpListener::bind(address).await;
-                let listener =
-                    listener.with_context(|| format!("cannot serve metrics at {address}"))?;
-                Some((listener.local_addr()?, listener))
-            }
-            None => None,
-        };
+    /// Opens the port of the dashboard.
+    pub(crate) async fn open(
+        args: &UpArgs,
+        host: &Host,
+        metrics: Option<MetricsPage>,
+    ) -> anyhow::Result<Self> {
         let traces = args.traces.as_deref().map(TraceExporter::new).transpose();
         Ok(Self {
             dashboard: dashboard(args, host).await?,
@@ -59,16 +53,10 @@ impl Observers {
         }
     }
 
-    pub(crate) fn links(&self) -> ObserverLinks {
-        let address = |(address, _): &(SocketAddr, _)| format!("http://{address}/metrics");
-        ObserverLinks {
-            dashboard: self
-                .dashboard
-                .as_ref()
-                .map(|(dashboard, _)| dashboard.link()),
-            metrics: self.metrics.as_ref().map(address),
-            listen: None,
-        }
+    pub(crate) fn dashboard_link(&self) -> Option<String> {
+        self.dashboard
+            .as_ref()
+            .map(|(dashboard, _)| dashboard.link())
     }
 
     /// Starts to follow the records of the host. Returns the tasks, which end with the host, and the listeners
@@ -83,10 +71,10 @@ impl Observers {
         if let Some((dashboard, listener)) = self.dashboard {
             listeners.push((listener, dashboard.routes(api)));
         }
-        if let Some((_, listener)) = self.metrics {
+        if let Some(page) = self.metrics {
             let metrics = Arc::new(Metrics::new(host.clone()));
             tasks.push(tokio::spawn(metrics.clone().follow()));
-            listeners.push((listener, metrics.routes()));
+            page.show(&metrics);
         }
         if let Some(traces) = self.traces {
             tasks.push(tokio::spawn(traces.follow(host.ledger().clone())));

@@ -4,8 +4,9 @@ use crate::address::{Credentials, SharedAddress};
 use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind, PublishError};
 use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, StorageType, Stream};
 use async_nats::jetstream::{self, Context, ErrorCode};
-use async_nats::{Client, ConnectErrorKind, ConnectOptions, ServerAddr};
+use async_nats::{Client, ConnectErrorKind, ConnectOptions, Event, ServerAddr};
 use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{fs, io};
 use thiserror::Error;
@@ -65,10 +66,13 @@ pub enum ConnectError {
     NoJetStream,
     #[error(
         "the NATS server cannot open the stream {stream}: {reason}. If the server is starting, repeat the \
-         command; `manes up --wait` waits for it. Otherwise this user may lack permissions: \
-         docs/cluster.md lists them"
+         command; `manes up --wait` waits for it. Otherwise check that most servers of its cluster run"
     )]
     Unready { stream: String, reason: String },
+    #[error(
+        "this user of the NATS server lacks permissions ({reason}); docs/cluster.md lists them"
+    )]
+    Forbidden { reason: String },
     #[error("there is no ledger at {address}; `manes up` creates one. Or check the address")]
     Missing { address: String },
     #[error("cannot create the stream {stream}: {reason}")]
@@ -88,7 +92,10 @@ impl ConnectError {
     pub const fn is_temporary(&self) -> bool {
         matches!(
             self,
-            Self::Unreachable { .. } | Self::Unready { .. } | Self::NoJetStream
+            Self::Unreachable { .. }
+                | Self::Unready { .. }
+                | Self::Forbidden { .. }
+                | Self::NoJetStream
         )
     }
 }
@@ -144,13 +151,27 @@ pub(crate) async fn open(
     credentials: &Credentials,
     creates: bool,
 ) -> Result<OpenedStream, ConnectError> {
-    let client = connect(address, options(credentials)?).await?;
+    // A forbidden request gets no answer, like one during an election. The server only reports it on the side.
+    let violation = Arc::new(OnceLock::new());
+    let reported = violation.clone();
+    let options = options(credentials)?.event_callback(move |event| {
+        if let Event::ServerError(async_nats::ServerError::Other(text)) = event
+            && text.to_lowercase().contains("permissions violation")
+        {
+            reported.get_or_init(|| text);
+        }
+        std::future::ready(())
+    });
+    let client = connect(address, options).await?;
     check_server(&client)?;
     let mut context = jetstream::new(client.clone());
     context.set_timeout(ANSWER_MAX);
     let end = Instant::now() + if creates { START_MAX } else { COMMAND_MAX };
     let (stream, replicas) = loop {
         match open_stream(&context, address, creates).await {
+            Err(ConnectError::Unready { .. }) if let Some(reason) = violation.get().cloned() => {
+                return Err(ConnectError::Forbidden { reason });
+            }
             Err(error) if error.is_temporary() && Instant::now() < end => {
                 // Another server of the cluster may answer. The next request reports a failure.
                 let _ = client.force_reconnect().await;
@@ -271,6 +292,12 @@ pub(crate) fn stream_of(name: &str) -> String {
     format!("MANES_{name}")
 }
 
+/// The subject that the stream of the ledger `name` gets before its first erasure. Older hosts refuse the stream and
+/// print its subjects, so this one gives them advice.
+pub(crate) fn filler_subject(name: &str) -> String {
+    format!("manes.{name}.keep-this-subject-and-upgrade-manes")
+}
+
 /// The settings of the stream for the ledger `name`.
 fn settings(name: &str, replicas: usize) -> Config {
     Config {
@@ -297,7 +324,7 @@ async fn open_stream(
     let name = address.name();
     let config = settings(name, REPLICAS);
     let stream = config.name.clone();
-    let found = match context.get_stream(&stream).await {
+    let mut found = match context.get_stream(&stream).await {
         // This server is cut off from the others, or they are electing a leader.
         Ok(found) if is_without_leader(found.cached_info()) => {
             let reason = "it has no leader".to_owned();
@@ -329,6 +356,9 @@ async fn open_stream(
             }
         },
     };
+    found
+        .subjects
+        .retain(|subject| *subject != filler_subject(name));
     if let Some(problem) = problem(&found, &config) {
         return Err(ConnectError::Settings { stream, problem });
     }
@@ -340,7 +370,7 @@ async fn open_stream(
     Ok((opened?, found.num_replicas))
 }
 
-fn is_without_leader(info: &Info) -> bool {
+pub(crate) fn is_without_leader(info: &Info) -> bool {
     let cluster = info.cluster.as_ref();
     info.config.num_replicas > 1 && cluster.is_some_and(|cluster| cluster.leader.is_none())
 }

@@ -15,32 +15,15 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadHalf, W
 use tokio::time::{Instant, timeout};
 
 /// Bytes that wait in each direction of a connection.
-const BUFFER_BYTES: usize = 64 << 10;
+pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 /// Longest time without a message in an open connection. Each side sends one more often.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// Time after which an idle side sends an empty message.
 const IDLE_MAX: Duration = Duration::from_millis(500);
+/// Longest name of a connection. The server disconnects a client that uses a very long subject.
+const NAME_BYTES_MAX: usize = 64;
 /// Bytes of a message before its data: its number, and whether it is the last one.
 const HEAD_BYTES: usize = 9;
-
-/// The purpose of a connection to the leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LeaderService {
-    /// The API, for commands on other machines.
-    Api,
-    /// Attempts, for other hosts that run them.
-    Attempts,
-}
-
-impl LeaderService {
-    /// The last part of the subject for new connections.
-    const fn subject(self) -> &'static str {
-        match self {
-            Self::Api => "connect",
-            Self::Attempts => "attempts",
-        }
-    }
-}
 
 /// Accepts the connections of other machines for one service.
 #[derive(Debug)]
@@ -62,7 +45,10 @@ impl RemoteListener {
             let Some(reply) = request.reply else { continue };
             // Only subjects below the one of the request belong to this ledger.
             let prefix = format!("{}.", request.subject);
-            if !connection.starts_with(&prefix) {
+            let name = connection.strip_prefix(&prefix).unwrap_or_default();
+            if !(1..=NAME_BYTES_MAX).contains(&name.len())
+                || !name.bytes().all(|byte| byte.is_ascii_alphanumeric())
+            {
                 continue;
             }
             let incoming = self.client.subscribe(format!("{connection}.up")).await;
@@ -81,12 +67,9 @@ impl NatsServer {
     ///
     /// # Errors
     /// The client has stopped.
-    pub(crate) async fn listen(
-        &self,
-        service: LeaderService,
-    ) -> Result<RemoteListener, ServerError> {
+    pub(crate) async fn listen(&self, service: &str) -> Result<RemoteListener, ServerError> {
         let client = self.client().clone();
-        let requests = client.subscribe(self.subject(service.subject())).await;
+        let requests = client.subscribe(self.subject(service)).await;
         Ok(RemoteListener {
             client,
             requests: requests.map_err(ServerError::new)?,
@@ -99,10 +82,10 @@ impl NatsServer {
     /// The server or the host did not answer.
     pub(crate) async fn connect_to_leader(
         &self,
-        service: LeaderService,
+        service: &str,
     ) -> Result<Option<DuplexStream>, ServerError> {
         let client = self.client().clone();
-        let connect = self.subject(service.subject());
+        let connect = self.subject(service);
         let unique = client.new_inbox();
         let unique = unique.rsplit('.').next().unwrap_or_default();
         let connection = format!("{connect}.{unique}");

@@ -14,9 +14,14 @@
 //! | `message` | blocks and artifacts as messages; large ones in parts |
 //! | `log` | the commit protocol: how the leader appends a block |
 //! | `follower` | reading the log into this host's copy |
+//! | `cut` | removing erased bodies from the server |
+//! | `archive`, `piece` | the blocks that have left the log then |
 //! | `position` | where reading the log continues after a restart |
 //! | `standby` | when this host takes over |
 //! | `connection` | connections from other machines to the leader |
+//! | `identity` | the key of this host, and the leader according to its copy |
+//! | `presence` | which hosts are there, and whether the leader lives |
+//! | `handshake`, `peers` | authenticated and encrypted connections between hosts |
 //! | `events` | events as messages, for other programs |
 //! | `simulated` | a server in memory, for tests |
 //!
@@ -26,14 +31,21 @@
 //!   hosts cannot lead at the same time.
 
 mod address;
+mod archive;
 mod connect;
 mod connection;
+mod cut;
 mod events;
 mod follower;
+mod handshake;
+mod identity;
 mod log;
 mod message;
 mod nats;
+mod peers;
+mod piece;
 mod position;
+mod presence;
 mod server;
 mod shared_ledger;
 pub mod simulated;
@@ -43,9 +55,11 @@ mod tests;
 
 pub use address::{AddressError, Credentials, SharedAddress};
 pub use connect::ConnectError;
-pub use connection::{LeaderService, RemoteListener};
+pub use connection::RemoteListener;
 pub use events::{IncomingEvent, IncomingEvents, OutgoingEvents};
 pub use follower::{ClusterError, CopyPlace};
-pub use server::{HostInfo, HostStatus, ServerError};
+pub use identity::{HostIdentity, Term};
+pub use peers::{PeerListener, PeerService};
+pub use server::{HostInfo, HostObstacles, HostStatus, ServerError};
 pub use shared_ledger::SharedLedger;
 pub use standby::{StandbyObserver, StandbyStatus};

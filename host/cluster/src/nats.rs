@@ -3,21 +3,23 @@
 //! One stream contains everything: the log, and the parts of large blocks and artifacts. The client
 //! runs on a thread of its own. So the ledger can wait for the server on any thread.
 
+mod erasing;
+
 use crate::address::{Credentials, SharedAddress};
 use crate::connect::{self, ConnectError, NO_ANSWER, OpenedStream, describe};
+use crate::identity::Term;
+use crate::presence::Roster;
 use crate::server::{
     HostInfo, HostStatus, LeaderState, LedgerServer, LogMessage, Presence, ServerError,
 };
+use async_nats::Client;
 use async_nats::connection::State;
 use async_nats::jetstream::context::PublishErrorKind;
 use async_nats::jetstream::message::{PublishMessage, StreamMessage};
 use async_nats::jetstream::stream::{DirectGetErrorKind, LastRawMessageErrorKind};
 use async_nats::jetstream::{self, Context};
-use async_nats::{Client, RequestErrorKind};
 use bytes::Bytes;
-use futures_util::StreamExt as _;
 use futures_util::future::join_all;
-use futures_util::stream::select_all;
 use manes_format::ids::Digest;
 use std::future::Future;
 use std::io;
@@ -26,7 +28,6 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
 /// Time limit for an operation, with the time to send it.
@@ -38,12 +39,10 @@ const NO_SPACE: &str = "the NATS server has no space left for this ledger. Raise
 const UNANSWERED_MAX: u32 = 3;
 /// Number of reads that go to the leader of the stream after another server gave no answer.
 const LEADER_READS: u32 = 64;
+/// Time without a heartbeat after which a server of the stream counts as missing. NATS itself waits much longer.
+const FOLLOWER_SILENT_MAX: Duration = Duration::from_secs(2);
 /// Delay before an error is reported, so that the caller can repeat the operation at once.
 const ERROR_DELAY: Duration = Duration::from_millis(100);
-/// Time limit for the leader to answer another host.
-const LEADER_MAX: Duration = Duration::from_millis(500);
-/// Time without another answer after which a list of the hosts is complete.
-const HOSTS_MAX: Duration = Duration::from_millis(300);
 
 /// The server of a shared ledger.
 #[derive(Debug)]
@@ -55,8 +54,7 @@ pub(crate) struct NatsServer {
     unanswered: AtomicU32,
     /// Number of further reads that go to the leader of the stream.
     leader_reads: AtomicU32,
-    /// Returns the number of attempts that are running in this process.
-    attempts: fn() -> u64,
+    pub(crate) roster: Roster,
 }
 
 impl NatsServer {
@@ -78,11 +76,11 @@ impl NatsServer {
         let opened = opened.ok_or_else(|| io::Error::other("the thread has ended"))??;
         Ok(Self {
             thread,
+            roster: Roster::new(opened.client.clone(), name.clone(), attempts),
             opened,
             name,
             unanswered: AtomicU32::new(0),
             leader_reads: AtomicU32::new(0),
-            attempts,
         })
     }
 
@@ -111,31 +109,27 @@ impl NatsServer {
 
     /// Asks all hosts for their state. Hosts that do not answer soon are missing in the result.
     pub(crate) fn hosts(&self) -> Result<Vec<HostStatus>, ServerError> {
-        let client = self.opened.client.clone();
-        let subject = self.subject("hosts");
-        self.ask(async move {
-            let inbox = client.new_inbox();
-            let failed = |error: &dyn std::error::Error| ServerError::new(describe(error));
-            let subscribed = client.subscribe(inbox.clone()).await;
-            let mut answers = subscribed.map_err(|error| failed(&error))?;
-            let asked = client
-                .publish_with_reply(subject, inbox, Bytes::new())
-                .await;
-            asked.map_err(|error| failed(&error))?;
-            let mut hosts: Vec<HostStatus> = Vec::new();
-            while let Ok(Some(answer)) = timeout(HOSTS_MAX, answers.next()).await {
-                // Without any host, the server answers itself.
-                hosts.extend(serde_json::from_slice::<HostStatus>(&answer.payload).ok());
-                if answer.status.is_some() {
-                    break;
-                }
-            }
-            Ok(hosts)
-        })
+        self.ask(self.roster.clone().hosts())
     }
 
     fn part_subject(&self, content: &Digest, number: usize) -> String {
         self.subject(&format!("part.{content}.{number}"))
+    }
+
+    /// True if the stream has a leader, and all its other servers follow it.
+    pub(crate) fn is_whole(&self) -> Result<bool, ServerError> {
+        let stream = self.opened.stream.clone();
+        self.ask_stream_leader(async move {
+            let info = stream
+                .get_info()
+                .await
+                .map_err(|error| ServerError::new(describe(&error)))?;
+            if connect::is_without_leader(&info) {
+                return Err(ServerError::new(NO_ANSWER));
+            }
+            let mut followers = info.cluster.iter().flat_map(|cluster| &cluster.replicas);
+            Ok(followers.all(|server| server.current && server.active < FOLLOWER_SILENT_MAX))
+        })
     }
 
     fn is_connected(&self) -> bool {
@@ -374,22 +368,8 @@ impl LedgerServer for NatsServer {
         })
     }
 
-    fn leader(&self) -> LeaderState {
-        let client = self.opened.client.clone();
-        let subject = self.subject("leader");
-        let answer = self.ask(async move {
-            let answer = timeout(LEADER_MAX, client.request(subject, Bytes::new())).await;
-            Ok(match answer {
-                Ok(Ok(answer)) => match serde_json::from_slice::<HostStatus>(&answer.payload) {
-                    Ok(leader) => LeaderState::Leads(leader.host),
-                    Err(_) => LeaderState::Silent,
-                },
-                Ok(Err(error)) if error.kind() == RequestErrorKind::NoResponders => {
-                    LeaderState::Absent
-                }
-                Ok(Err(_)) | Err(_) => LeaderState::Silent,
-            })
-        });
+    fn leader(&self, term: &Term, challenge: [u8; 16]) -> LeaderState {
+        let answer = self.ask(self.roster.clone().leader(term.clone(), challenge));
         answer.unwrap_or(LeaderState::Silent)
     }
 
@@ -399,48 +379,8 @@ impl LedgerServer for NatsServer {
         leads: bool,
         last: Arc<AtomicU64>,
     ) -> Result<Box<dyn Presence>, ServerError> {
-        let client = self.opened.client.clone();
-        let mut subjects = vec![self.subject("hosts")];
-        subjects.extend(leads.then(|| self.subject("leader")));
-        let host = host.clone();
-        let attempts = self.attempts;
-        let task = self.ask(async move {
-            let mut questions = Vec::new();
-            for subject in subjects {
-                let subscribed = client.subscribe(subject).await;
-                questions.push(subscribed.map_err(|error| ServerError::new(describe(&error)))?);
-            }
-            let mut questions = select_all(questions);
-            let answers = tokio::spawn(async move {
-                while let Some(question) = questions.next().await {
-                    let status = HostStatus {
-                        host: host.clone(),
-                        leads,
-                        last: last.load(Ordering::Relaxed),
-                        attempts: attempts(),
-                    };
-                    if let (Some(reply), Ok(status)) = (question.reply, serde_json::to_vec(&status))
-                    {
-                        // A lost answer is asked for again.
-                        let _ = client.publish(reply, status.into()).await;
-                    }
-                }
-            });
-            Ok(answers.abort_handle())
-        })?;
-        Ok(Box::new(Announcement(task)))
-    }
-}
-
-/// The task that answers other hosts.
-#[derive(Debug)]
-struct Announcement(AbortHandle);
-
-impl Presence for Announcement {}
-
-impl Drop for Announcement {
-    fn drop(&mut self) {
-        self.0.abort();
+        let announced = self.roster.clone().announce(host.clone(), leads, last);
+        Ok(Box::new(self.ask(announced)?))
     }
 }
 

@@ -3,13 +3,23 @@
 //! All functions wait for the answer of the server, so they must not be called on a thread of an
 //! asynchronous runtime. Each call ends after a few seconds, with or without an answer.
 
+use crate::identity::Term;
 use bytes::Bytes;
 use manes_format::ids::Digest;
+use manes_ledger::RecordRanges;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Display, Formatter};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::time::Duration;
 use thiserror::Error;
+
+/// The header of a published event with the number of its record.
+pub(crate) const RECORD_HEADER: &str = "Manes-Record";
+/// How often one request of a long operation is sent.
+const TRIES: usize = 4;
 
 /// A message in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,13 +68,29 @@ pub struct HostStatus {
     /// Number of attempts that it is running.
     #[serde(default)]
     pub attempts: u64,
+    #[serde(default)]
+    pub obstacles: HostObstacles,
+    /// True if it erases content in its copy. Version 0.2.0 does not.
+    #[serde(default)]
+    pub erases: bool,
+}
+
+/// Why a host that stands by does not run agents.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostObstacles {
+    /// The reason why it runs none at all.
+    pub all: Option<String>,
+    /// The reasons for single agents.
+    pub agents: BTreeMap<String, String>,
 }
 
 /// Whether a host leads the ledger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum LeaderState {
-    /// This host answered.
+    /// This host answered, with the signature of an enrolled key.
     Leads(HostInfo),
+    /// The answer had no such signature. It is from a leader of version 0.2.0, or from a stranger.
+    Claimed(HostInfo),
     /// No host listens. The server knows this immediately.
     Absent,
     /// A host listens, but did not answer in time. Or the server did not answer.
@@ -72,10 +98,16 @@ pub(crate) enum LeaderState {
 }
 
 /// Answers other hosts, until it is dropped.
-pub(crate) trait Presence: Send + Sync + Debug {}
+pub(crate) trait Presence: Send + Sync + Debug {
+    /// Waits for this time, or until another host sends a notice.
+    fn pause(&self, time: Duration) -> Option<Bytes> {
+        std::thread::sleep(time);
+        None
+    }
+}
 
 /// The server of a shared ledger.
-pub(crate) trait LedgerServer: Send + Sync + Debug + 'static {
+pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
     /// Appends a message to the log, if the last message there has the sequence number `last`.
     /// Returns the new sequence number when the message is stored durably.
     ///
@@ -99,8 +131,8 @@ pub(crate) trait LedgerServer: Send + Sync + Debug + 'static {
     /// Reads one part of a content. `None` if it is not stored.
     fn part(&self, content: &Digest, number: usize) -> Result<Option<Bytes>, ServerError>;
 
-    /// Asks for the host that leads.
-    fn leader(&self) -> LeaderState;
+    /// Asks for the host that leads. It has to sign the random `challenge`.
+    fn leader(&self, term: &Term, challenge: [u8; 16]) -> LeaderState;
 
     /// Answers others that this host leads or stands by. `last` is the sequence number of the last
     /// message of the log that it has.
@@ -110,4 +142,34 @@ pub(crate) trait LedgerServer: Send + Sync + Debug + 'static {
         leads: bool,
         last: Arc<AtomicU64>,
     ) -> Result<Box<dyn Presence>, ServerError>;
+}
+
+/// The further operations that erasing needs. Each of them can be repeated. Some consist of many requests.
+pub(crate) trait ErasingServer {
+    /// Checks that the server and all running hosts can erase, creates the archive, and keeps older hosts out.
+    fn allow_erasure(&self) -> Result<(), ServerError>;
+
+    /// Stores one part of a piece durably in the archive.
+    fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError>;
+
+    /// Reads one part of a piece. `None` if it is not stored.
+    fn archived(&self, piece: &Digest, number: usize) -> Result<Option<Bytes>, ServerError>;
+
+    /// The names of the pieces whose first part is stored.
+    fn pieces(&self) -> Result<BTreeSet<Digest>, ServerError>;
+
+    /// Removes all parts of a piece.
+    fn remove_piece(&self, piece: &Digest) -> Result<(), ServerError>;
+
+    /// Removes the content of these records from all places outside the log and the archive. It also makes sure that a
+    /// purge up to a later message leaves nothing of the present log on the disk.
+    fn clear_traces(&self, erased: &RecordRanges) -> Result<(), ServerError>;
+
+    /// Removes the messages of the log, and the parts of its contents, before this sequence number.
+    fn purge(&self, before: u64) -> Result<(), ServerError>;
+}
+
+/// Repeats a failed request a few times, so that one lost message does not end a long operation.
+pub(crate) fn persist<T>(request: impl Fn() -> Result<T, ServerError>) -> Result<T, ServerError> {
+    (1..TRIES).fold(request(), |result, _| result.or_else(|_| request()))
 }

@@ -2,16 +2,22 @@
 
 use crate::address::{Credentials, SharedAddress};
 use crate::connect::ConnectError;
-use crate::connection::{LeaderService, RemoteListener};
+use crate::connection::RemoteListener;
 use crate::events::{IncomingEvents, OutgoingEvents};
 use crate::follower::{self, ClusterError, CopyPlace, Follower};
+use crate::identity::{HostIdentity, Resignation};
 use crate::nats::NatsServer;
-use crate::server::{HostInfo, HostStatus, LedgerServer, ServerError};
+use crate::peers::{self, PeerListener, PeerService};
+use crate::server::{HostInfo, HostObstacles, HostStatus, LedgerServer, ServerError};
 use crate::standby::{self, StandbyObserver};
-use manes_format::ids::LedgerId;
-use manes_ledger::{EmbeddedLedger, OpenError};
+use manes_format::ids::{LedgerId, PublicKey};
+use manes_ledger::{EmbeddedLedger, Ledger as _, OpenError};
+use std::io;
 use std::sync::Arc;
 use tokio::io::DuplexStream;
+
+/// The last part of the subject at which commands reach the API of the leader.
+const API: &str = "connect";
 
 /// A ledger that several hosts share.
 #[derive(Debug, Clone)]
@@ -51,7 +57,44 @@ impl SharedLedger {
         observer: &mut dyn StandbyObserver,
     ) -> Result<EmbeddedLedger, ClusterError> {
         let server: Arc<dyn LedgerServer> = self.server.clone();
-        standby::lead(&server, place, host, observer, true)
+        let ledger = standby::lead(&server, place, host, observer, true)?;
+        let identity = Some(HostIdentity {
+            ledger: ledger.id(),
+            home: place.home.clone(),
+        });
+        self.server.roster.own().identity = identity;
+        Ok(ledger)
+    }
+
+    /// Tells `successor` that this host has closed the ledger with this number of records, so that it takes over at once.
+    ///
+    /// # Errors
+    /// The key cannot be read, or the client has stopped.
+    pub async fn resign(
+        &self,
+        own: &HostIdentity,
+        records: u64,
+        successor: PublicKey,
+    ) -> io::Result<()> {
+        let notice = serde_json::to_vec(&Resignation::new(own, records, successor)?)?;
+        self.server
+            .roster
+            .notify(notice.into())
+            .await
+            .map_err(io::Error::other)
+    }
+
+    /// Sets the obstacles of this host in [`SharedLedger::hosts`].
+    pub fn report(&self, obstacles: HostObstacles) {
+        self.server.roster.own().obstacles = obstacles;
+    }
+
+    /// True if all servers of the ledger follow their leader.
+    ///
+    /// # Errors
+    /// The server did not answer, for example during an election.
+    pub fn has_all_servers(&self) -> Result<bool, ServerError> {
+        self.server.is_whole()
     }
 
     /// Adds all new records to this host's copy. If a host on this machine keeps the copy up to date,
@@ -87,23 +130,46 @@ impl SharedLedger {
         Ok(hosts)
     }
 
-    /// Accepts connections to this host, which leads the ledger.
+    /// Accepts the connections of commands to this host, which leads the ledger. They need no key.
     ///
     /// # Errors
     /// The client has stopped.
-    pub async fn listen(&self, service: LeaderService) -> Result<RemoteListener, ServerError> {
-        self.server.listen(service).await
+    pub async fn listen(&self) -> Result<RemoteListener, ServerError> {
+        self.server.listen(API).await
     }
 
-    /// Connects to the host that leads the ledger. `None` if no host accepts connections.
+    /// Connects a command to the host that leads the ledger. `None` if no host accepts connections.
     ///
     /// # Errors
     /// The server or the host did not answer.
-    pub async fn connect_to_leader(
+    pub async fn connect_to_leader(&self) -> Result<Option<DuplexStream>, ServerError> {
+        self.server.connect_to_leader(API).await
+    }
+
+    /// Accepts the connections of enrolled hosts to this host, which leads the ledger.
+    ///
+    /// # Errors
+    /// The client has stopped.
+    pub async fn listen_to_peers(
         &self,
-        service: LeaderService,
-    ) -> Result<Option<DuplexStream>, ServerError> {
-        self.server.connect_to_leader(service).await
+        service: PeerService,
+        own: HostIdentity,
+    ) -> Result<PeerListener, ServerError> {
+        PeerListener::open(&self.server, service, own).await
+    }
+
+    /// Connects this host to the one with the key `leader`, until `end` resolves. `None` if no host accepts connections.
+    ///
+    /// # Errors
+    /// Nobody answered, or one side does not accept the key of the other.
+    pub async fn connect_to_peer(
+        &self,
+        service: PeerService,
+        own: &HostIdentity,
+        leader: PublicKey,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> io::Result<Option<DuplexStream>> {
+        peers::connect(&self.server, service, own, leader, end).await
     }
 
     /// Receives the messages of other programs that become events. Only the leader may call this.

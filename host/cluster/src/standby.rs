@@ -4,8 +4,9 @@
 //! leader notices it with its next block, which the server refuses.
 
 use crate::follower::{ClusterError, CopyPlace, Follower, OpenedLedger};
+use crate::identity::{Resignation, Term};
 use crate::log::LeaderLog;
-use crate::server::{HostInfo, LeaderState, LedgerServer};
+use crate::server::{HostInfo, LeaderState, LedgerServer, Presence};
 use manes_format::ids::PublicKey;
 use manes_ledger::{
     EmbeddedLedger, Ledger as _, LedgerCopy, LedgerError, OpenError, SharedLogError,
@@ -23,6 +24,11 @@ const ABSENT_MAX: Duration = Duration::from_millis(500);
 /// Time without an answer after which this host takes over. A host that is only slow must have time to
 /// answer.
 const SILENT_MAX: Duration = Duration::from_secs(2);
+/// Time without a block after which this host takes over although somebody claims to lead without a signature. A leader of
+/// version 0.2.0 does that, and may be waiting for a slow call.
+const CLAIMED_MAX: Duration = Duration::from_secs(300);
+/// Time between two readings of the log while this host lacks the last blocks of a leader that has resigned.
+const CATCH_UP_EVERY: Duration = Duration::from_millis(10);
 /// Longest random time that is added, so that several hosts rarely try at the same moment.
 const RANDOM_MAX: Duration = Duration::from_millis(300);
 
@@ -48,6 +54,16 @@ pub trait StandbyObserver {
     fn is_cut_off(&mut self, error: &ClusterError);
     /// The copy has new records.
     fn has_grown(&mut self, copy: &LedgerCopy);
+    /// The copy shows another leader or other enrolled keys.
+    fn has_term(&mut self, _term: &Term) {}
+    /// True if nobody waits for the lead any more. Standing by then ends with an error, and releases the copy.
+    fn has_given_up(&self) -> bool {
+        false
+    }
+    /// False if this host must not take over, because it is about to stop.
+    fn wants_to_lead(&self) -> bool {
+        true
+    }
     /// Another process has had the copy open for several seconds. Returns true to keep waiting.
     fn waits_for_copy(&mut self) -> bool {
         false
@@ -79,6 +95,74 @@ impl<'a> Vacancy<'a> {
     }
 }
 
+/// What a standby keeps when it has to open its copy again.
+#[derive(Default)]
+struct Watch {
+    term: Term,
+    /// The last term whose leader has signed an answer. In that term, all other answers are from strangers.
+    signed_term: Option<u64>,
+    /// The number of records with which a leader has left the ledger to this host.
+    inherited: Option<u64>,
+    /// Sequence number of the last message that was read, for other hosts.
+    known: Arc<AtomicU64>,
+    /// Stays while the server fails, so that commands wait for this host.
+    presence: Option<Box<dyn Presence>>,
+}
+
+impl Watch {
+    fn has_grown(
+        &mut self,
+        follower: &Follower,
+        observer: &mut dyn StandbyObserver,
+    ) -> Result<(), LedgerError> {
+        self.known.store(follower.last, Ordering::Relaxed);
+        observer.has_grown(&follower.copy);
+        if self.term.update(&follower.copy)? {
+            observer.has_term(&self.term);
+        }
+        Ok(())
+    }
+
+    fn ask(&mut self, follower: &Follower) -> LeaderState {
+        let mut challenge = [0; 16];
+        follower.place.system.entropy.fill(&mut challenge);
+        let answer = follower.server.leader(&self.term, challenge);
+        let term = Some(self.term.number);
+        match answer {
+            LeaderState::Leads(_) => self.signed_term = term,
+            LeaderState::Claimed(_)
+                if self.signed_term == term || self.term.leader == follower.copy.key() =>
+            {
+                return LeaderState::Silent;
+            }
+            _ => {}
+        }
+        answer
+    }
+
+    /// Waits until the next question is due. True if a notice has ended the wait.
+    fn pause(&mut self, copy: &LedgerCopy) -> bool {
+        let time = if self.inherited > Some(copy.records()) {
+            CATCH_UP_EVERY
+        } else {
+            ASK_EVERY
+        };
+        let Some(notice) = self
+            .presence
+            .as_ref()
+            .and_then(|presence| presence.pause(time))
+        else {
+            return false;
+        };
+        let resigned = Resignation::read(&notice, &self.term)
+            .filter(|resigned| resigned.successor == copy.key());
+        self.inherited = self
+            .inherited
+            .max(resigned.map(|resigned| resigned.records));
+        true
+    }
+}
+
 /// Follows the ledger until this host leads it.
 ///
 /// With `at_once`, a host that finds no leader at the start takes over without waiting.
@@ -93,9 +177,15 @@ pub(crate) fn lead(
     mut at_once: bool,
 ) -> Result<EmbeddedLedger, ClusterError> {
     let mut locked = 0;
+    let mut watch = Watch::default();
     loop {
+        if observer.has_given_up() {
+            return Err(LedgerError::Closed.into());
+        }
         let led = match Follower::open(server, place) {
-            Ok(OpenedLedger::Found(follower)) => follower.stand_by(host, observer, at_once),
+            Ok(OpenedLedger::Found(follower)) => {
+                follower.stand_by(host, observer, &mut watch, at_once)
+            }
             Ok(OpenedLedger::Missing { last }) => create(server, place, host, last),
             Err(error) => Err(error),
         };
@@ -162,43 +252,62 @@ impl Follower {
         mut self,
         host: &HostInfo,
         observer: &mut dyn StandbyObserver,
+        watch: &mut Watch,
         mut at_once: bool,
     ) -> Result<Option<EmbeddedLedger>, ClusterError> {
         let system = self.place.system.clone();
         let mut vacancy = Vacancy::new(&system);
-        let known = Arc::new(AtomicU64::new(self.last));
-        let _presence = self.server.announce(host, false, known.clone())?;
-        observer.has_grown(&self.copy);
+        watch.has_grown(&self, observer)?;
+        if watch.presence.is_none() {
+            watch.presence = Some(self.server.announce(host, false, watch.known.clone())?);
+        }
         loop {
-            let answer = self.server.leader();
-            let mut status = StandbyStatus {
-                leader: None,
-                key: self.copy.key(),
-                may_lead: self.copy.may_lead()?,
-            };
-            if let LeaderState::Leads(leader) = &answer {
-                status.leader = Some(leader.clone());
-                vacancy = Vacancy::new(&system);
-            }
+            let answer = watch.ask(&self);
             // A new block is also a sign of life.
-            while self.follow()? {
-                known.store(self.last, Ordering::Relaxed);
-                self.store_position();
-                observer.has_grown(&self.copy);
+            if self.read_blocks(watch, observer)? || matches!(answer, LeaderState::Leads(_)) {
                 vacancy = Vacancy::new(&system);
             }
-            let is_vacant = match answer {
-                LeaderState::Leads(_) => false,
-                LeaderState::Absent => at_once || vacancy.lasts(ABSENT_MAX),
-                LeaderState::Silent => vacancy.lasts(SILENT_MAX),
+            let (leader, is_vacant) = match answer {
+                LeaderState::Leads(leader) => (Some(leader), false),
+                LeaderState::Claimed(leader) => (Some(leader), vacancy.lasts(CLAIMED_MAX)),
+                LeaderState::Absent => (None, at_once || vacancy.lasts(ABSENT_MAX)),
+                LeaderState::Silent => (None, vacancy.lasts(SILENT_MAX)),
             };
             at_once = false;
-            if is_vacant && status.may_lead {
-                return self.take_over(host);
+            let may_lead = self.copy.may_lead()?;
+            if !(is_vacant && may_lead && observer.wants_to_lead()) {
+                observer.stands_by(&StandbyStatus {
+                    leader,
+                    key: self.copy.key(),
+                    may_lead,
+                });
+                if observer.has_given_up() {
+                    return Ok(None);
+                }
+                if watch.pause(&self.copy) && self.read_blocks(watch, observer)? {
+                    vacancy = Vacancy::new(&system);
+                }
+                let inherits = watch.inherited == Some(self.copy.records());
+                if !(inherits && may_lead && observer.wants_to_lead()) {
+                    continue;
+                }
             }
-            observer.stands_by(&status);
-            thread::sleep(ASK_EVERY);
+            return self.take_over(host);
         }
+    }
+
+    /// Reads the log to its end. True if it had a new block, and not only messages of strangers.
+    fn read_blocks(
+        &mut self,
+        watch: &mut Watch,
+        observer: &mut dyn StandbyObserver,
+    ) -> Result<bool, ClusterError> {
+        let before = self.copy.records();
+        while self.follow()? {
+            self.store_position();
+            watch.has_grown(self, observer)?;
+        }
+        Ok(self.copy.records() > before)
     }
 
     /// Takes the lead. `None` if another host was faster.

@@ -1,5 +1,7 @@
 //! Several hosts on a simulated server.
 
+mod erasing;
+
 use crate::follower::{ClusterError, CopyPlace, Follower, OpenedLedger};
 use crate::message::PART_BYTES;
 use crate::server::{HostInfo, LedgerServer};

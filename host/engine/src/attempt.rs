@@ -179,7 +179,9 @@ impl AttemptResult {
         }
     }
 
-    fn stopped(ended: AbortReason) -> Self {
+    /// The result if the host has stopped the attempt for this reason.
+    #[must_use]
+    pub fn stopped(ended: AbortReason) -> Self {
         Self {
             ended: Some(ended.clone()),
             ..Self::end(ended.status(), ended.to_string())

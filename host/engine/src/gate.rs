@@ -8,6 +8,7 @@
 //! steps aside: it lets the other calls go first, and it makes its pauses alone unless the server asks for one.
 
 use crate::fair_queue::FairQueue;
+use crate::lease::Lease;
 use crate::quota::{Quota, QuotaShare};
 use crate::slots::{AttemptSlot, Wait, WaitNote};
 use std::collections::VecDeque;
@@ -87,6 +88,31 @@ impl Drop for Place {
     }
 }
 
+/// A request of another host.
+#[derive(Debug)]
+pub struct LentPlace(Option<Place>);
+
+impl Drop for LentPlace {
+    /// This host may make no calls itself, and the limit has to recover all the same.
+    fn drop(&mut self) {
+        if let Some(Place(gate)) = &self.0 {
+            gate.state().raise_limit(gate.0.most);
+        }
+    }
+}
+
+impl GateState {
+    fn raise_limit(&mut self, most: u32) {
+        if self.limit < self.steady_limit
+            || self
+                .steady_until
+                .is_none_or(|until| until <= Instant::now())
+        {
+            self.limit = self.limit.saturating_add(1).min(most);
+        }
+    }
+}
+
 /// Waits for a place, and then for a descriptor. No call holds a descriptor while it waits for a place, so neither queue can
 /// block the other.
 async fn admitted(
@@ -109,6 +135,30 @@ impl Gate {
                 ..GateState::default()
             }),
         }))
+    }
+
+    /// The section of its endpoint.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.0.name
+    }
+
+    pub(crate) fn has_fixed_limit(&self) -> bool {
+        self.0.most < u32::MAX
+    }
+
+    /// Waits for a place for a call of `agent` on another host.
+    pub async fn lend(&self, agent: &str) -> LentPlace {
+        let turn = self.state().queue.join(&agent.into());
+        self.admit();
+        LentPlace(turn.await.ok())
+    }
+
+    /// Counts a call that another host has already sent, also above the limit.
+    #[must_use]
+    pub fn lend_now(&self) -> LentPlace {
+        self.state().in_flight += 1;
+        LentPlace(Some(Place(self.clone())))
     }
 
     fn state(&self) -> MutexGuard<'_, GateState> {
@@ -144,6 +194,7 @@ impl Gate {
         drop(queued);
         GatePass {
             agent,
+            _lease: None,
             refusals: 0,
             first_refusal: None,
             place,
@@ -222,9 +273,18 @@ pub struct GatePass {
     slot: AttemptSlot,
     note: WaitNote,
     descriptors: Quota,
+    /// On a worker, the place at the leader's gate.
+    _lease: Option<Lease>,
 }
 
 impl GatePass {
+    pub(crate) fn with_lease(self, lease: Option<Lease>) -> Self {
+        Self {
+            _lease: lease,
+            ..self
+        }
+    }
+
     /// Reports that the server has answered.
     pub fn answered(&self) {
         let mut state = self.gate.state();
@@ -233,13 +293,7 @@ impl GatePass {
         }
         state.served = state.served.max(state.in_flight);
         state.answers += 1;
-        if state.limit < state.steady_limit
-            || state
-                .steady_until
-                .is_none_or(|until| until <= Instant::now())
-        {
-            state.limit = state.limit.saturating_add(1).min(self.gate.0.most);
-        }
+        state.raise_limit(self.gate.0.most);
     }
 
     /// True if the server has other requests of this host.

@@ -691,8 +691,9 @@ impl Journal {
             true
         });
         let (_, counted) = self.push(envelope, body, keep);
-        // The router has to learn about new tasks.
-        if has_more || (intent.is_some() && call.effect == Effect::Write) {
+        // The router has to learn about new tasks, and a leader about the end of a reservation.
+        let ends_reservation = call.charge.is_some() && self.subject.budget_leader().is_some();
+        if has_more || ends_reservation || (intent.is_some() && call.effect == Effect::Write) {
             self.submit();
         }
         counted
@@ -752,7 +753,11 @@ impl Journal {
             critical: Some(true),
             ..self.envelope(RecordKind::Question, call, self.start())
         };
-        self.park(envelope, question.encode())?;
+        self.park(Record::new(
+            envelope,
+            Some((self.system.salt(), question.encode())),
+            true,
+        ))?;
         self.flush().await
     }
 

@@ -24,6 +24,8 @@ pub mod introspection;
 pub mod journal;
 pub mod json_text;
 pub mod kept;
+pub mod leader;
+pub mod lease;
 pub mod limits;
 pub mod live_text;
 pub mod memory_keys;

@@ -30,7 +30,7 @@ pub struct Draft {
     /// Counts the requests of the call. Each request begins with an empty text.
     pub request: u32,
     pub text: String,
-    has_ended: bool,
+    pub has_ended: bool,
 }
 
 #[derive(Debug)]

@@ -192,8 +192,8 @@ impl Slots {
         }
     }
 
-    /// The reason why an agent may not begin an attempt now, if there is one. It has `open` attempts on all hosts, and `limit`
-    /// of them may have a slot. Without `open`, only those on this host count. After such an answer, [`Slots::freed`] returns when it is worth asking again.
+    /// The reason why an agent may not begin an attempt now, if there is one. It has `open` attempts here, also without instances, and `limit`
+    /// of them may have a slot. Without `open`, only those that run count. After such an answer, [`Slots::freed`] returns when it is worth asking again.
     #[must_use]
     pub fn shortage(&self, agent: &str, open: Option<u32>, limit: u32) -> Option<Shortage> {
         let state = &mut *self.state();

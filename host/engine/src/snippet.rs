@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The server of the tools that run code.
 pub const SERVER: &str = "code";
+/// Its tools. The interpreter of each is the capability `code-LANGUAGE`.
+pub const LANGUAGES: [&str; 2] = ["javascript", "python"];
 /// The tool that gives a paused snippet the answer to its request.
 pub const CONTINUE: &str = "code/continue";
 /// The setting of each agent for which [`SERVER`] is the host's. A manifest may also have its own server with that name.

@@ -1,9 +1,12 @@
 //! The amounts that the agents of a host have used. All attempts share them.
 
+mod remote;
 mod users;
 
+pub use remote::BudgetGrant;
 pub use users::ActiveUser;
 
+use crate::lease::Lease;
 use crate::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
 use manes_policy::budget::{Amounts, BudgetUse, Budgets, Charge, Spending, Unit};
@@ -145,7 +148,7 @@ impl SharedSpending {
     ///
     /// # Errors
     /// Returns the reason if a budget does not allow the call.
-    pub(crate) async fn reserve(
+    pub async fn reserve(
         &self,
         budgets: &Budgets,
         call: &CallCharge,
@@ -218,8 +221,20 @@ impl SharedSpending {
         if all != needed {
             state.spending.replace(&call.charge, needed, all);
         }
+        self.hold(state, call.clone(), allowance, all, !budgets.is_empty())
+    }
+
+    /// The reservation for `all`, which is already counted.
+    fn hold(
+        &self,
+        state: &mut SpendingState,
+        call: CallCharge,
+        allowance: Allowance,
+        all: Amounts,
+        has_budgets: bool,
+    ) -> Reservation {
         // A call counts as a call whatever it costs.
-        let returnable = (!budgets.is_empty()).then_some(Amounts { calls: 0, ..all });
+        let returnable = has_budgets.then_some(Amounts { calls: 0, ..all });
         if let Some(returnable) = returnable {
             state
                 .reserved
@@ -228,7 +243,8 @@ impl SharedSpending {
         }
         let held = HeldAmounts {
             shared: self.clone(),
-            call: call.clone(),
+            call,
+            lease: Lease::default(),
             all,
             returnable,
             used: Amounts::default(),
@@ -269,6 +285,8 @@ struct HeldAmounts {
     returnable: Option<Amounts>,
     /// The amounts that stay in the budgets.
     used: Amounts,
+    /// On a worker, the leader's reservation.
+    lease: Lease,
 }
 
 impl Reservation {
@@ -290,6 +308,7 @@ impl Reservation {
     pub(crate) fn keep(&mut self) {
         if let Some(held) = &mut self.held {
             held.used = held.call.amounts;
+            held.lease.keep();
         }
     }
 
@@ -330,7 +349,7 @@ impl Drop for HeldAmounts {
 }
 
 /// The amounts that the budgets grant to one call. `None` if no budget limits the amount.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Allowance {
     pub tokens: Option<u64>,
     /// In millionths of a US dollar.
@@ -346,7 +365,7 @@ impl Allowance {
 }
 
 /// The cost of a call before it is made.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CostRange {
     /// The call is refused unless the budgets have this much left.
     pub needed: CallCost,
@@ -381,7 +400,7 @@ impl<'de> Deserialize<'de> for SharedSpending {
 }
 
 /// The tokens and the money for one call.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallCost {
     /// Tokens of a model.
     pub tokens: u64,
@@ -409,7 +428,7 @@ impl From<CallCost> for Amounts {
 }
 
 /// A call of a tool or model, with the amounts that are reserved for it, and later the real ones.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CallCharge {
     pub charge: Charge,
     pub amounts: Amounts,

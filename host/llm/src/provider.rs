@@ -51,11 +51,6 @@ impl ProviderFactory for ModelCapability {
         &self.effects
     }
 
-    /// The models come from the manifest of the leader.
-    fn is_only_on_leader(&self) -> bool {
-        true
-    }
-
     fn identity(&self) -> ProviderIdentity {
         ProviderIdentity {
             version: self.version,
@@ -212,10 +207,7 @@ impl ModelInstance {
         let [random, ..] = journal.system().salt();
         let descriptors = &self.guest.host.quotas.descriptors;
         let enter = |gate: Gate| -> BoxFuture<'_, _> {
-            Box::pin(async move {
-                gate.enter(&subject.agent, &subject.shared.slot, descriptors)
-                    .await
-            })
+            Box::pin(async move { subject.enter(&gate, descriptors).await })
         };
         let mut tries = ModelCall {
             pass: call.pass,

@@ -17,7 +17,7 @@ use manes_manifest::{Manifest, ModelPrice, ModelSection, SecretValue, VariableVa
 use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
 use manes_policy::function::unversioned;
-use manes_policy::grants::EffectClaims;
+use manes_policy::grants::{EffectClaims, Grants};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -60,7 +60,12 @@ impl ModelFactory {
         }
     }
 
-    async fn models(&self, manifest: &Manifest) -> Result<Arc<ModelCapability>, String> {
+    /// With `needed`, other models may lack their credentials, and are then left out.
+    async fn models(
+        &self,
+        manifest: &Manifest,
+        needed: Option<BTreeSet<&str>>,
+    ) -> Result<Arc<ModelCapability>, String> {
         let mut sections = manifest.model.clone();
         if !sections.contains_key(DEFAULT_MODEL) {
             sections.insert(DEFAULT_MODEL.to_owned(), self.default_model().await);
@@ -69,14 +74,24 @@ impl ModelFactory {
         let mut identity = Vec::new();
         let mut settings = Vec::new();
         for (name, section) in sections {
-            let credential = credentials(manifest, &section).map_err(|why| at(&name, &why))?;
+            // The version covers everything that can change an answer, except the credential.
+            let section_json = serde_json::to_string(&section).unwrap_or_default();
+            let credential = match credentials(manifest, &section) {
+                Err(_)
+                    if needed
+                        .as_ref()
+                        .is_some_and(|needed| !needed.contains(&*name)) =>
+                {
+                    identity.push(format!("{name}\n{section_json}\n"));
+                    continue;
+                }
+                read => read.map_err(|why| at(&name, &why))?,
+            };
             settings.push((section.clone(), credential.clone()));
             let price = price(&section, &credential);
             let (source, label, content) = source(manifest, &section, credential)
                 .await
                 .map_err(|why| at(&name, &why))?;
-            // The version covers everything that can change an answer, except the credential.
-            let section_json = serde_json::to_string(&section).unwrap_or_default();
             identity.push(format!("{name}\n{section_json}\n{content}"));
             let is_local =
                 !manifest.model.contains_key(&name) || section.uses.starts_with("ollama/");
@@ -170,6 +185,23 @@ impl ModelFactory {
 }
 
 impl NativeCapabilities for ModelFactory {
+    fn create_one<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        name: &'a str,
+        grants: &'a Grants,
+    ) -> BoxFuture<'a, Result<Option<Arc<dyn ProviderFactory>>, String>> {
+        Box::pin(async move {
+            if name != crate::provider::NAME {
+                return Ok(None);
+            }
+            let models: Arc<dyn ProviderFactory> = self
+                .models(manifest, Some(manifest.models_for(grants)))
+                .await?;
+            Ok(Some(models))
+        })
+    }
+
     fn text(&self) -> Option<&LiveText> {
         Some(&self.text)
     }
@@ -183,7 +215,7 @@ impl NativeCapabilities for ModelFactory {
             if manifest.agent.values().all(|agent| agent.models.is_empty()) {
                 return Ok(Vec::new());
             }
-            let models: Arc<dyn ProviderFactory> = self.models(manifest).await?;
+            let models: Arc<dyn ProviderFactory> = self.models(manifest, None).await?;
             Ok(vec![models])
         })
     }

@@ -3,14 +3,12 @@
 use super::{CapabilitySection, Manifest, built_component};
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
-use manes_engine::snippet::{SERVER, SETTING};
+use manes_engine::snippet::{LANGUAGES, SERVER, SETTING};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-const LANGUAGES: [&str; 2] = ["javascript", "python"];
 
 /// `[code]`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]

@@ -13,10 +13,12 @@ mod lock;
 mod memory;
 mod model;
 mod native;
+mod needs;
 mod openapi;
 mod place;
 mod program;
 mod recorded;
+mod retain;
 mod role;
 mod schema;
 mod services;
@@ -109,6 +111,11 @@ pub struct Manifest {
     /// `MANES_LEDGER` override it. The default is `.manes/ledger` in the manifest's folder.
     #[schemars(length(min = 1), extend("examples" = ["/var/lib/manes/hello"]))]
     pub ledger: Option<PathBuf>,
+    /// How long a flow keeps its content after it has ended. `manes up` then [erases](retention.md) it for good. Without
+    /// this key, the content stays.
+    #[serde(deserialize_with = "retain::parse")]
+    #[schemars(with = "Option<String>", extend("examples" = ["30d"]))]
+    pub retain: Option<std::time::Duration>,
     /// Topics whose events are results. `manes run` prints them. They need no subscribers.
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub results: Vec<Pattern>,
@@ -315,9 +322,9 @@ pub struct AgentSection {
     #[serde(default = "attempts_default")]
     #[schemars(range(min = 1, max = ATTEMPTS_RETRY))]
     pub attempts: u64,
-    /// The hosts of a shared ledger that run the agent: `leader` or `all`. By default these are all hosts, but many
-    /// grants [keep an agent on the leader](cluster.md#where-agents-run). `all` lifts only one of these rules: requests
-    /// to `localhost` then reach the programs on the machine where the agent runs.
+    /// The hosts of a shared ledger that run the agent: `leader` or `all`. By default these are all hosts, but local folders and
+    /// programs [keep an agent on the leader](cluster.md#where-agents-run). With `all`, each host uses its own documents, MCP
+    /// programs and servers on `localhost`.
     #[serde(default)]
     #[schemars(with = "String", extend("enum" = [AgentHosts::Leader, AgentHosts::All]))]
     pub hosts: Option<AgentHosts>,
@@ -752,11 +759,30 @@ impl Manifest {
         let agents = self.agent.values().flat_map(|agent| &agent.secrets);
         let capabilities = self.capability.values();
         let granted = agents.chain(capabilities.flat_map(|capability| &capability.secrets));
+        self.read_sendable(
+            &granted
+                .filter(|name| self.secret.contains_key(*name))
+                .cloned()
+                .collect(),
+            is_test,
+        )
+    }
+
+    /// Like [`Manifest::sendable_secrets`], for the credentials with these names.
+    ///
+    /// # Errors
+    /// A credential has no section, or its source cannot be read.
+    pub fn read_sendable(
+        &self,
+        names: &BTreeSet<String>,
+        is_test: bool,
+    ) -> Result<BTreeMap<String, SendableSecret>, String> {
         let mut secrets = BTreeMap::new();
-        for name in granted.collect::<BTreeSet<_>>() {
-            let Some(section) = self.secret.get(name) else {
-                continue;
-            };
+        for name in names {
+            let section = self
+                .secret
+                .get(name)
+                .ok_or_else(|| format!("the manifest has no section [secret.{name}]"))?;
             let value = match is_test {
                 true => name.clone(),
                 false => section

@@ -4,6 +4,7 @@ use crate::Manifest;
 use manes_engine::embedding::Embedder;
 use manes_engine::live_text::LiveText;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
+use manes_policy::grants::Grants;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -21,6 +22,29 @@ pub trait NativeCapabilities: Send + Sync + Debug {
         manifest: &'a Manifest,
         imports: &'a BTreeSet<String>,
     ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>>;
+
+    /// Creates the capability `name` for one agent with these grants, on a worker. It reads no credential that the agent does not need.
+    /// `None` if another factory has it.
+    ///
+    /// # Errors
+    /// The reason why this host cannot have it.
+    fn create_one<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        name: &'a str,
+        _grants: &'a Grants,
+    ) -> BoxFuture<'a, Result<Option<Arc<dyn ProviderFactory>>, String>> {
+        Box::pin(async move {
+            let mut own = manifest.clone();
+            own.openapi.retain(|other, _| other == name);
+            own.documents.retain(|other, _| other == name);
+            Ok(self
+                .create(&own, &BTreeSet::new())
+                .await?
+                .into_iter()
+                .find(|created| created.name() == name))
+        })
+    }
 
     /// The text of models, while it arrives. `None` for capabilities without models.
     fn text(&self) -> Option<&LiveText> {

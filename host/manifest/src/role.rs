@@ -3,6 +3,7 @@
 //! A role becomes an agent with the component `role`, which is a part of the program.
 
 use super::{AgentSection, Manifest, ROLE_COMPONENT, add_result};
+use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::classifier::DEFAULT_MODEL;
@@ -58,6 +59,10 @@ pub struct RoleSection {
     /// Limits of one attempt.
     #[serde(default)]
     pub limits: Limits,
+    /// The hosts of a shared ledger that run it.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub hosts: Option<AgentHosts>,
     /// Maximum number of attempts at the same time, including those that wait.
     #[serde(default)]
     pub concurrency: Option<u32>,
@@ -132,6 +137,7 @@ impl RoleSection {
                 .map_err(|error| format!("{error}"))?,
             budget: self.budget.clone(),
             limits: self.limits.clone(),
+            hosts: self.hosts,
             concurrency: self.concurrency,
             ..agent
         })

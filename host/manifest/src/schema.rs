@@ -19,8 +19,8 @@ const AS_FOR_AGENTS: [(&str, &str); 4] = [
         "capability",
         "source component build http directories env capabilities secrets config",
     ),
-    ("role", "tools budget limits concurrency"),
-    ("workflow", "limits"),
+    ("role", "tools budget limits concurrency hosts"),
+    ("workflow", "limits hosts"),
     ("flow", "publish http capabilities models tools memory"),
 ];
 

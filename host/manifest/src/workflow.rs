@@ -4,6 +4,7 @@
 //! steps name, and nothing else.
 
 use super::{AgentSection, Manifest, WORKFLOW_COMPONENT, add_result};
+use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::grants::PEOPLE;
@@ -36,6 +37,10 @@ pub struct WorkflowSection {
     /// Limits of one attempt.
     #[serde(default)]
     pub limits: Limits,
+    /// The hosts of a shared ledger that run it.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub hosts: Option<AgentHosts>,
 }
 
 impl WorkflowSection {
@@ -73,6 +78,7 @@ impl WorkflowSection {
                 .map_err(|error| format!("{error}"))?,
             budget: self.budget.clone(),
             limits: self.limits.clone(),
+            hosts: self.hosts,
             ..AgentSection::of_program(
                 ("workflow", name),
                 WORKFLOW_COMPONENT,

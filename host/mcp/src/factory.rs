@@ -11,7 +11,7 @@ use manes_manifest::Manifest;
 use manes_manifest::NativeCapabilities;
 use manes_policy::classifier::Effect;
 use manes_policy::function::unversioned;
-use manes_policy::grants::EffectClaims;
+use manes_policy::grants::{EffectClaims, Grants};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -142,6 +142,24 @@ impl McpFactory {
 }
 
 impl NativeCapabilities for McpFactory {
+    fn create_one<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        name: &'a str,
+        _grants: &'a Grants,
+    ) -> BoxFuture<'a, Result<Option<Arc<dyn ProviderFactory>>, String>> {
+        Box::pin(async move {
+            if !manifest.mcp.contains_key(name) {
+                return Ok(None);
+            }
+            let server: Arc<dyn ProviderFactory> = self
+                .server(manifest, name)
+                .await
+                .map_err(|why| format!("[mcp.{name}]: {why}"))?;
+            Ok(Some(server))
+        })
+    }
+
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

@@ -4,7 +4,6 @@
 mod keyvalue;
 mod memory;
 mod peers;
-mod people;
 mod proofs;
 pub(crate) mod schedules;
 pub(crate) mod tasks;
@@ -12,6 +11,7 @@ pub(crate) mod tasks;
 use crate::activation::HostContext;
 use crate::behavior::Behaviors;
 use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
+use crate::people::PeopleFactory;
 use crate::proving::TaskReplayer;
 use crate::router::RouterCommand;
 use manes_engine::interface::WitError;
@@ -45,7 +45,7 @@ pub(crate) fn of_host(
             memory: entries,
             embedders,
         }),
-        entry(|manifest, _| (!manifest.people.is_empty()).then(|| people::capability(manifest))),
+        Arc::new(PeopleFactory),
         if_imported(keyvalue::STORE, move || {
             keyvalue::capability(writer.clone())
         }),

@@ -3,7 +3,7 @@
 use manes_engine::prior_calls::starts_tasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId};
 use manes_format::record::CallStatus;
-use manes_ledger::Entry;
+use manes_ledger::{Entry, Ledger, LedgerError};
 use manes_policy::classifier::Effect;
 use manes_policy::function::FunctionId;
 use serde::{Deserialize, Serialize};
@@ -146,6 +146,21 @@ impl OpenActivation {
     /// True if the open attempt has waited for people or tasks.
     pub(super) fn has_waited(&self) -> bool {
         self.earlier.last() > self.start.as_ref()
+    }
+
+    /// The leaf hash of the last start, call, wait or answer of the open attempt. It tells whether any host has gone on with it.
+    pub(super) fn last_record(&self, ledger: &dyn Ledger) -> Result<Option<Digest>, LedgerError> {
+        let Some(start) = self.start else {
+            return Ok(None);
+        };
+        let last = self
+            .calls
+            .last()
+            .into_iter()
+            .chain(&self.earlier)
+            .copied()
+            .fold(start, u64::max);
+        Ok(ledger.read(last, 1)?.first().map(|record| record.leaf))
     }
 
     /// Prepares the next attempt after one has ended.

@@ -27,7 +27,7 @@ impl From<LedgerError> for RouteError {
     fn from(error: LedgerError) -> Self {
         let code = match &error {
             LedgerError::Damaged { .. } => ErrorCode::Damaged,
-            LedgerError::Keys { .. } | LedgerError::SharedErasure => ErrorCode::Refused,
+            LedgerError::Keys { .. } | LedgerError::SharedErasure { .. } => ErrorCode::Refused,
             LedgerError::Closed | LedgerError::SharedLog(_) => ErrorCode::Stopping,
             _ => ErrorCode::Failed,
         };

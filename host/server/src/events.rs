@@ -388,7 +388,7 @@ fn check_recipient(topic: &Topic, to: &str, routes: &Routes) -> Result<(), Route
     Err(RouteError::new(ErrorCode::Refused, message))
 }
 
-fn random_id() -> String {
+pub(crate) fn random_id() -> String {
     let mut id = [0; 16];
     System::real().entropy.fill(&mut id);
     hex(&id)

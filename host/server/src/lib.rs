@@ -52,7 +52,7 @@ pub use axum::body::Body;
 pub use connection::{REQUEST_BYTES_MAX, call};
 pub use dashboard::Dashboard;
 pub use door::limits::check_shape;
-pub use door::{DoorOptions, FrontDoor, TlsFiles};
+pub use door::{DoorOptions, FrontDoor, Gateway, LeaderDoor, StandbyDoor, TlsFiles};
 pub use error::{text, with_manifest_line};
 pub use ids::{find, find_flow};
 pub use keys::keys;

@@ -5,8 +5,10 @@
 
 mod follow;
 mod metrics;
+mod page;
 mod spans;
 mod traces;
 
 pub use metrics::Metrics;
+pub use page::MetricsPage;
 pub use traces::{TraceError, TraceExporter};

@@ -4,9 +4,6 @@
 //! metric.
 
 use crate::follow::RecordFollower;
-use axum::Router;
-use axum::http::header::CONTENT_TYPE;
-use axum::routing::get;
 use manes_format::ids::{ActivationId, Digest};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
@@ -14,7 +11,7 @@ use manes_ledger::{Entry, Ledger};
 use manes_policy::classifier::Effect;
 use manes_runtime::host::Host;
 use manes_runtime::query;
-use prometheus_client::encoding::{EncodeLabelSet, text};
+use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -26,7 +23,6 @@ use std::sync::atomic::AtomicU64;
 
 /// Number of events and intents whose times are kept, to measure how long they waited.
 const TIMES_MAX: usize = 10_000;
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const NS_PER_SECOND: f64 = 1e9;
 /// Costs are recorded in millionths of a US dollar.
 const COST_PER_DOLLAR: f64 = 1e6;
@@ -119,7 +115,6 @@ struct Gauges {
     waiting: Family<WaitLabels, Gauge>,
     records: Gauge,
     stuck: Gauge,
-    memory: Gauge,
 }
 
 impl Metrics {
@@ -129,12 +124,6 @@ impl Metrics {
         let mut registry = Registry::default();
         let counters = Counters::new(registry.sub_registry_with_prefix("manes"));
         let gauges = Gauges::new(registry.sub_registry_with_prefix("manes"));
-        let memory = gauges.memory.clone();
-        registry.register(
-            "process_resident_memory_bytes",
-            "Memory of the host process",
-            memory,
-        );
         let labels = HostLabels {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             ledger: host.ledger().id().to_string(),
@@ -170,19 +159,10 @@ impl Metrics {
         }
     }
 
-    /// Answers requests for `/metrics`.
-    pub fn routes(self: Arc<Self>) -> Router {
-        let answer = async move || ([(CONTENT_TYPE, OPEN_METRICS)], self.text().await);
-        Router::new().route("/metrics", get(answer))
-    }
-
-    /// All metrics as text.
-    async fn text(&self) -> String {
+    /// All metrics, with their present values.
+    pub(crate) async fn read(&self) -> &Registry {
         self.gauges.read(&self.host).await;
-        let mut text = String::new();
-        // Writing into a String cannot fail.
-        let _ = text::encode(&mut text, &self.registry);
-        text
+        &self.registry
     }
 }
 
@@ -413,9 +393,6 @@ impl Gauges {
         let ledger = host.ledger();
         self.records.set(number(*ledger.durable().borrow()));
         self.stuck.set(i64::from(ledger.is_stuck()));
-        self.memory.set(number(
-            manes_system::memory::resident_bytes().unwrap_or_default(),
-        ));
     }
 }
 

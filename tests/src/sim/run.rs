@@ -203,7 +203,8 @@ fn manifest() -> &'static Manifest {
 }
 
 /// The providers for one simulated host. WASI is compiled only once.
-fn providers() -> Arc<HostProviders> {
+#[must_use]
+pub fn providers() -> Arc<HostProviders> {
     static PROVIDERS: OnceLock<HostProviders> = OnceLock::new();
     let shared = PROVIDERS.get_or_init(|| {
         let providers = host_providers(engine());

@@ -7,6 +7,7 @@
 //! named point in the middle of work, and only a part of the unsynced data survives. See
 //! [`manes_tests::sim`].
 
+mod cluster;
 mod decisions;
 mod disks;
 mod forget;

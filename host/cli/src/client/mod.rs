@@ -3,6 +3,7 @@
 
 mod drift;
 mod event_stream;
+mod leader;
 mod requests;
 mod socket;
 
@@ -11,18 +12,18 @@ pub(crate) use drift::Changing;
 use crate::args::Global;
 use crate::exit::usage;
 use crate::output::print_note;
+use crate::standby::CannotLead;
 use crate::{context, paths, shared};
 use bytes::Bytes;
 use http::{Request, Response};
-use manes_api::HostView;
-use manes_cluster::{ConnectError, LeaderService, SharedLedger};
+use manes_api::{ApiError, ErrorCode, HostView};
+use manes_cluster::{ConnectError, SharedLedger};
 use manes_ledger::{Ledger, RollbackPolicy};
 use manes_runtime::host::Host;
 use manes_server::{Body, LedgerFolders, Router, authenticated_as, host_api, ledger_api};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::DuplexStream;
 
 pub(crate) use event_stream::EventStream;
 pub(crate) use socket::HostGone;
@@ -31,11 +32,6 @@ pub(crate) use socket::HostGone;
 const PRINCIPAL: &str = "client/cli";
 /// Time limit for the comparison of the files with the running host.
 const DRIFT_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Number of times that a command looks for a leader while other hosts stand by.
-const TAKEOVER_CHECKS: u32 = 10;
-/// Time between two of these checks.
-const TAKEOVER_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A client of a host or a ledger.
 pub(crate) enum HostClient {
@@ -49,8 +45,8 @@ pub(crate) enum HostClient {
 
 /// Where a running host listens.
 pub(crate) enum HostAddress {
-    /// At a socket on this machine.
-    Socket(PathBuf),
+    /// At a socket on this machine. The options name its ledger, which another host may take over.
+    Socket(PathBuf, Global),
     /// On the machine that leads this shared ledger.
     Leader(SharedLedger),
 }
@@ -83,7 +79,10 @@ impl HostClient {
         if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
-        let host = Arc::new(context::host(global).await?);
+        let host = match context::host(global).await {
+            Ok(opened) => Arc::new(opened),
+            Err(error) => return Self::of_late_leader(global, error).await,
+        };
         if let Err(error) = check_capabilities(&host).await {
             host.stop().await?;
             return Err(error);
@@ -105,7 +104,10 @@ impl HostClient {
     /// Opens a host in this process that starts no attempts: it records the request, and the next
     /// host executes it. The caller checked that no host is running.
     pub(crate) async fn idle(global: &Global) -> anyhow::Result<Self> {
-        let host = Arc::new(context::idle_host(global, None).await?);
+        let host = match context::idle_host(global, None).await {
+            Ok(opened) => Arc::new(opened),
+            Err(error) => return Self::of_late_leader(global, error).await,
+        };
         Ok(Self::Own(api(global, host.clone())?, host))
     }
 
@@ -117,8 +119,10 @@ impl HostClient {
         }
         // This command must not create a ledger.
         drop(context::reader(global)?);
-        let ledger: Arc<dyn Ledger> =
-            Arc::new(context::ledger(global, RollbackPolicy::Refuse).await?);
+        let ledger: Arc<dyn Ledger> = match context::ledger(global, RollbackPolicy::Refuse).await {
+            Ok(opened) => Arc::new(opened),
+            Err(error) => return Self::of_late_leader(global, error).await,
+        };
         let api = ledger_api(ledger.clone(), folders(global)?);
         Ok(Self::Ledger(api.layer(authenticated_as(PRINCIPAL)), ledger))
     }
@@ -156,6 +160,15 @@ impl HostClient {
         Ok(Some(running))
     }
 
+    /// Connects to a leader that has appeared while this command tried to lead. Without one, returns `error`.
+    async fn of_late_leader(global: &Global, error: anyhow::Error) -> anyhow::Result<Self> {
+        if !error.is::<CannotLead>() {
+            return Err(error);
+        }
+        let found = Box::pin(Self::find(global)).await?;
+        found.map(|(client, _)| client).ok_or(error)
+    }
+
     /// True if the host runs on another machine, and so cannot read files of this one.
     pub(crate) const fn is_on_another_machine(&self) -> bool {
         matches!(self, Self::Running(HostAddress::Leader(_)))
@@ -176,10 +189,7 @@ impl HostClient {
             }
             Err(error) => return Err(error),
         };
-        let Some(stream) = connect_to_leader(&shared).await? else {
-            return Ok(None);
-        };
-        let host = socket::ping(stream, "on the leader's machine").await?;
+        let host = leader::find(&shared).await?;
         Ok(host.map(|host| (Self::Running(HostAddress::Leader(shared)), host)))
     }
 
@@ -194,7 +204,12 @@ impl HostClient {
         let process = stream.peer_cred().ok().and_then(|peer| peer.pid());
         let process = format!("process {}", process.unwrap_or_default());
         let host = socket::ping(stream, &process).await?;
-        Ok(host.map(|host| (Self::Running(HostAddress::Socket(path)), host)))
+        Ok(host.map(|host| {
+            (
+                Self::Running(HostAddress::Socket(path, global.clone())),
+                host,
+            )
+        }))
     }
 
     /// Ends the work of a host or ledger in this process.
@@ -206,36 +221,36 @@ impl HostClient {
         }
     }
 
+    /// A client of the next leader, if `error` says that the leader of a shared ledger has gone.
+    async fn successor(&self, error: &anyhow::Error) -> Option<Self> {
+        let is_stopping = error
+            .downcast_ref::<ApiError>()
+            .is_some_and(|error| error.code == ErrorCode::Stopping);
+        let shared = match self {
+            _ if !is_stopping && !error.is::<HostGone>() => return None,
+            Self::Running(HostAddress::Socket(_, global)) => shared::connect(global).ok()??,
+            Self::Running(HostAddress::Leader(shared)) => shared.clone(),
+            Self::Own(..) | Self::Ledger(..) => return None,
+        };
+        // A leader that was replaced still listens for a moment.
+        tokio::time::sleep(leader::TAKEOVER_INTERVAL).await;
+        leader::find(&shared).await.ok()??;
+        Some(Self::Running(HostAddress::Leader(shared)))
+    }
+
     async fn send(&self, request: Request<Bytes>) -> anyhow::Result<Response<Body>> {
         match self {
-            Self::Running(HostAddress::Socket(path)) => {
+            Self::Running(HostAddress::Socket(path, _)) => {
                 let stream = manes_server::socket::connect(path).await?;
                 socket::exchange(stream.ok_or(HostGone)?, request).await
             }
             Self::Running(HostAddress::Leader(shared)) => {
-                let stream = shared.connect_to_leader(LeaderService::Api).await?;
+                let stream = leader::connect(shared).await?;
                 socket::exchange(stream.ok_or(HostGone)?, request).await
             }
             Self::Own(api, _) | Self::Ledger(api, _) => Ok(manes_server::call(api, request).await),
         }
     }
-}
-
-/// Connects to the host that leads. If only other hosts stand by, waits until one of them
-/// takes over. Otherwise this command would lead, with the manifest of this machine.
-async fn connect_to_leader(shared: &SharedLedger) -> anyhow::Result<Option<DuplexStream>> {
-    for _ in 0..TAKEOVER_CHECKS {
-        if let Some(stream) = shared.connect_to_leader(LeaderService::Api).await? {
-            return Ok(Some(stream));
-        }
-        let asked = shared.clone();
-        let hosts = tokio::task::spawn_blocking(move || asked.hosts()).await??;
-        if hosts.is_empty() {
-            break;
-        }
-        tokio::time::sleep(TAKEOVER_INTERVAL).await;
-    }
-    Ok(None)
 }
 
 /// Finds an agent that needs a capability which the manifest does not have. Nothing can be loaded into

@@ -1,5 +1,6 @@
 //! The requests to the API, one function for each.
 
+use super::leader::LEADERS_MAX;
 use super::socket::{HostGone, OTHER_VERSION};
 use super::{EventStream, HostClient};
 use anyhow::Context as _;
@@ -23,7 +24,13 @@ use serde::de::DeserializeOwned;
 impl HostClient {
     /// Submits an event.
     pub(crate) async fn submit(&self, event: &SubmitRequest) -> anyhow::Result<SubmitReply> {
-        self.post("/v1/events", event).await
+        match event.id {
+            Some(_) => {
+                self.ask_any_leader(Method::POST, "/v1/events", Some(event))
+                    .await
+            }
+            None => self.post("/v1/events", event).await,
+        }
     }
 
     /// Requeues a dead letter.
@@ -211,7 +218,7 @@ impl HostClient {
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
-        self.ask(Method::GET, path, None::<&()>).await
+        self.ask_any_leader(Method::GET, path, None::<&()>).await
     }
 
     /// Sends a request that has no body.
@@ -225,6 +232,26 @@ impl HostClient {
         body: &impl Serialize,
     ) -> anyhow::Result<T> {
         self.ask(Method::POST, path, Some(body)).await
+    }
+
+    /// Sends a request that is safe to repeat. If the leader changes meanwhile, the next one gets it.
+    async fn ask_any_leader<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&impl Serialize>,
+    ) -> anyhow::Result<T> {
+        let mut next = None;
+        for _ in 1..LEADERS_MAX {
+            let client = next.as_ref().unwrap_or(self);
+            let error = match client.ask(method.clone(), path, body).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            let successor = Box::pin(client.successor(&error)).await;
+            next = Some(successor.ok_or(error)?);
+        }
+        next.as_ref().unwrap_or(self).ask(method, path, body).await
     }
 
     /// Sends a request, and reads the answer.

@@ -27,6 +27,8 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
                 "leads": status.leads,
                 "attempts": status.attempts,
                 "behind": newest - status.last,
+                "obstacle": status.obstacles.all,
+                "refusals": status.obstacles.agents.iter().map(|(agent, reason)| json!({ "agent": agent, "reason": reason })).collect::<Vec<_>>(),
             })
         });
         print_line!("{}", serde_json::Value::Array(hosts.collect()));
@@ -46,8 +48,18 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
     if hosts.is_empty() {
         print_note!("no host is running on this ledger; start one with `manes up`");
     }
-    for line in render::table("  ", [0, 0, 0], rows) {
+    for (status, line) in hosts.iter().zip(render::table("  ", [0, 0, 0], rows)) {
         print_line!("{line}");
+        if let Some(reason) = &status.obstacles.all {
+            print_line!("  runs no agents: {}", render::plain(reason));
+        }
+        for (agent, reason) in &status.obstacles.agents {
+            print_line!(
+                "  does not run {}: {}",
+                render::plain(agent),
+                render::plain(reason)
+            );
+        }
     }
     Ok(CommandExit::Done)
 }

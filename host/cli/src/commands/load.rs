@@ -4,7 +4,7 @@ use crate::args::{Global, LoadArgs, SwapArgs, UnloadArgs};
 use crate::client::{Changing, HostClient};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::paths;
+use crate::{build, context, paths};
 use manes_api::{LoadReply, LoadRequest, UnloadQuery, UnloadReply};
 use std::path::PathBuf;
 
@@ -48,7 +48,12 @@ pub(crate) async fn unload(global: &Global, args: UnloadArgs) -> anyhow::Result<
 
 /// Applies the whole manifest, and prints what has changed.
 pub(crate) async fn apply(global: &Global) -> anyhow::Result<CommandExit> {
-    let reply = running(global, Changing::Manifest).await?.apply().await?;
+    let host = running(global, Changing::Manifest).await?;
+    // The host reports an invalid manifest.
+    if let (Ok(manifest), false) = (context::manifest(global), host.is_on_another_machine()) {
+        build::complete(&manifest).await?;
+    }
+    let reply = host.apply().await?;
     if global.json {
         print_line!("{}", serde_json::to_string(&reply)?);
         return Ok(CommandExit::Done);

@@ -171,11 +171,11 @@ pub(super) fn outcome(submitted: &SubmitReply) -> anyhow::Result<&FlowOutcome> {
 pub(crate) async fn emit(global: &Global, args: EmitArgs) -> anyhow::Result<CommandExit> {
     let submitted = event(args.event, None)?;
     let running = HostClient::running(global, Changing::Nothing).await?;
-    let is_deferred = running.is_none();
     let host = match running {
         Some(running) => running,
         None => HostClient::idle(global).await?,
     };
+    let is_deferred = !matches!(host, HostClient::Running(_));
     let reply = host.submit(&submitted).await;
     host.close().await?;
     let SubmitReply {

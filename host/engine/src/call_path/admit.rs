@@ -4,10 +4,15 @@ use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
 use crate::gate::{Gate, GatePass};
-use crate::journal::{CallRecord, SharedState};
+use crate::journal::CallRecord;
+use crate::leader::{BudgetChoice, BudgetRequest};
 use crate::slots::WaitEnd;
-use crate::spending::{Allowance, CostRange, Reservation};
+use crate::spending::{Allowance, CallCharge, CostRange, Reservation};
 use manes_format::value::Value;
+use manes_policy::budget::Amounts;
+
+/// After a wait of this length, a worker asks whether other calls have used up a budget in minutes.
+const LONG_WAIT_NS: u64 = 100_000_000;
 
 impl CallPath {
     /// The model behind a live call that names neither a tool nor a model.
@@ -24,8 +29,16 @@ impl CallPath {
         gate: Option<Gate>,
         args: &[Value],
     ) -> Result<(Reservation, Option<GatePass>), Refusal> {
-        let cost = self.providers.cost(&call.provider, &call.function, args);
         let model = self.helping_model(call).map(str::to_owned);
+        let cost = match &self.journal.subject().shared.leader {
+            // Only capabilities of the leader have such a model.
+            Some(leader) if model.is_some() => {
+                self.journal
+                    .without_deadline(leader.cost(&call.provider, &call.function, &call.args))
+                    .await
+            }
+            _ => self.providers.cost(&call.provider, &call.function, args),
+        };
         match self
             .admit_at(cost, call, target.or(model.as_deref()), gate.as_ref())
             .await
@@ -51,7 +64,7 @@ impl CallPath {
         let may_leave = self.may_drop_instance(0);
         let descriptors = &self.providers.guest().host.quotas.descriptors;
         let (attempt, clock) = (self.journal.subject(), &self.journal.system().clock);
-        let SharedState { slot, spending, .. } = &attempt.shared;
+        let slot = &attempt.shared.slot;
         let admitting = async {
             loop {
                 let mut reservation = Reservation::default();
@@ -65,14 +78,35 @@ impl CallPath {
                     )?);
                     // A component may make calls itself, which must not wait for the time that it has reserved.
                     let reserves_time = gate.is_some();
-                    reservation = spending
-                        .reserve(&attempt.budgets, needed, cost.most, reserves_time, slot)
+                    reservation = attempt
+                        .reserve(
+                            call.number,
+                            BudgetRequest {
+                                needed: needed.clone(),
+                                most: cost.most,
+                                reserves_time,
+                            },
+                        )
                         .await?;
                 }
                 let pass = match gate {
-                    Some(gate) => Some(gate.enter(&attempt.agent, slot, descriptors).await),
+                    Some(gate) => Some(attempt.enter(gate, descriptors).await),
                     None => None,
                 };
+                if let (Some(leader), Some(CallCharge { charge, .. })) =
+                    (attempt.budget_leader(), &charge)
+                    && clock.now_ns().saturating_sub(charge.time_ns) > LONG_WAIT_NS
+                {
+                    leader
+                        .check(
+                            BudgetChoice::All,
+                            CallCharge {
+                                charge: charge.clone(),
+                                amounts: Amounts::default(),
+                            },
+                        )
+                        .await?;
+                }
                 if reservation.holds(&attempt.budgets, clock.now_ns()) {
                     call.charge = charge;
                     return Ok((reservation, pass));

@@ -89,7 +89,7 @@ impl CallPath {
         let answered = answered.filter(|answered| groups.is_subset(&answered.groups));
         let Some(GivenAnswer { status, answer, .. }) = answered else {
             let facts = &classification.facts;
-            self.check_user_budgets(call, facts, args)?;
+            self.check_user_budgets(call, facts, args).await?;
             let arguments = match facts {
                 CallFacts::Tool { arguments, .. } | CallFacts::Capability { arguments, .. } => {
                     arguments.clone()

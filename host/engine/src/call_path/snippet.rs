@@ -60,6 +60,8 @@ impl CallPath {
                     .steps
                     .extend(answer.map(|answer| Arc::new((request, answer))));
             }
+            // Clients see the progress of a long loop, and a crash repeats few of its reads.
+            self.journal.pass_on();
             step += 1;
             let arguments = json!(Continuation { snippet: id, step }).to_string();
             self.snippet = SnippetRole::Continuing;

@@ -4,6 +4,7 @@ use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
 use crate::journal::CallRecord;
+use crate::leader::BudgetChoice;
 use crate::memory_keys;
 use crate::scope::CallScope;
 use crate::spending::{CallCharge, CostRange, HOUR_NS};
@@ -52,17 +53,23 @@ impl CallPath {
     }
 
     /// Refuses a call for which the user has no budget left, so that people are not asked in vain.
-    pub(super) fn check_user_budgets(
-        &self,
+    pub(super) async fn check_user_budgets(
+        &mut self,
         call: &CallRecord<'_>,
         facts: &CallFacts,
         args: &[Value],
     ) -> Result<(), Refusal> {
-        let attempt = self.journal.subject();
-        let [of_user, _] = attempt.budgets.by_user();
-        let checked = self.charge(call, facts, args).map_or(Ok(()), |charge| {
-            attempt.shared.spending.check(&of_user, &charge)
-        });
+        let Some(charge) = self.charge(call, facts, args) else {
+            return Ok(());
+        };
+        let checked = self
+            .journal
+            .without_deadline(
+                self.journal
+                    .subject()
+                    .check_budgets(BudgetChoice::OfUser, &charge),
+            )
+            .await;
         checked.map_err(|why| Refusal::Answer(AbortReason::Budget(why)))
     }
 
@@ -82,24 +89,30 @@ impl CallPath {
             return refusal;
         };
         let attempt = self.journal.subject();
-        let [of_user, others] = attempt.budgets.by_user();
-        let fits_later = |call: &CallCharge| {
-            let fits_unused = Spending::default().check(None, &of_user, &call.charge, call.amounts);
+        let of_user = BudgetChoice::OfUser.of(&attempt.budgets);
+        let fits_unused = |call: &CallCharge| {
             !of_user.is_empty()
-                && fits_unused
-                    .and(attempt.shared.spending.check(&others, call))
+                && Spending::default()
+                    .check(None, &of_user, &call.charge, call.amounts)
                     .is_ok()
         };
-        let Some(CallCharge { charge, .. }) = self.charge(call, facts, args).filter(fits_later)
-        else {
+        let Some(needed) = self.charge(call, facts, args).filter(fits_unused) else {
             return refusal;
         };
+        if self
+            .journal
+            .without_deadline(attempt.check_budgets(BudgetChoice::Others, &needed))
+            .await
+            .is_err()
+        {
+            return refusal;
+        }
         // The attempt continues from its records, so they must have the results of all calls.
         if let Err(failed) = self.await_calls(|_, _| true).await {
             return Refusal::End(failed);
         }
         // Each period begins at a full hour, and the operator may raise the budget before that.
-        let until_ns = (charge.time_ns / HOUR_NS + 1) * HOUR_NS;
+        let until_ns = (needed.charge.time_ns / HOUR_NS + 1) * HOUR_NS;
         let waiting = self
             .journal
             .wait_for_budget(call.number, until_ns, why.clone());

@@ -11,13 +11,21 @@ use std::sync::Arc;
 
 /// The export of a command-line program.
 const COMMAND: &str = "wasi:cli/run";
-/// Interfaces and functions that toolchains export for themselves.
-const OF_TOOLCHAINS: [&str; 4] = [
-    "exports",
-    "local:init/init",
-    "wizer-initialize",
-    "component-init",
-];
+/// The interface that componentize-py exports for itself.
+const OF_PYTHON: &str = "exports";
+
+/// True for a function with which a toolchain has prepared the component.
+fn is_of_toolchain((name, signature): &(String, Result<FunctionType, String>)) -> bool {
+    let first = signature
+        .iter()
+        .flat_map(|signature| signature.params.first())
+        .map(|(name, _)| name.as_str())
+        .next();
+    matches!(
+        (name.as_str(), first),
+        ("wizer-initialize" | "component-init", None) | ("init", Some("shim"))
+    )
+}
 
 /// A function that can be a tool.
 #[derive(Debug, Clone)]
@@ -60,7 +68,7 @@ impl ExportedFunctions {
         let mut outside = Interface::default();
         for (name, signature) in bare
             .into_iter()
-            .filter(|(name, _)| !OF_TOOLCHAINS.contains(&name.as_str()))
+            .filter(|function| !is_of_toolchain(function))
         {
             match signature {
                 Ok(signature) => drop(outside.functions.insert(
@@ -76,7 +84,7 @@ impl ExportedFunctions {
         let mut callable = exports.clone();
         callable.insert(String::new(), outside);
         let is_offered = |name: &str| {
-            !OF_TOOLCHAINS.contains(&name)
+            name != OF_PYTHON
                 && !["manes:agent/", "manes:program/", "manes:tools/"]
                     .iter()
                     .any(|own| name.starts_with(own))

@@ -58,6 +58,22 @@ impl Interface {
     }
 }
 
+/// The function with this id, which may also drop a resource.
+#[must_use]
+pub fn find_function(
+    interfaces: &BTreeMap<String, Interface>,
+    id: &FunctionId,
+) -> Option<InterfaceFunction> {
+    match id.name.strip_prefix("[resource-drop]") {
+        Some(name) => Some(drop_function(&format!("{}/{name}", id.interface))),
+        None => interfaces
+            .get(&id.interface)?
+            .functions
+            .get(&id.name)
+            .cloned(),
+    }
+}
+
 /// The function that is recorded when the guest drops a resource.
 pub(crate) fn drop_function(resource: &str) -> InterfaceFunction {
     let (interface, name) = resource.rsplit_once('/').unwrap_or(("", resource));

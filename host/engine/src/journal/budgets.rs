@@ -1,9 +1,13 @@
-//! Counts the calls and events of an attempt for its budgets.
+//! Counts the calls and events of an attempt for its budgets and gates, on its own host or at its leader.
 
 use super::AttemptContext;
 use crate::abort::AbortReason;
+use crate::gate::{Gate, GatePass};
+use crate::leader::{BudgetChoice, BudgetRequest, Leader};
 use crate::limits::LimitKey;
-use crate::spending::{CallCharge, CostRange};
+use crate::quota::Quota;
+use crate::slots::Wait;
+use crate::spending::{CallCharge, CostRange, Reservation};
 use manes_policy::budget::{Amounts, Charge};
 
 impl AttemptContext {
@@ -31,6 +35,75 @@ impl AttemptContext {
                 ..cost.needed.into()
             },
         })
+    }
+
+    /// The leader, if the attempt runs on a worker and has budgets.
+    pub(crate) fn budget_leader(&self) -> Option<&dyn Leader> {
+        self.shared
+            .leader
+            .as_deref()
+            .filter(|_| !self.budgets.is_empty())
+    }
+
+    /// Reserves amounts for the call with this number, or returns why the budgets refuse it.
+    pub(crate) async fn reserve(
+        &self,
+        call: u64,
+        request: BudgetRequest,
+    ) -> Result<Reservation, String> {
+        let Some(leader) = self.budget_leader() else {
+            let BudgetRequest {
+                needed,
+                most,
+                reserves_time,
+            } = &request;
+            return self
+                .shared
+                .spending
+                .reserve(
+                    &self.budgets,
+                    needed,
+                    *most,
+                    *reserves_time,
+                    &self.shared.slot,
+                )
+                .await;
+        };
+        let _note = self.shared.slot.note(Wait::Budget);
+        leader.reserve(call, request).await
+    }
+
+    /// Checks whether budgets have room for a call, if the open calls cost nothing.
+    ///
+    /// # Errors
+    /// Returns the reason if they have not.
+    pub async fn check_budgets(
+        &self,
+        choice: BudgetChoice,
+        call: &CallCharge,
+    ) -> Result<(), String> {
+        match self.budget_leader() {
+            Some(leader) => leader.check(choice, call.clone()).await,
+            None => self.shared.spending.check(&choice.of(&self.budgets), call),
+        }
+    }
+
+    /// Waits for a turn at an endpoint. Its fixed limit holds for all hosts together, while each host finds rate limits by itself.
+    pub async fn enter(&self, gate: &Gate, descriptors: &Quota) -> GatePass {
+        let slot = &self.shared.slot;
+        let mut lease = None;
+        if let Some(leader) = self
+            .shared
+            .leader
+            .as_ref()
+            .filter(|_| gate.has_fixed_limit())
+        {
+            let _note = slot.note(Wait::Turn(gate.name().into()));
+            lease = Some(leader.place(gate.name()).await);
+        }
+        gate.enter(&self.agent, slot, descriptors)
+            .await
+            .with_lease(lease)
     }
 
     /// Checks the size of an outcome while it is put together.

@@ -6,6 +6,7 @@ use crate::background::Background;
 use crate::event::Audience;
 use crate::flow_events::FlowEvents;
 use crate::kept::Kept;
+use crate::leader::Leader;
 use crate::scope::CallScope;
 use crate::slots::AttemptSlot;
 use crate::spending::{CallCharge, SharedSpending};
@@ -53,6 +54,8 @@ pub struct SharedState {
     pub tasks: SharedTasks,
     /// The attempt's share of the slots of its host.
     pub slot: AttemptSlot,
+    /// Present on a worker. The leader then has the real events, amounts and tasks.
+    pub leader: Option<Arc<dyn Leader>>,
 }
 
 /// Identifies an attempt.

@@ -8,6 +8,7 @@ use crate::memory_keys;
 use manes_format::value::Value;
 use manes_policy::classifier::{MEMORY, SCHEDULES};
 use manes_policy::function::FunctionId;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -16,7 +17,7 @@ const FLOW: &str = "flow/";
 const AGENT: &str = "agent/";
 
 /// A change of one entry.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemoryChange {
     /// The new value. `None` if the entry is removed, or if `merge` decides.
     pub value: Option<String>,
@@ -28,7 +29,7 @@ pub struct MemoryChange {
 }
 
 /// A change that is combined with the entry as it is at the end of the attempt. Its record has the result, so older records can be erased.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Merge {
     /// Adds to a counter. In a fork, `copied` is the part of `amount` that comes from the original attempt.
     Add { amount: i128, copied: i128 },

@@ -69,6 +69,25 @@ impl Journal {
         Ok(())
     }
 
+    /// Passes the collected records to the ledger, unless it is still writing earlier ones.
+    pub(crate) fn pass_on(&self) {
+        if self
+            .with(|mode| mode.live()?.pieces.last())
+            .is_none_or(|last| last.borrow().is_some())
+        {
+            self.submit();
+        }
+    }
+
+    /// Waits until the records that were passed to the ledger are durable.
+    ///
+    /// # Errors
+    /// Fails if the ledger fails.
+    pub async fn settle(&self) -> Result<(), AbortReason> {
+        self.wait(self.with(|mode| mode.live()?.pieces.last()))
+            .await
+    }
+
     async fn wait(&self, piece: Option<PendingAppend>) -> Result<(), AbortReason> {
         let now = || self.system.clock.monotonic_ns();
         let since = now();

@@ -24,6 +24,16 @@ impl Journal {
         })
     }
 
+    /// Takes the records back that [`Journal::add_to_outcome`] has kept.
+    #[must_use]
+    pub fn take_for_outcome(&self) -> Vec<Record> {
+        self.with(|mode| {
+            mode.live()
+                .map(|live| std::mem::take(&mut live.with_outcome))
+                .unwrap_or_default()
+        })
+    }
+
     /// Records that the attempt waits for tasks. The host then ends its instance.
     ///
     /// # Errors
@@ -73,7 +83,20 @@ impl Journal {
             critical: Some(true),
             ..Envelope::new(RecordKind::Wait, self.system().clock.now_ns())
         };
-        self.park(envelope, body.encode())?;
+        self.wait_with(Record::new(
+            envelope,
+            Some((self.system().salt(), body.encode())),
+            true,
+        ))
+        .await
+    }
+
+    /// Lets the attempt wait with this record.
+    ///
+    /// # Errors
+    /// Fails if the ledger fails.
+    pub async fn wait_with(&self, record: Record) -> Result<(), AbortReason> {
+        self.park(record)?;
         match self.append_in_background() {
             true => Ok(()),
             false => self.flush().await,
@@ -82,8 +105,7 @@ impl Journal {
 
     /// Adds the record with which the attempt begins to wait. From then on, only the router closes the attempt. So a
     /// cancellation that arrives now leads to one end, not to two.
-    pub(super) fn park(&self, envelope: Envelope, body: Vec<u8>) -> Result<(), AbortReason> {
-        let record = Record::new(envelope, Some((self.system().salt(), body)), true);
+    pub(super) fn park(&self, record: Record) -> Result<(), AbortReason> {
         self.with(|mode| {
             let Some(live) = mode.live().filter(|live| !live.has_ended) else {
                 return Err(AbortReason::Parked);

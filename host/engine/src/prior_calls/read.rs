@@ -1,7 +1,7 @@
 //! Reads the recorded calls of an attempt as values, with their facts and keys.
 
 use super::{digest, is_effect, keeps_response, starts_tasks};
-use crate::interface::{Interface, InterfaceFunction, drop_function};
+use crate::interface::{Interface, InterfaceFunction, find_function};
 use crate::provider::BASE;
 use manes_format::ids::{ActivationId, Digest};
 use manes_format::value::{Handle, Value};
@@ -36,14 +36,7 @@ impl ReadCall {
         let mut folders = HashSet::new();
         let read = |recorded: RecordedCall| {
             let id = &recorded.function;
-            let function = match id.name.strip_prefix("[resource-drop]") {
-                Some(name) => Some(drop_function(&format!("{}/{name}", id.interface))),
-                None => {
-                    let interface = imports.get(&id.interface);
-                    interface.and_then(|interface| interface.functions.get(&id.name).cloned())
-                }
-            };
-            let typed = function.and_then(|function| {
+            let typed = find_function(imports, id).and_then(|function| {
                 let args = recorded.arguments(&function.signature)?;
                 Some((function, args))
             });

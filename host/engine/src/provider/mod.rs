@@ -99,6 +99,7 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
     }
 
     /// True if only the host that leads a shared ledger has this capability, for example because it uses the memory.
+    /// Workers pass their calls to it, and repeat them at the next leader. So a call must change nothing, unless its interface has resources.
     fn is_only_on_leader(&self) -> bool {
         false
     }

@@ -27,6 +27,12 @@ pub struct FunctionToolbox {
 }
 
 impl FunctionToolbox {
+    /// The capability that has the functions.
+    #[must_use]
+    pub fn capability(&self) -> &ComponentCapability {
+        &self.capability
+    }
+
     /// # Errors
     /// The contract of Manes cannot be read.
     pub fn new(capability: Arc<ComponentCapability>) -> Result<Self, WitError> {
@@ -195,7 +201,7 @@ impl FunctionInstance {
             _ => tool_result::error(
                 "failed",
                 format!(
-                    "exit code {code}\n{}{}",
+                    "the program has failed\n{}{}",
                     run.output(),
                     instance.stderr_tail()
                 ),

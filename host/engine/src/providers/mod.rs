@@ -17,7 +17,10 @@ pub use component::ComponentCapability;
 pub use functions::FunctionToolbox;
 pub use instance::ComponentInstance;
 pub use stub::{StubbedProvider, with_stubs};
-pub use tools::{TOOLBOX, ToolCapability, check_toolbox, component_servers, names_server, toolbox};
+pub use tools::{
+    TOOLBOX, ToolCapability, check_toolbox, component_servers, may_use_server, names_server,
+    toolbox,
+};
 pub use wasi::{WasiBridge, WasiError};
 
 use crate::engine::WasmEngine;

@@ -87,7 +87,28 @@ pub fn names_server(rules: &[Rule], server: &str) -> bool {
     })
 }
 
+/// True if one of the rules may match a tool of this server.
+#[must_use]
+pub fn may_use_server(rules: &[Rule], server: &str) -> bool {
+    rules
+        .iter()
+        .filter_map(|rule| rule.name().split('/').next())
+        .any(|wanted| wanted == server || wanted.contains('*'))
+}
+
+/// A wildcard does not make tools of the functions of every capability.
+fn is_visible(rules: &[Rule], server: &dyn ProviderFactory) -> bool {
+    !(server as &dyn Any).is::<FunctionToolbox>() || names_server(rules, server.name())
+}
+
 impl ToolCapability {
+    /// The servers that an agent with these rules can reach.
+    pub fn servers_for(&self, rules: &[Rule]) -> impl Iterator<Item = &Arc<dyn ProviderFactory>> {
+        self.servers
+            .values()
+            .filter(|server| may_use_server(rules, server.name()) && is_visible(rules, &***server))
+    }
+
     /// Combines those of the capabilities that export `manes:tools/toolbox`.
     ///
     /// # Errors
@@ -138,11 +159,6 @@ impl ProviderFactory for ToolCapability {
 
     fn effects(&self) -> &EffectClaims {
         &self.effects
-    }
-
-    /// The tools come from the manifest of the leader.
-    fn is_only_on_leader(&self) -> bool {
-        true
     }
 
     fn identity(&self) -> ProviderIdentity {
@@ -245,11 +261,7 @@ impl ToolInstance {
         let servers: Vec<String> = self.visible().map(str::to_owned).collect();
         let mut available = Vec::new();
         for server in servers {
-            let may_match = |rule: &Rule| {
-                let (wanted, _) = rule.name().split_once('/').unwrap_or((rule.name(), ""));
-                manes_policy::wildcard::matches_text(wanted, &server) || wanted.contains('*')
-            };
-            if !grants.tools.iter().any(may_match) {
+            if !may_use_server(&grants.tools, &server) {
                 continue;
             }
             let tools = match self.fixed_lists.get(&server).and_then(OnceLock::get) {
@@ -276,15 +288,10 @@ impl ToolInstance {
         Ok(Value::List(available))
     }
 
-    /// The servers that the agent can see. A wildcard does not make tools of the functions of every capability.
     fn visible(&self) -> impl Iterator<Item = &str> {
-        let is_visible = |server: &&Arc<dyn ProviderFactory>| {
-            !(&***server as &dyn Any).is::<FunctionToolbox>()
-                || names_server(&self.guest.grants.tools, server.name())
-        };
         self.servers
             .values()
-            .filter(is_visible)
+            .filter(|server| is_visible(&self.guest.grants.tools, &***server))
             .map(|server| server.name())
     }
 

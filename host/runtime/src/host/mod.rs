@@ -8,6 +8,7 @@ mod drift;
 mod folder_grants;
 mod forget;
 mod forks;
+mod leading;
 mod loading;
 mod memory;
 mod operator;

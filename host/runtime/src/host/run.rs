@@ -16,7 +16,7 @@ use crate::proving::TaskReplayer;
 use crate::router::{
     self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot, Routes,
 };
-use crate::workers::{self, LeaderError, WorkerEvent};
+use crate::workers::WorkerSessions;
 use manes_engine::engine::LoadError;
 use manes_engine::engine::{EngineError, WasmEngine};
 use manes_engine::event::{Event, EventContent};
@@ -37,7 +37,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, Weak};
 use std::time::Duration;
 use thiserror::Error;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -280,9 +279,8 @@ pub struct Host {
     pub(super) arrivals: Arc<tokio::sync::RwLock<()>>,
     /// Locked while a user is erased.
     pub(super) forgetting: Mutex<()>,
-    commands: mpsc::Sender<RouterCommand>,
-    /// The router's channel for the connections to other hosts.
-    workers: mpsc::UnboundedSender<WorkerEvent>,
+    pub(super) commands: mpsc::Sender<RouterCommand>,
+    pub(super) workers: Arc<WorkerSessions>,
     /// False while every queue has plenty of room.
     crowded: Arc<AtomicBool>,
     router: Mutex<Option<JoinHandle<Result<(), RouterError>>>>,
@@ -313,6 +311,7 @@ impl Host {
     /// # Errors
     /// [`HostError::Stopped`].
     pub async fn begin(&self) -> Result<(), HostError> {
+        self.workers.begin();
         self.send(RouterCommand::Begin).await
     }
 
@@ -361,6 +360,8 @@ impl Host {
             prepared.embedders.clone(),
         );
         let native = [&prepared.native[..], &own].concat();
+        let text = native.iter().find_map(|native| native.text()).cloned();
+        let workers = WorkerSessions::new(context.clone(), wasm.fingerprint(), text, workers);
         let ended = Arc::new(AtomicBool::new(false));
         let router = watched(task, ended.clone());
         let host = Self {
@@ -421,19 +422,6 @@ impl Host {
                 Err(error)
             }
         }
-    }
-
-    /// Lets another host run attempts for this host, until their connection ends.
-    ///
-    /// # Errors
-    /// See [`LeaderError`].
-    pub async fn lead_worker(
-        &self,
-        stream: impl AsyncRead + AsyncWrite + Send + 'static,
-    ) -> Result<(), LeaderError> {
-        let ledger = self.context.ledger.clone();
-        let events = self.workers.clone();
-        workers::lead_worker(stream, ledger, self.wasm.fingerprint(), events).await
     }
 
     /// The ledger of this host.
@@ -715,6 +703,18 @@ impl Host {
     /// # Errors
     /// The error with which the router or the ledger ended.
     pub async fn stop(&self) -> Result<(), HostError> {
+        self.stop_with(store_snapshot).await
+    }
+
+    /// Like [`Host::stop`], but stores no snapshot, because another host waits for the ledger.
+    ///
+    /// # Errors
+    /// Like [`Host::stop`].
+    pub async fn stop_for_successor(&self) -> Result<(), HostError> {
+        self.stop_with(|_| ()).await
+    }
+
+    async fn stop_with(&self, before_closing: fn(&Arc<dyn Ledger>)) -> Result<(), HostError> {
         // If the router has ended already, its result tells why.
         let _ = self.commands.send(RouterCommand::Stop).await;
         let Some(router) = self.router.lock().await.take() else {
@@ -725,9 +725,9 @@ impl Host {
             .unwrap_or_else(|panic| Err(RouterError::Panicked(panic.to_string())));
         let ledger = self.context.ledger.clone();
         if self.context.system.clock.is_simulated() {
-            store_snapshot(&ledger);
+            before_closing(&ledger);
         } else {
-            let _stored = spawn_blocking(move || store_snapshot(&ledger)).await;
+            let _stored = spawn_blocking(move || before_closing(&ledger)).await;
         }
         let closed = self.context.ledger.close().await;
         routed?;

@@ -411,7 +411,7 @@ impl Attempt {
         let (mut call, mut args) = announced.or_else(|| Some((entry.index, args?)))?;
         let is_code = args.get(0)?.as_str()?.split('/').next() == Some(snippet::SERVER);
         let pause = outcome.filter(|_| is_code).and_then(|outcome| {
-            serde_json::from_str::<Pause>(outcome.pointer("/ok/data")?.as_str()?).ok()
+            serde_json::from_str::<Pause>(outcome.pointer("/ok/data/0")?.as_str()?).ok()
         });
         // A client sees one call for all steps of a snippet.
         if args.get(0)? == snippet::CONTINUE

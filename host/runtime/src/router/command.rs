@@ -24,6 +24,8 @@ use tokio::task::JoinHandle;
 pub enum RouterCommand {
     /// Registers a deployment, with its code, before its record is appended.
     Prepare(Arc<Deployment>),
+    /// Gives new attempts only to workers. Drops the sender when this host has none of its own, or no workers.
+    HandOver(oneshot::Sender<()>),
     /// Sets the topics whose events are results.
     Results(Vec<Pattern>),
     /// Answers when the flow has no open work, but not before the entry at `after` was routed. The
@@ -121,7 +123,7 @@ pub struct RouterHandle {
     /// Channel for commands.
     pub commands: mpsc::Sender<RouterCommand>,
     /// Channel for the connections to other hosts that run attempts.
-    pub workers: mpsc::UnboundedSender<WorkerEvent>,
+    pub workers: mpsc::UnboundedSender<(u128, WorkerEvent)>,
     /// The router's task. It returns the router's error, if there is one.
     pub task: JoinHandle<Result<(), RouterError>>,
     /// False while every queue has plenty of room. Then [`RouterCommand::FullQueue`] is not needed.

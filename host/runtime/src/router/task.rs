@@ -5,6 +5,7 @@ mod backlog;
 mod dispatch;
 mod records;
 mod report;
+mod workers;
 
 use super::command::{RouterCommand, RouterError, RouterHandle};
 use super::placement::Workers;
@@ -69,6 +70,10 @@ struct Router {
     begun: bool,
     /// Position of the first record that this host wrote.
     past: u64,
+    /// True if this host is about to stop, and gives new attempts only to workers.
+    hands_over: bool,
+    /// Is dropped when this host can stop.
+    handed_over: Option<oneshot::Sender<()>>,
     /// Time at which the router was told to stop.
     stopping: Option<tokio::time::Instant>,
     /// True while a queue is at least half full. Submissions must then check whether there is room.
@@ -177,6 +182,7 @@ pub async fn start(
     let crowded = Arc::new(AtomicBool::new(true));
     let mut router = Router {
         slots: Slots::new(context.providers.quotas.capacity.clone()),
+        workers: Workers::new(&context.system),
         dropped: HashMap::new(),
         lacks_memory: false,
         context,
@@ -188,11 +194,12 @@ pub async fn start(
         attempts: HashMap::new(),
         refilling: HashSet::new(),
         pieces,
-        workers: Workers::new(),
         notes: notes.clone(),
         running: 0,
         begun: false,
         past,
+        hands_over: false,
+        handed_over: None,
         stopping: None,
         crowded: crowded.clone(),
         is_full: false,
@@ -224,7 +231,7 @@ async fn run(
     shared: Arc<SharedRouter>,
     mut inbox: mpsc::Receiver<RouterCommand>,
     mut noted: mpsc::UnboundedReceiver<RouterNote>,
-    mut workers: mpsc::UnboundedReceiver<WorkerEvent>,
+    mut workers: mpsc::UnboundedReceiver<(u128, WorkerEvent)>,
     mut pieces: mpsc::UnboundedReceiver<QueuePiece>,
 ) -> Result<(), RouterError> {
     let mut ordered = shared.lock()?.context.ledger.ordered();
@@ -235,6 +242,9 @@ async fn run(
             // One round serves all attempts that have ended meanwhile.
             while let Ok(note) = noted.try_recv() {
                 router.handle_note(note)?;
+            }
+            while let Ok(event) = workers.try_recv() {
+                router.handle_worker(event)?;
             }
             // Each queue has at most one piece, and only `advance` requests the next one.
             while router.stopping.is_none()
@@ -289,7 +299,7 @@ impl Router {
             .stopping
             .is_some_and(|since| since.elapsed() > STOP_TIMEOUT);
         self.stopping.is_some()
-            && ((self.running == 0 && self.workers.are_idle())
+            && ((self.running == 0 && self.may_leave_workers())
                 || (patience && self.context.ledger.is_stuck()))
     }
 
@@ -324,13 +334,7 @@ impl Router {
                 }
                 self.running -= 1;
                 if let Ok(Some(deployment)) = result {
-                    self.state.mark_busy(&agent);
-                    self.dropped
-                        .entry(agent)
-                        .or_default()
-                        .push_back((id, deployment));
-                    // A cancellation may have come too late for its task.
-                    self.state.check_cancelled(&id);
+                    self.keep_dropped(id, deployment);
                     return Ok(());
                 }
                 self.attempt_ended(&id, number, &agent, result.map(drop))
@@ -356,43 +360,6 @@ impl Router {
         }
     }
 
-    fn handle_worker(&mut self, event: WorkerEvent) -> Result<(), RouterError> {
-        match event {
-            WorkerEvent::Joined(handle) => {
-                tracing::info!(
-                    host = handle.name,
-                    cores = handle.cores,
-                    "another host runs attempts for this host"
-                );
-                self.workers.add(handle);
-            }
-            WorkerEvent::Prepared {
-                worker,
-                deployment,
-                is_ready,
-            } => self.workers.prepared(worker, deployment, is_ready),
-            WorkerEvent::Leaving { worker } => self.workers.leave(worker),
-            WorkerEvent::Ended {
-                worker,
-                attempt,
-                result,
-            } => {
-                if let Some(agent) = self.workers.ended(worker, &attempt) {
-                    let AttemptId { activation, number } = attempt;
-                    self.attempt_ended(&activation, number, &agent, result)?;
-                }
-            }
-            WorkerEvent::Left { worker } => {
-                let Some((host, attempts)) = self.workers.remove(worker) else {
-                    return Ok(());
-                };
-                tracing::info!(host, "another host has stopped running attempts");
-                self.left_open.extend(attempts);
-            }
-        }
-        Ok(())
-    }
-
     /// Reads and routes new records, dispatches attempts, and answers callers whose flow has ended.
     fn advance(&mut self) -> Result<(), RouterError> {
         let actions = self.read()?;
@@ -402,6 +369,7 @@ impl Router {
         self.expire(&expired);
         self.continue_left_open()?;
         self.dispatch()?;
+        self.check_handover();
         self.read_long_queues();
         self.crowded.store(self.state.is_crowded, Ordering::Relaxed);
         for flow in self.state.take_ended() {
@@ -502,6 +470,10 @@ impl Router {
                     self.left_open.push_back((attempt, name));
                 }
             }
+            RouterCommand::HandOver(waiting) => {
+                (self.hands_over, self.handed_over) = (true, Some(waiting));
+                self.slots.close();
+            }
             RouterCommand::Stop => {
                 self.stopping = Some(tokio::time::Instant::now());
                 self.slots.close();
@@ -527,6 +499,7 @@ impl Router {
                     || self.workers.use_deployment(leaf)
             });
         }
+        self.workers.prepare(&deployment);
         let name = deployment.name.clone();
         self.prepared.insert(deployment.leaf, deployment);
         self.state.mark_busy(&name);

@@ -5,9 +5,10 @@
 use super::places::{KeptPlace, Place, Places};
 use crate::connection::REQUEST_BYTES_MAX;
 use crate::error::RouteError;
+use axum::body::Body;
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Body as _;
 use manes_api::{ErrorCode, TokenView};
 use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_engine::quota::{Quota, QuotaShare};
@@ -102,7 +103,7 @@ impl Limits {
     /// Reads the body of a token's request. The token has its memory until the shares are dropped.
     pub(super) async fn read_of_token(
         &self,
-        body: &mut Incoming,
+        body: &mut Body,
         token: &TokenView,
     ) -> Result<(Bytes, Vec<QuotaShare>), RouteError> {
         let take = || {
@@ -117,7 +118,7 @@ impl Limits {
     /// new one.
     pub(super) async fn read_of_stranger(
         &self,
-        body: &mut Incoming,
+        body: &mut Body,
     ) -> Result<(Bytes, Vec<KeptPlace>), RouteError> {
         let take = || self.bodies_of_strangers.take();
         let first = take().ok_or_else(no_memory)?;
@@ -137,8 +138,8 @@ fn no_memory() -> RouteError {
 }
 
 /// Reads a body of at most `most` bytes. `take` provides the memory for each step.
-async fn read_body<T>(
-    body: &mut Incoming,
+pub(super) async fn read_body<T>(
+    body: &mut Body,
     most: usize,
     take: impl Fn() -> Option<T>,
 ) -> Result<(Bytes, Vec<T>), RouteError> {

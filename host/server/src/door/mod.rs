@@ -4,28 +4,37 @@
 //! |---|---|
 //! | `places` | the number of connections, and which one gives way to a new one |
 //! | `tls` | the certificate |
+//! | `gateway` | which host answers, and whether this one is ready |
+//! | `forward` | a request on its way to another host |
 //! | `request` | one request: its token, and its way to the routes |
 //! | `limits` | the rate, the open requests and the bodies of each client |
 //!
 //! The routes are those of the Unix socket. Each of them says which tokens it admits.
 
+mod forward;
+mod gateway;
 pub(crate) mod limits;
 mod places;
 mod request;
 mod tls;
 
+pub use gateway::{Gateway, LeaderDoor, StandbyDoor};
 pub use tls::TlsFiles;
 
 use crate::connection::{HEAD_BYTES_MAX, ReadingClient};
 use crate::webhooks;
-use axum::Router;
+use axum::body::Body;
+use axum::response::Response;
+use futures_util::future::{BoxFuture, FutureExt as _};
+use gateway::Destination;
+use http::Request;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use limits::Limits;
-use manes_runtime::host::Host;
+use manes_engine::quota::Quota;
+use manes_runtime::manifest::Manifest;
 use places::{Place, Places};
-use request::Entrance;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -67,39 +76,51 @@ pub struct FrontDoor {
     listener: TcpListener,
     url: String,
     tls: Option<tls::Certificate>,
-    host: Arc<Host>,
-    connections: u64,
+    places: Places,
 }
 
 impl FrontDoor {
     /// Opens the port.
     ///
     /// # Errors
-    /// The port is in use, or the certificate or the secret of a webhook cannot be read.
-    pub fn open(host: Arc<Host>, options: DoorOptions) -> Result<Self, String> {
+    /// The port is in use, or the certificate cannot be read.
+    pub fn open(options: DoorOptions, descriptors: &Quota) -> Result<Self, String> {
         let DoorOptions {
             address,
             tls,
             connections,
         } = options;
-        let manifest = host.manifest();
-        for (name, section) in &manifest.webhook {
-            webhooks::read_key(&manifest, name, section)?;
-        }
         let tls = tls.map(tls::Certificate::read).transpose()?;
         let (listener, own) =
             listen(address).map_err(|error| format!("cannot listen at {address}: {error}"))?;
-        // Requests to models and MCP servers can take the other two thirds.
-        let connections =
-            u64::from(connections).min(host.engine().quotas().descriptors.total() / 3);
         let url = format!("{}://{own}", if tls.is_some() { "https" } else { "http" });
         Ok(Self {
             listener,
             url,
             tls,
-            host,
-            connections,
+            places: Places::new(
+                Self::capacity(connections, descriptors),
+                descriptors.clone(),
+            ),
         })
+    }
+
+    /// How many of the wanted connections this process can have.
+    #[must_use]
+    pub fn capacity(connections: u32, descriptors: &Quota) -> u64 {
+        // Requests to models and MCP servers can take the other two thirds.
+        u64::from(connections).min(descriptors.total() / 3)
+    }
+
+    /// Checks that this host can verify the deliveries of all webhooks.
+    ///
+    /// # Errors
+    /// A secret cannot be read.
+    pub fn check_webhooks(manifest: &Manifest) -> Result<(), String> {
+        manifest
+            .webhook
+            .iter()
+            .try_for_each(|(name, section)| webhooks::read_key(manifest, name, section).map(drop))
     }
 
     /// The address of the listener, with its scheme.
@@ -108,17 +129,8 @@ impl FrontDoor {
         &self.url
     }
 
-    /// Serves clients until `stop`. Then it finishes their requests. `api` has the routes without any authentication.
-    pub async fn serve(mut self, api: Router, mut stop: oneshot::Receiver<()>) {
-        let places = Places::new(
-            self.connections,
-            self.host.engine().quotas().descriptors.clone(),
-        );
-        let entrance = Arc::new(Entrance {
-            limits: Limits::new(self.connections),
-            host: self.host,
-            api,
-        });
+    /// Serves clients until `stop`. Then it finishes their requests.
+    pub async fn serve(mut self, gateway: Gateway, mut stop: oneshot::Receiver<()>) {
         let stopping = CancellationToken::new();
         let mut clients = JoinSet::new();
         loop {
@@ -128,10 +140,10 @@ impl FrontDoor {
                 Some(_) = clients.join_next() => continue,
                 accepted = self.listener.accept() => accepted,
             };
-            match accepted.map(|accepted| (accepted, places.take())) {
+            match accepted.map(|accepted| (accepted, self.places.take())) {
                 Ok(((stream, _), Some(place))) => {
                     let connection = Connection {
-                        entrance: entrance.clone(),
+                        gateway: gateway.clone(),
                         place,
                         stopping: stopping.child_token(),
                     };
@@ -177,7 +189,7 @@ fn refuse(stream: TcpStream) {
 
 /// The connection of one client.
 struct Connection {
-    entrance: Arc<Entrance>,
+    gateway: Gateway,
     place: Arc<Place>,
     stopping: CancellationToken,
 }
@@ -208,14 +220,26 @@ impl Connection {
         }
     }
 
+    fn dispatch(&self, request: Request<Body>) -> BoxFuture<'static, Response> {
+        let probed = self.gateway.probe(request.uri().path());
+        if let Some(answer) = probed.or_else(|| request::constant_answer(&request)) {
+            return std::future::ready(answer).boxed();
+        }
+        let place = self.place.clone();
+        match &*self.gateway.destination.borrow() {
+            Destination::Own(own) => own.clone().answer(request, Some(place)).boxed(),
+            _ => forward::answer(self.gateway.clone(), request, place).boxed(),
+        }
+    }
+
     async fn answer(
         &self,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         has_greeted: &CancellationToken,
     ) {
-        let service = service_fn(|request| {
+        let service = service_fn(|request: Request<Incoming>| {
             has_greeted.cancel();
-            let answer = self.entrance.clone().answer(request, self.place.clone());
+            let answer = self.dispatch(request.map(Body::new));
             async { Ok::<_, Infallible>(answer.await) }
         });
         let connection = http1::Builder::new()

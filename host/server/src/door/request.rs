@@ -16,7 +16,7 @@ use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
 use http::{Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
-use hyper::body::{Body as _, Incoming};
+use hyper::body::Body as _;
 use manes_api::ErrorCode;
 use manes_engine::time::rfc3339;
 use manes_runtime::host::{Host, Token};
@@ -39,10 +39,11 @@ pub(super) struct Entrance {
 
 impl Entrance {
     /// The work begins at once, because hyper drops the result when the client disconnects, also before its first poll.
+    /// A request that a standby has passed on has its `place` there.
     pub(super) fn answer(
         self: Arc<Self>,
-        request: Request<Incoming>,
-        place: Arc<Place>,
+        request: Request<Body>,
+        place: Option<Arc<Place>>,
     ) -> impl Future<Output = Response> + use<> {
         let has_left = CancellationToken::new();
         let waits = has_left.clone().drop_guard();
@@ -58,18 +59,11 @@ impl Entrance {
         }
     }
 
-    async fn respond(&self, request: Request<Incoming>, place: Arc<Place>) -> Response {
+    async fn respond(&self, request: Request<Body>, place: Option<Arc<Place>>) -> Response {
         let (head, mut body) = request.into_parts();
-        let path = head.uri.path();
-        if !path.starts_with("/v1/") {
-            return dashboard::page(path, SignIn::Token);
-        }
-        if head.method == Method::OPTIONS {
-            return preflight(&head.headers);
-        }
-        let is_openai = path == openai::COMPLETIONS || path == openai::MODELS;
+        let uri = head.uri.clone();
         let has_sent_body = !head.headers.contains_key(header::EXPECT);
-        let answered = match path == openapi::PATH || path.starts_with(webhooks::PATH) {
+        let answered = match is_for_strangers(uri.path()) {
             true => self.of_stranger(head, &mut body).await,
             false => self.of_token(head, &mut body, place).await,
         };
@@ -78,19 +72,10 @@ impl Entrance {
                 while let Some(Ok(_)) = body.frame().await {}
             }));
         }
-        let response = answered.unwrap_or_else(RouteError::into_response);
-        with_headers(if is_openai {
-            openai::with_error_body(response)
-        } else {
-            response
-        })
+        finish(uri.path(), answered)
     }
 
-    async fn of_stranger(
-        &self,
-        mut head: Parts,
-        body: &mut Incoming,
-    ) -> Result<Response, RouteError> {
+    async fn of_stranger(&self, mut head: Parts, body: &mut Body) -> Result<Response, RouteError> {
         let (body, _memory) = self.limits.read_of_stranger(body).await?;
         head.extensions.insert(Principal::stranger());
         Ok(call(&self.api, Request::from_parts(head, body)).await)
@@ -99,8 +84,8 @@ impl Entrance {
     async fn of_token(
         &self,
         mut head: Parts,
-        body: &mut Incoming,
-        place: Arc<Place>,
+        body: &mut Body,
+        place: Option<Arc<Place>>,
     ) -> Result<Response, RouteError> {
         let token = self.token(&head.headers).await?;
         let Admitted {
@@ -113,7 +98,7 @@ impl Entrance {
                 return Ok(([(header::RETRY_AFTER, wait.as_secs() + 1)], error).into_response());
             }
         };
-        let place = place.keep();
+        let place = place.map(Place::keep);
         head.extensions
             .insert(Principal::of_token(token.clone(), stream_reads));
         let answer = async {
@@ -173,6 +158,31 @@ impl Entrance {
             _ => Ok(token),
         }
     }
+}
+
+/// The answer to a request that needs no host.
+pub(super) fn constant_answer(request: &Request<Body>) -> Option<Response> {
+    let path = request.uri().path();
+    if !path.starts_with("/v1/") {
+        return Some(dashboard::page(path, SignIn::Token));
+    }
+    (request.method() == Method::OPTIONS).then(|| preflight(request.headers()))
+}
+
+/// True if the route needs no token.
+pub(super) fn is_for_strangers(path: &str) -> bool {
+    path == openapi::PATH || path.starts_with(webhooks::PATH)
+}
+
+/// Adds the headers of the front door, and gives an error the form that the clients of this route expect.
+pub(super) fn finish(path: &str, answered: Result<Response, RouteError>) -> Response {
+    let is_openai = path == openai::COMPLETIONS || path == openai::MODELS;
+    let response = answered.unwrap_or_else(RouteError::into_response);
+    with_headers(if is_openai {
+        openai::with_error_body(response)
+    } else {
+        response
+    })
 }
 
 fn unauthenticated(message: impl Into<String>) -> RouteError {

@@ -206,17 +206,17 @@ fn three_servers_that_fail_in_turn_lose_nothing() {
         for event in submitted..submitted + events {
             let id = event.to_string();
             let payload = steps(&http, &id).to_string();
-            until("an accepted event", || {
-                let emit = manes(&hosts.desks[0], &hosts.ledger);
-                let emitted = emit.args(["emit", "a.do", &payload, "--id", &id]).run();
-                // The test runner shows this only if the test fails.
-                eprint!("{}", emitted.stderr);
-                (emitted.code == Some(0)).then_some(())
-            });
+            // Commands wait through the election, on the machine of the leader and on the other one.
+            let emit = manes(&hosts.desks[event % 2], &hosts.ledger);
+            emit.args(["emit", "a.do", &payload, "--id", &id]).ok();
         }
         submitted += events;
     };
     for failure in 0..failures {
+        until("both hosts", || {
+            let listed = manes(&hosts.desks[0], &hosts.ledger).arg("hosts").json();
+            (listed.as_array()?.len() == 2).then_some(())
+        });
         submit(&hosts, EVENTS_PER_KILL);
         // The server that leads the stream fails, and the others elect a new one.
         let node = cluster.leader("MANES_orders");

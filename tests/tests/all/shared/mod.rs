@@ -7,8 +7,10 @@
 mod access;
 mod conformance;
 mod credentials;
+mod erasing;
 mod faults;
 mod hosts;
+mod peers;
 mod restore;
 pub(crate) mod server;
 

@@ -233,6 +233,12 @@ fn forward(near: &TcpStream, state: &Mutex<LinkState>) -> io::Result<()> {
     Ok(())
 }
 
+pub(crate) struct NatsMessage {
+    pub(crate) subject: String,
+    pub(crate) reply: Option<String>,
+    pub(crate) payload: Vec<u8>,
+}
+
 /// A client that uses the protocol of NATS directly.
 pub(crate) struct NatsClient(BufReader<TcpStream>);
 
@@ -284,6 +290,15 @@ impl NatsClient {
 
     /// The subject and the payload of the next message. Headers are skipped.
     pub(crate) fn next(&mut self) -> (String, Value) {
+        let message = self.message();
+        // An answer without content means that no program has received the request.
+        (
+            message.subject,
+            serde_json::from_slice(&message.payload).unwrap_or_default(),
+        )
+    }
+
+    pub(crate) fn message(&mut self) -> NatsMessage {
         loop {
             let mut line = String::new();
             let read = self.0.read_line(&mut line).expect("the server answers");
@@ -302,9 +317,15 @@ impl NatsClient {
                 ["HMSG", .., headers, _] => headers.parse().expect("a length"),
                 _ => 0,
             };
-            // An answer without content means that no program has received the request.
-            let event = serde_json::from_slice(&message[headers..]).unwrap_or_default();
-            return (words[1].to_owned(), event);
+            let reply = match words.as_slice() {
+                ["MSG", _, _, reply, _] | ["HMSG", _, _, reply, _, _] => Some((*reply).to_owned()),
+                _ => None,
+            };
+            return NatsMessage {
+                subject: words[1].to_owned(),
+                reply,
+                payload: message.split_off(headers),
+            };
         }
     }
 }

@@ -32,8 +32,11 @@ fn check(language: &str, cases: &[(&str, &str)]) {
     ) else {
         return;
     };
-    manes(&desk, "build").ok();
+    let manifest = std::fs::read_to_string(desk.manifest()).unwrap();
+    desk.write_manifest(&manifest.replace(&format!("\"code/{language}\","), ""));
     let host = desk.up();
+    desk.write_manifest(&manifest);
+    manes(&desk, "apply").ok();
     for (code, result) in cases {
         let read = call(&desk, &format!("code/{language}"), &json!({ "code": code }));
         assert!(read.contains(result), "{code}: {read}");

@@ -41,7 +41,7 @@ pub(crate) fn functions_and_programs_are_tools() {
             json!({ "args": ["a b", "$c"], "input": "é".repeat(40_000) }),
             r#"["a b", "$c"] 80000"#,
         ),
-        ("run", json!({}), "exit code 1\nusage: WORD"),
+        ("run", json!({}), "has failed\nusage: WORD"),
         (
             "replace",
             json!({ "key": "a", "value": [] }),

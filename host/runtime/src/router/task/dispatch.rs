@@ -2,19 +2,20 @@
 
 use super::report::full_memory;
 use super::{AttemptEnd, Router, RouterNote, SharedRouter};
-use crate::activation::{self, ActivationError, AttemptTask, Executed, HostContext};
+use crate::activation::{self, ActivationError, AttemptOrder, AttemptTask, Executed, HostContext};
 use crate::open_activations::{ActivationPhase, OpenActivation};
 use crate::recorded_spending::activate_user;
 use crate::router::agent::NextWork;
 use crate::router::closing::{self, RESUMES_MAX};
 use crate::router::command::RouterError;
 use crate::router::placement::AttemptPlace;
-use crate::workers::{AttemptId, AttemptOrder};
+use crate::workers::{AttemptId, Ticket};
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::SharedState;
-use manes_engine::slots::Shortage;
+use manes_engine::slots::{AttemptSlot, Shortage};
 use manes_format::ids::ActivationId;
 use manes_format::record::{EndStatus, Record};
+use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use tokio::sync::oneshot;
 
@@ -58,7 +59,7 @@ impl Router {
         // Each agent gets one turn. An agent that cannot start an attempt because all slots are in
         // use is tried in the next round, after the agents behind it.
         for _ in 0..self.state.busy.len() {
-            let has_room = self.slots.has_free() || self.workers.have_room();
+            let has_room = self.slots.has_free() || self.workers.are_available();
             if !has_room || self.is_full {
                 break;
             }
@@ -70,7 +71,7 @@ impl Router {
                 continue;
             }
             while let Some(deployment) = self.may_begin(&name) {
-                let Some(place) = self.place(&name, &deployment) else {
+                let Some(place) = self.choose(self.shortage(&name), &deployment) else {
                     self.state.mark_busy(&name);
                     break;
                 };
@@ -88,21 +89,33 @@ impl Router {
     /// Continues the attempts of an agent that have given up their instances, as if they had kept them: also if the agent is
     /// paused or was replaced. Returns false if some of them have to wait for room.
     fn continue_dropped(&mut self, name: &str) -> bool {
-        while self.dropped.contains_key(name) {
+        while let Some((_, deployment)) = self.dropped.get(name).and_then(VecDeque::front).cloned()
+        {
             let agent = self.state.agents.get(name);
             let limit = agent.map_or(1, |agent| agent.concurrency.slots(self.workers.own_cores));
-            if let Some(shortage) = self.slots.shortage(name, None, limit) {
-                self.lacks_memory |= matches!(shortage, Shortage::Memory(_));
+            let Some(place) = self.choose(self.slots.shortage(name, None, limit), &deployment)
+            else {
                 return false;
-            }
+            };
             let next = self.take_dropped(name, |_| true);
             if let Some((work, deployment)) = next
                 .and_then(|(id, deployment)| Some((self.state.works.get(&id)?.clone(), deployment)))
             {
-                self.spawn(work, deployment, AttemptPlace::ThisHost, true);
+                self.spawn(work, deployment, place, true);
             }
         }
         true
+    }
+
+    /// Queues an attempt that has given up its instance.
+    pub(super) fn keep_dropped(&mut self, id: ActivationId, deployment: Arc<Deployment>) {
+        self.state.mark_busy(&deployment.name);
+        self.dropped
+            .entry(deployment.name.clone())
+            .or_default()
+            .push_back((id, deployment));
+        // A cancellation may have come too late for its task.
+        self.state.check_cancelled(&id);
     }
 
     /// Removes the first wanted attempt from those that wait without an instance.
@@ -136,30 +149,33 @@ impl Router {
     pub(super) fn shortage(&self, name: &str) -> Option<Shortage> {
         let agent = self.state.agents.get(name)?;
         let limit = agent.concurrency.slots(self.workers.own_cores);
-        self.slots.shortage(name, Some(agent.running), limit)
+        self.slots.shortage(
+            name,
+            Some(agent.running.saturating_sub(self.workers.attempts_of(name))),
+            limit,
+        )
     }
 
-    /// Chooses the host for another attempt of the agent. `None` if no host has room for it.
-    pub(super) fn place(
+    /// Chooses the host for another attempt, if this host has `shortage` for it. `None` if no host has room.
+    fn choose(
         &mut self,
-        name: &str,
+        shortage: Option<Shortage>,
         deployment: &Arc<Deployment>,
     ) -> Option<AttemptPlace> {
-        let shortage = self.shortage(name);
-        match shortage {
-            None | Some(Shortage::Slots) => self
-                .workers
-                .choose((self.running, shortage.is_none()), deployment),
-            Some(Shortage::Memory(bytes)) if !std::mem::replace(&mut self.lacks_memory, true) => {
-                tracing::warn!(
-                    agent = name,
-                    "events wait in the queue, because {}",
-                    full_memory(bytes)
-                );
-                None
-            }
-            Some(_) => None,
+        let place = self.workers.choose(
+            (self.running, shortage.is_none() && !self.hands_over),
+            deployment,
+        );
+        if let (None, Some(Shortage::Memory(bytes))) = (place, shortage)
+            && !std::mem::replace(&mut self.lacks_memory, true)
+        {
+            tracing::warn!(
+                agent = deployment.name,
+                "events wait in the queue, because {}",
+                full_memory(bytes)
+            );
         }
+        place
     }
 
     /// Starts an attempt. If the flow was cancelled, returns the records that close the activation
@@ -181,7 +197,15 @@ impl Router {
         work.phase = ActivationPhase::Running;
         let work = work.clone();
         if work.start.is_some() {
-            self.resume(id)?;
+            // The place was chosen for the active deployment.
+            self.resume(
+                id,
+                if work.deployment == deployment.leaf {
+                    place
+                } else {
+                    AttemptPlace::ThisHost
+                },
+            )?;
             return Ok(Vec::new());
         }
         if self.state.is_cancelled(&work.flow, work.task) {
@@ -205,10 +229,12 @@ impl Router {
             });
             match work.map(|work| work.start) {
                 // There may be thousands, so they wait in the queue like new work.
-                Some(Some(_)) if self.slots.shortage(&agent, None, u32::MAX).is_some() => {
+                Some(Some(_))
+                    if self.hands_over || self.slots.shortage(&agent, None, u32::MAX).is_some() =>
+                {
                     self.state.continue_later(&activation)
                 }
-                Some(Some(_)) => self.resume(activation)?,
+                Some(Some(_)) => self.resume(activation, AttemptPlace::ThisHost)?,
                 Some(None) => self.state.begin_again(&activation),
                 None => {}
             }
@@ -218,7 +244,11 @@ impl Router {
 
     /// Resumes an attempt that has a start and no end, or closes it: another host left it open, or it waited
     /// for people.
-    pub(super) fn resume(&mut self, id: ActivationId) -> Result<(), RouterError> {
+    pub(super) fn resume(
+        &mut self,
+        id: ActivationId,
+        place: AttemptPlace,
+    ) -> Result<(), RouterError> {
         let Some(work) = self
             .state
             .works
@@ -231,7 +261,7 @@ impl Router {
         let cancelled = self.state.is_cancelled(&work.flow, work.task);
         if let Some(deployment) = self.may_resume(&work) {
             tracing::info!(agent = work.agent, "resuming an open attempt");
-            self.spawn(work, deployment, AttemptPlace::ThisHost, false);
+            self.spawn(work, deployment, place, false);
             return Ok(());
         }
         let status = if cancelled {
@@ -262,42 +292,59 @@ impl Router {
         (is_current || !work.has_waited()).then(|| pinned.clone())
     }
 
-    /// Starts a new attempt or resumes an open one.
-    pub(super) fn spawn(
+    /// Counts an attempt as running at `place`, and describes it.
+    pub(super) fn order(
         &mut self,
         mut work: OpenActivation,
         deployment: Arc<Deployment>,
         place: AttemptPlace,
         was_dropped: bool,
-    ) {
+    ) -> AttemptOrder {
         work.has_user = self.state.has_user(&work.flow);
+        work.root = self.state.root_of(&work.flow);
         let mut slots = 1;
         if let Some(agent) = self.state.agents.get_mut(&work.agent) {
             agent.run(&work);
-            slots = agent.concurrency.slots(self.workers.own_cores);
+            slots = agent.concurrency.slots(self.workers.cores(place));
         }
-        work.root = self.state.root_of(&work.flow);
-        let flow_events = self.state.events_of(&work.flow);
+        let shared = SharedState {
+            flow_events: self.state.events_of(&work.flow),
+            spending: self.state.spending.clone(),
+            tasks: self.state.tasks.clone(),
+            slot: AttemptSlot::default(),
+            leader: None,
+        };
         // An earlier host may have started this event without leaving a record, and may have
         // crashed because of it.
         let may_have_started = work.index < self.past || work.resumed > 0;
+        AttemptOrder {
+            deployment,
+            work,
+            shared,
+            slots,
+            may_have_started,
+            was_dropped,
+        }
+    }
+
+    /// Starts a new attempt or resumes an open one.
+    pub(super) fn spawn(
+        &mut self,
+        work: OpenActivation,
+        deployment: Arc<Deployment>,
+        place: AttemptPlace,
+        was_dropped: bool,
+    ) {
+        let mut order = self.order(work, deployment.clone(), place, was_dropped);
         if let AttemptPlace::Worker(worker) = place {
-            let order = AttemptOrder {
-                deployment,
-                work,
-                flow: flow_events,
-                may_have_started,
-            };
-            return self.workers.run(worker, order);
+            return self
+                .workers
+                .run(worker, Ticket(self.context.system.salt()), order);
         }
         self.running += 1;
-        let slot = self.slots.begin(&work.agent, slots);
-        let shared = SharedState {
-            flow_events,
-            spending: self.state.spending.clone(),
-            tasks: self.state.tasks.clone(),
-            slot: slot.clone(),
-        };
+        let work = &order.work;
+        let slot = self.slots.begin(&work.agent, order.slots);
+        order.shared.slot = slot.clone();
         let (cancel, cancelled) = oneshot::channel();
         let id = work.id;
         let number = work.attempt;
@@ -321,14 +368,8 @@ impl Router {
             let run = async {
                 // An old event has to be read from the disk and checked. This counts as computing time
                 // of its agent, and must not delay the router.
-                let read = async {
-                    AttemptTask::read(&**ledger, &work, shared, may_have_started, &deployment)
-                };
+                let read = async move { AttemptTask::read(&**ledger, &order) };
                 let task = deployment.compute_time().run(read).await?;
-                let task = AttemptTask {
-                    was_dropped,
-                    ..task
-                };
                 let _user = activate_user(&context, &task, deployment.budgets()).await?;
                 activation::execute(
                     system,

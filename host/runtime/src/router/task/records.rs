@@ -4,6 +4,7 @@ use super::{Router, RouterNote};
 use crate::open_activations::{ActivationPhase, OpenActivation};
 use crate::router::closing;
 use crate::router::command::RouterError;
+use crate::router::placement::AttemptPlace;
 use crate::router::state::{RouterAction, UnroutedEvent};
 use crate::workers::AttemptId;
 use manes_engine::attempt::cancelled;
@@ -79,7 +80,7 @@ impl Router {
             // A host that has not begun continues no attempt of an earlier host.
             let was_left_open = self.open.extract_if(.., |open| *open == id).count() > 0;
             if was_left_open || self.take_dropped(&name, |dropped| *dropped == id).is_some() {
-                self.resume(id)?;
+                self.resume(id, AttemptPlace::ThisHost)?;
             }
             self.workers.cancel(AttemptId {
                 activation: id,
@@ -94,7 +95,7 @@ impl Router {
         let work = work.clone();
         if work.start.is_some() {
             // The attempt waited for people.
-            self.resume(id)?;
+            self.resume(id, AttemptPlace::ThisHost)?;
             return Ok(Vec::new());
         }
         Ok(self.cancelled(&work)?)

@@ -3,17 +3,18 @@
 //! The policy demands the approval of the group for each call of such a tool. So the tool itself only returns its
 //! arguments, which the people may have changed.
 
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, NativeCapabilities};
 use manes_engine::interface::WitError;
 use manes_engine::provider::{
     BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
-    ProviderFailure,
+    ProviderFactory, ProviderFailure,
 };
 use manes_engine::providers::toolbox;
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use serde_json::{Value as Json, json};
+use std::collections::BTreeSet;
 use std::future::ready;
 use std::sync::Arc;
 
@@ -21,10 +22,22 @@ use std::sync::Arc;
 const NAME: &str = "people";
 
 /// The groups of a manifest as tools.
-///
-/// # Errors
-/// The contract of Manes cannot be read.
-pub(super) fn capability(manifest: &Manifest) -> Result<NativeCapability, WitError> {
+#[derive(Debug)]
+pub(crate) struct PeopleFactory;
+
+impl NativeCapabilities for PeopleFactory {
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        _imports: &'a BTreeSet<String>,
+    ) -> BoxFuture<'a, Result<Vec<Arc<dyn ProviderFactory>>, String>> {
+        let created = (!manifest.people.is_empty())
+            .then(|| Ok(Arc::new(capability(manifest).map_err(|error| error.to_string())?) as _));
+        Box::pin(ready(created.into_iter().collect()))
+    }
+}
+
+fn capability(manifest: &Manifest) -> Result<NativeCapability, WitError> {
     let groups: Vec<String> = manifest.people.keys().cloned().collect();
     let claims = groups
         .iter()
@@ -39,7 +52,6 @@ pub(super) fn capability(manifest: &Manifest) -> Result<NativeCapability, WitErr
     };
     Ok(
         NativeCapability::new(NAME, interfaces, move |_, _| instance.clone())
-            .only_on_leader()
             .with_version(&version)
             .with_effects(EffectClaims::new(effects)),
     )

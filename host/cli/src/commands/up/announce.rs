@@ -1,0 +1,75 @@
+//! The lines with which a host says that it is ready.
+
+use crate::args::Global;
+use crate::observers::ObserverLinks;
+use crate::output::{self, print_note};
+use crate::{paths, render};
+use manes_runtime::host::Host;
+use std::io;
+use std::path::Path;
+
+/// Prints the agents and capabilities of the host. The inner result is an error of standard output.
+pub(super) async fn announce(
+    global: &Global,
+    host: &Host,
+    control: &Path,
+    links: &ObserverLinks,
+) -> anyhow::Result<std::io::Result<()>> {
+    let agents = host.agents().await?;
+    let capabilities = host.capabilities().await;
+    if global.json {
+        let ledger = host.ledger().id();
+        let dashboard = links
+            .dashboard
+            .as_ref()
+            .filter(|_| !output::is_system_log(io::stdout()));
+        let shape = serde_json::json!({
+            "ledger": ledger,
+            "control": control,
+            "dashboard": dashboard,
+            "metrics": links.metrics,
+            "listen": links.listen,
+            "agents": agents,
+            "capabilities": capabilities,
+        });
+        return Ok(output::try_line(format_args!("{shape}")));
+    }
+    print_note!(
+        "ledger   {} ({})",
+        paths::ledger(global).display(),
+        host.ledger().id().short()
+    );
+    let agents = agents.iter().map(|agent| {
+        let cells = ["agent", &agent.name, &agent.state].map(str::to_owned);
+        (cells.to_vec(), agent.subscribe.join(", "))
+    });
+    let capabilities = capabilities.iter().map(|capability| {
+        let waits = if capability.waits_for.is_empty() {
+            String::new()
+        } else {
+            format!(" waits for {}", capability.waits_for.join(", "))
+        };
+        let cells = ["provides", &capability.name, &capability.state].map(str::to_owned);
+        let exports = capability.exports.join(", ");
+        (cells.to_vec(), format!("{exports}{waits}"))
+    });
+    for line in render::table(" ", [8, 16, 8], agents.chain(capabilities)) {
+        print_note!("{line}");
+    }
+    if let Some(listen) = &links.listen {
+        print_note!("listen   {listen}");
+    }
+    if let Some(metrics) = &links.metrics {
+        print_note!("metrics  {metrics}");
+    }
+    match &links.dashboard {
+        // Other users can read the system log, and the link would sign them in.
+        Some(_) if output::is_system_log(io::stderr()) => {
+            print_note!("browser  `manes dashboard` prints a link")
+        }
+        Some(dashboard) => print_note!("browser  {dashboard}"),
+        None => {}
+    }
+    print_note!("ready    stop with Ctrl-C");
+    Ok(Ok(()))
+}

@@ -1,0 +1,210 @@
+//! How hosts learn of each other outside the log: who is there, and whether the leader lives.
+//!
+//! Each user of the server can answer here. So the leader signs the challenge in each question.
+
+use crate::connect::describe;
+use crate::identity::{HostIdentity, LEADS, Term};
+use crate::server::{HostInfo, HostObstacles, HostStatus, LeaderState, Presence, ServerError};
+use async_nats::{Client, Message, Subscriber};
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use serde::{Deserialize, Serialize};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// Time limit for the leader to answer another host.
+const LEADER_MAX: Duration = Duration::from_millis(500);
+/// Time in which the leader can still answer after a report that nobody listens. A stranger can send that report too.
+const CONTRADICTION_MAX: Duration = Duration::from_millis(30);
+/// Time without another answer after which a list of the hosts is complete.
+const HOSTS_MAX: Duration = Duration::from_millis(300);
+/// Number of notices that wait for a standby. Further ones are dropped.
+const NOTICES_MAX: usize = 4;
+
+/// This process among the hosts of a ledger.
+#[derive(Debug, Clone)]
+pub(crate) struct Roster {
+    client: Client,
+    /// Name of the ledger.
+    name: String,
+    /// Returns the number of attempts that are running in this process.
+    attempts: fn() -> u64,
+    own: Arc<Mutex<OwnEntry>>,
+}
+
+/// What this process tells others.
+#[derive(Debug, Default)]
+pub(crate) struct OwnEntry {
+    /// Known when it leads.
+    pub(crate) identity: Option<HostIdentity>,
+    pub(crate) obstacles: HostObstacles,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Answer {
+    #[serde(flatten)]
+    status: HostStatus,
+    /// The leader's signature of the challenge.
+    proof: Option<String>,
+}
+
+fn failed(error: impl std::error::Error) -> ServerError {
+    ServerError::new(describe(&error))
+}
+
+impl Roster {
+    pub(crate) fn new(client: Client, name: String, attempts: fn() -> u64) -> Self {
+        Self {
+            client,
+            name,
+            attempts,
+            own: Arc::default(),
+        }
+    }
+
+    pub(crate) fn own(&self) -> MutexGuard<'_, OwnEntry> {
+        self.own.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn subject(&self, last: &str) -> String {
+        format!("manes.{}.{last}", self.name)
+    }
+
+    async fn subscribe(&self, last: &str) -> Result<Subscriber, ServerError> {
+        self.client
+            .subscribe(self.subject(last))
+            .await
+            .map_err(failed)
+    }
+
+    /// All answers to a question. If nobody listens, the server answers with a status.
+    async fn ask(&self, last: &str, question: Bytes) -> Result<Subscriber, ServerError> {
+        let inbox = self.client.new_inbox();
+        let answers = self.client.subscribe(inbox.clone()).await.map_err(failed)?;
+        self.client
+            .publish_with_reply(self.subject(last), inbox, question)
+            .await
+            .map_err(failed)?;
+        Ok(answers)
+    }
+
+    /// Asks all hosts for their state. Hosts that do not answer soon are missing in the result.
+    pub(crate) async fn hosts(self) -> Result<Vec<HostStatus>, ServerError> {
+        let mut answers = self.ask("hosts", Bytes::new()).await?;
+        let mut hosts = Vec::new();
+        while let Ok(Some(answer)) = timeout(HOSTS_MAX, answers.next()).await
+            && answer.status.is_none()
+        {
+            hosts.extend(serde_json::from_slice::<HostStatus>(&answer.payload).ok());
+        }
+        Ok(hosts)
+    }
+
+    /// Asks for the host that leads. A faster answer of a stranger does not hide its answer.
+    pub(crate) async fn leader(
+        self,
+        term: Term,
+        challenge: [u8; 16],
+    ) -> Result<LeaderState, ServerError> {
+        let mut answers = self.ask("leader", challenge.to_vec().into()).await?;
+        let (mut state, mut end) = (LeaderState::Silent, Instant::now() + LEADER_MAX);
+        while let Ok(Some(answer)) = timeout_at(end, answers.next()).await {
+            if answer.status.is_some() {
+                state = LeaderState::Absent;
+                end = end.min(Instant::now() + CONTRADICTION_MAX);
+            } else if let Ok(Answer { status, proof }) = serde_json::from_slice(&answer.payload) {
+                if proof.is_some_and(|proof| term.is_signed(LEADS, &challenge, &proof)) {
+                    return Ok(LeaderState::Leads(status.host));
+                }
+                state = LeaderState::Claimed(status.host);
+            }
+        }
+        Ok(state)
+    }
+
+    /// Wakes the standbys.
+    pub(crate) async fn notify(&self, notice: Bytes) -> Result<(), ServerError> {
+        self.client
+            .publish(self.subject("notices"), notice)
+            .await
+            .map_err(failed)?;
+        self.client.flush().await.map_err(failed)
+    }
+
+    /// Answers other hosts until the result is dropped.
+    pub(crate) async fn announce(
+        self,
+        host: HostInfo,
+        leads: bool,
+        last: Arc<AtomicU64>,
+    ) -> Result<Announcement, ServerError> {
+        let mut questions = vec![self.subscribe("hosts").await?];
+        let (wake, notices) = mpsc::sync_channel(NOTICES_MAX);
+        let mut tasks = JoinSet::new();
+        if leads {
+            questions.push(self.subscribe("leader").await?);
+            // The workers of the last leader connect as soon as they have read this host's first block.
+            self.notify(Bytes::new()).await?;
+        } else {
+            let (mut notices, wake) = (self.subscribe("notices").await?, wake.clone());
+            tasks.spawn(async move {
+                while let Some(notice) = notices.next().await {
+                    let _full = wake.try_send(notice.payload);
+                }
+            });
+        }
+        let mut questions = futures_util::stream::select_all(questions);
+        tasks.spawn(async move {
+            while let Some(question) = questions.next().await {
+                let status = HostStatus {
+                    host: host.clone(),
+                    leads,
+                    last: last.load(Ordering::Relaxed),
+                    attempts: (self.attempts)(),
+                    obstacles: self.own().obstacles.clone(),
+                    erases: true,
+                };
+                self.answer(question, status).await;
+            }
+        });
+        Ok(Announcement {
+            notices: Mutex::new(notices),
+            _wake: wake,
+            _tasks: tasks,
+        })
+    }
+
+    async fn answer(&self, question: Message, status: HostStatus) {
+        let leader = self.own().identity.clone().filter(|_| status.leads);
+        let proof = leader.and_then(|leader| leader.sign(LEADS, &question.payload).ok());
+        if let (Some(reply), Ok(answer)) = (
+            question.reply,
+            serde_json::to_vec(&Answer { status, proof }),
+        ) {
+            // A lost answer is asked for again.
+            let _ = self.client.publish(reply, answer.into()).await;
+        }
+    }
+}
+
+/// The tasks that answer other hosts and receive their notices.
+#[derive(Debug)]
+pub(crate) struct Announcement {
+    notices: Mutex<mpsc::Receiver<Bytes>>,
+    /// Without any sender, a pause would end at once.
+    _wake: mpsc::SyncSender<Bytes>,
+    _tasks: JoinSet<()>,
+}
+
+impl Presence for Announcement {
+    fn pause(&self, time: Duration) -> Option<Bytes> {
+        self.notices
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .recv_timeout(time)
+            .ok()
+    }
+}

@@ -1,0 +1,333 @@
+//! The deployments that a worker creates for the leader.
+//!
+//! Code, grants and settings come from the records in this host's own copy of the ledger. Models, servers and credentials come from
+//! its own manifest, and must have the versions that the leader has.
+
+use super::recorded::RecordedDeployments;
+use super::remote::RemoteCapability;
+use crate::manifest::{Manifest, NativeCapabilities};
+use crate::workers::message::{PrepareMessage, ToolServer};
+use futures_util::future::BoxFuture;
+use manes_engine::component::CompiledComponent;
+use manes_engine::deploy::{AGENT, AgentHosts, Deployment, DeploymentBody};
+use manes_engine::engine::WasmEngine;
+use manes_engine::introspection::{self, Introspection};
+use manes_engine::provider::{Capabilities, HostProviders, ProviderFactory, SendableSecrets};
+use manes_engine::providers::{ComponentCapability, ToolCapability, component_servers};
+use manes_engine::snippet;
+use manes_format::ids::Digest;
+use manes_policy::classifier::TOOLS;
+use manes_policy::function::unversioned;
+use manes_policy::grants::{Grants, HttpGrant};
+use manes_system::System;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The advice for an agent that uses something on the leader's machine.
+const IF_EVERYWHERE: &str =
+    "if all machines have the same, write `hosts = \"all\"` in the agent's section";
+
+/// Creates the deployments of a worker.
+#[derive(Debug)]
+pub(super) struct DeploymentFactory {
+    pub(super) wasm: WasmEngine,
+    pub(super) system: System,
+    pub(super) providers: Arc<HostProviders>,
+    pub(super) recorded: RecordedDeployments,
+    pub(super) manifest_file: Option<PathBuf>,
+    pub(super) services: Vec<Arc<dyn NativeCapabilities>>,
+}
+
+impl DeploymentFactory {
+    /// Creates the deployment of an agent, or returns why this host cannot run it.
+    pub(super) async fn create(
+        &self,
+        agent: &DeploymentBody,
+        message: &PrepareMessage,
+    ) -> Result<Deployment, String> {
+        if agent.role != AGENT {
+            return Err("it is not an agent".to_owned());
+        }
+        let mut plan = Plan {
+            factory: self,
+            agent,
+            message,
+            manifest: None,
+            secrets: BTreeSet::new(),
+        };
+        let (component, capabilities) = plan.parts(agent).await?;
+        let (names, secrets) = (
+            std::mem::take(&mut plan.secrets),
+            SendableSecrets::default(),
+        );
+        if !names.is_empty() {
+            secrets.replace(plan.manifest()?.read_sendable(&names, false)?);
+        }
+        let providers = Arc::new(HostProviders {
+            secrets,
+            ..HostProviders::clone(&self.providers)
+        });
+        Ok(Deployment {
+            env: variables(agent)?,
+            capabilities,
+            ..Deployment::recorded(agent.clone(), message.deployment, component, providers)
+        })
+    }
+}
+
+/// A deployment while it is created.
+struct Plan<'a> {
+    factory: &'a DeploymentFactory,
+    agent: &'a DeploymentBody,
+    message: &'a PrepareMessage,
+    manifest: Option<Manifest>,
+    /// The credentials that the agent and its capabilities may send.
+    secrets: BTreeSet<String>,
+}
+
+impl Plan<'_> {
+    /// This host's manifest, as its file is now.
+    fn manifest(&mut self) -> Result<&Manifest, String> {
+        Ok(match &mut self.manifest {
+            Some(manifest) => manifest,
+            none => {
+                let file = self
+                    .factory
+                    .manifest_file
+                    .as_ref()
+                    .ok_or("this host has no manifest")?;
+                // The whole error quotes the file, and other machines see this text.
+                none.insert(
+                    Manifest::read_with_addresses(file)
+                        .map_err(|_| format!("{} is missing or invalid", file.display()))?,
+                )
+            }
+        })
+    }
+
+    /// The code and the capabilities of the agent, or of one of its capabilities.
+    fn parts<'a>(
+        &'a mut self,
+        body: &'a DeploymentBody,
+    ) -> BoxFuture<'a, Result<(Arc<CompiledComponent>, Capabilities), String>> {
+        Box::pin(async move {
+            check_place(&body.grants, self.agent.hosts)
+                .map_err(|why| format!("{} {why}", body.name))?;
+            self.secrets.extend(body.grants.secrets.iter().cloned());
+            let component = self
+                .factory
+                .recorded
+                .component(body, &self.factory.wasm)
+                .await?;
+            let mut capabilities = Capabilities::new();
+            for (interface, &version) in &body.providers {
+                let provider: Arc<dyn ProviderFactory> = match self.message.natives.get(&version) {
+                    _ if body.provider_components.contains_key(interface) => {
+                        self.capability(version).await?
+                    }
+                    _ if unversioned(interface) == TOOLS => {
+                        self.tools(if body.role == AGENT {
+                            &self.message.servers
+                        } else {
+                            &[]
+                        })
+                        .await?
+                    }
+                    Some(native) if native.is_on_leader => Arc::new(RemoteCapability {
+                        described: native.clone(),
+                        version,
+                        caller: component.clone(),
+                    }),
+                    Some(native) => self.service(&native.name, version).await?,
+                    None => {
+                        return Err(format!(
+                            "the leader has not named the provider of {interface}"
+                        ));
+                    }
+                };
+                capabilities.insert(interface.clone(), provider);
+            }
+            Ok((component, capabilities))
+        })
+    }
+
+    async fn capability(&mut self, leaf: Digest) -> Result<Arc<ComponentCapability>, String> {
+        let DeploymentFactory {
+            recorded,
+            system,
+            providers,
+            ..
+        } = self.factory;
+        let body = recorded.body(leaf).await?;
+        let (component, capabilities) = self.parts(&body).await?;
+        let capability = ComponentCapability {
+            name: body.name.clone(),
+            claims: introspection::claims(
+                &component,
+                &Introspection {
+                    name: &body.name,
+                    system,
+                    providers,
+                },
+            )
+            .await?,
+            component,
+            env: variables(&body)?,
+            capabilities,
+            grants: Arc::new(body.grants.clone()),
+            folders: Arc::default(),
+            limits: body.limits.clone(),
+            config: body.config.clone().into(),
+            deployment: leaf,
+        };
+        Ok(Arc::new(capability.with_tool_claims(body.repeats.clone())))
+    }
+
+    async fn tools(&mut self, wanted: &[ToolServer]) -> Result<Arc<ToolCapability>, String> {
+        let interpreters = snippet::LANGUAGES.iter().filter_map(|language| {
+            self.factory
+                .recorded
+                .leaf(&format!("{}-{language}", snippet::SERVER))
+        });
+        let mut interpreters: Vec<Digest> = interpreters.collect();
+        let (mut leaves, mut servers, mut components) = (Vec::new(), Vec::new(), Vec::new());
+        for ToolServer {
+            name,
+            version,
+            is_component,
+        } in wanted
+        {
+            match is_component {
+                true => leaves.push(*version),
+                false if name == snippet::SERVER && !interpreters.is_empty() => {
+                    leaves.append(&mut interpreters)
+                }
+                false => servers.push(self.service(name, *version).await?),
+            }
+        }
+        for leaf in leaves {
+            components.push(self.capability(leaf).await?);
+        }
+        let all = component_servers(components, |_| true)
+            .and_then(|others| ToolCapability::new([servers, others].concat()));
+        all.map(Arc::new).map_err(|error| error.to_string())
+    }
+
+    /// A native provider of this host.
+    async fn service(
+        &mut self,
+        name: &str,
+        version: Digest,
+    ) -> Result<Arc<dyn ProviderFactory>, String> {
+        let (factory, agent) = (self.factory, self.agent);
+        let is_same = |provider: &Arc<dyn ProviderFactory>| provider.identity().version == version;
+        if let Some(built_in) = factory
+            .providers
+            .capabilities
+            .iter()
+            .find(|provider| is_same(provider))
+        {
+            return Ok(built_in.clone());
+        }
+        let manifest = self.manifest()?;
+        let is_local = manifest.documents.contains_key(name)
+            || manifest
+                .mcp
+                .get(name)
+                .is_some_and(|server| server.url.is_none());
+        if is_local && agent.hosts.is_none() {
+            return Err(format!(
+                "{name} is a folder or a program on the leader's machine; {IF_EVERYWHERE}"
+            ));
+        }
+        for (section, host, port) in manifest.loopback_servers(&agent.grants) {
+            if !is_listening(&factory.system, &host, port).await {
+                return Err(format!(
+                    "[{section}] is at {host}:{port}, where nothing answers on this machine"
+                ));
+            }
+        }
+        for service in &factory.services {
+            if let Some(provider) = service
+                .create_one(manifest, name, &agent.grants)
+                .await?
+                .filter(is_same)
+            {
+                return Ok(provider);
+            }
+        }
+        let what = if manifest.has_server(name) {
+            name
+        } else {
+            "the models, servers or people"
+        };
+        Err(format!(
+            "this host's files describe {what} differently from the leader's"
+        ))
+    }
+}
+
+async fn is_listening(system: &System, host: &str, port: u16) -> bool {
+    for address in system.network.resolve(host, port).await.unwrap_or_default() {
+        if system.network.connect(address).await.is_ok() {
+            return true;
+        }
+    }
+    false
+}
+
+/// Checks that these grants mean the same on every host.
+fn check_place(grants: &Grants, hosts: Option<AgentHosts>) -> Result<(), String> {
+    match hosts {
+        Some(AgentHosts::Leader) => Err("has `hosts = \"leader\"`".to_owned()),
+        _ if !grants.directories.is_empty() => {
+            Err("has folders on the leader's machine".to_owned())
+        }
+        None if grants.http.iter().any(HttpGrant::is_loopback) => Err(format!(
+            "may send requests to programs on the leader's machine; {IF_EVERYWHERE}"
+        )),
+        None | Some(AgentHosts::All) => Ok(()),
+    }
+}
+
+/// The granted variables, with their values on this host.
+fn variables(body: &DeploymentBody) -> Result<Vec<(String, String)>, String> {
+    let value = |name: &String| {
+        let value = std::env::var(name).map_err(|_| {
+            format!(
+                "the variable {name}, which {} is granted, is not set",
+                body.name
+            )
+        })?;
+        Ok((name.clone(), value))
+    };
+    body.grants.env.iter().map(value).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn agents_that_use_the_machine_of_the_leader_stay_there() {
+        let with = |http: &str, directories: &str| {
+            serde_json::from_str::<Grants>(&format!(
+                r#"{{ "http": [{http}], "directories": [{directories}] }}"#
+            ))
+            .expect("grants")
+        };
+        let all = Some(AgentHosts::All);
+        let elsewhere = with(r#""GET example.com/""#, "");
+        assert_eq!(check_place(&elsewhere, None), Ok(()));
+        assert!(check_place(&elsewhere, Some(AgentHosts::Leader)).is_err());
+        for local in ["localhost:8080", "127.0.0.1", "127.0.0.2:1", "[::1]"] {
+            let local = with(&format!(r#""POST http://{local}/""#), "");
+            assert!(check_place(&local, None).is_err());
+            assert_eq!(check_place(&local, all), Ok(()));
+        }
+        let files = with("", r#"{ "host": "/a", "guest": "/a", "access": "read" }"#);
+        assert!(check_place(&files, None).is_err());
+        assert!(check_place(&files, all).is_err());
+    }
+}

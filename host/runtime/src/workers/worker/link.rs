@@ -1,0 +1,352 @@
+//! The link between an attempt on a worker and the host that leads at the moment. It keeps all that a later leader has to learn.
+
+use crate::workers::message::{
+    AttemptId, AttemptMessage, CallTarget, FromWorker, Hold, Offer, Progress, Reply, Request,
+    Ticket,
+};
+use crate::workers::task::{RecordMessage, own_call};
+use crate::workers::wire::Outgoing;
+use manes_engine::journal::MemoryChanges;
+use manes_engine::leader::{BudgetChoice, BudgetRequest, Leader};
+use manes_engine::lease::Lease;
+use manes_engine::live_text::DraftReader;
+use manes_engine::spending::{CallCharge, CostRange, Reservation};
+use manes_format::ids::Digest;
+use manes_format::record::{Record, RecordKind};
+use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};
+use manes_policy::function::FunctionId;
+use std::collections::{BTreeMap, HashMap};
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The least time between two messages with the text of models.
+const TEXT_PAUSE: Duration = Duration::from_millis(40);
+
+#[derive(Debug, Clone)]
+pub(super) struct AttemptLink(Arc<Mutex<LinkState>>);
+
+#[derive(Debug)]
+struct LinkState {
+    ticket: Ticket,
+    attempt: AttemptId,
+    /// `None` while no leader has the attempt.
+    leader: Option<Outgoing<FromWorker>>,
+    last_request: u64,
+    /// The requests without a reply.
+    open: BTreeMap<u64, (Request, oneshot::Sender<Reply>)>,
+    progress: Progress,
+    /// The requests that were given up since the last offer, while no leader could be told.
+    released: Vec<u64>,
+    changes: MemoryChanges,
+    /// The leader has the changes of the memory up to this call.
+    changes_sent: u64,
+    /// For each call of a model, the request and the length of the text that the leader has.
+    texts_sent: HashMap<u64, (u32, usize)>,
+    /// True if the leader has state for the attempt that no other leader could rebuild.
+    is_bound: bool,
+    is_closed: bool,
+}
+
+impl Progress {
+    /// Follows records that have reached the ledger, as the leader does.
+    fn add(&mut self, records: &[RecordMessage]) {
+        for (leaf, envelope) in records.iter().filter_map(RecordMessage::head) {
+            if let RecordKind::Start | RecordKind::Intent | RecordKind::Outcome = envelope.kind() {
+                self.last = Some(leaf);
+            }
+            self.holds.retain(|_, hold| match hold {
+                Hold::Budget {
+                    call, is_recorded, ..
+                } if own_call(&envelope) == Some(*call) => {
+                    *is_recorded = true;
+                    envelope.kind() == RecordKind::Intent
+                }
+                _ => true,
+            });
+        }
+    }
+}
+
+impl LinkState {
+    fn send(&self, message: AttemptMessage) {
+        if let Some(leader) = &self.leader {
+            leader.send(FromWorker::Attempt(self.ticket, message));
+        }
+    }
+
+    fn send_changes(&mut self) {
+        let sent = self.changes_sent;
+        let new: BTreeMap<_, _> = self.changes.with(|all| {
+            all.iter()
+                .filter(|(_, change)| change.calls.1 > sent)
+                .map(|(key, change)| (key.clone(), change.clone()))
+                .collect()
+        });
+        if let Some(last) = new.values().map(|change| change.calls.1).max() {
+            self.changes_sent = last;
+            self.send(AttemptMessage::Changes(new));
+        }
+    }
+
+    fn open_append(&self) -> Option<(u64, &[RecordMessage])> {
+        self.open
+            .iter()
+            .find_map(|(number, (request, _))| match request {
+                Request::Append(records) => Some((*number, &records[..])),
+                _ => None,
+            })
+    }
+
+    fn take_reply(&mut self, number: u64, reply: Reply) {
+        let Some((request, waiting)) = self.open.remove(&number) else {
+            return;
+        };
+        match (&request, &reply) {
+            (Request::Append(records), Reply::Done) => self.progress.add(records),
+            (_, Reply::Held(hold)) => drop(self.progress.holds.insert(number, hold.clone())),
+            _ => {}
+        }
+        drop(waiting.send(reply));
+    }
+
+    fn release(&mut self, number: u64) {
+        if self.open.remove(&number).is_some() || self.progress.holds.remove(&number).is_some() {
+            match self.leader {
+                Some(_) => self.send(AttemptMessage::Release(number)),
+                None => self.released.push(number),
+            }
+        }
+    }
+}
+
+impl AttemptLink {
+    /// `last` is the leaf hash of the attempt's last record, if it continues.
+    pub(super) fn new(
+        ticket: Ticket,
+        attempt: AttemptId,
+        last: Option<Digest>,
+        changes: MemoryChanges,
+        leader: Outgoing<FromWorker>,
+    ) -> Self {
+        Self(Arc::new(Mutex::new(LinkState {
+            ticket,
+            attempt,
+            leader: Some(leader),
+            last_request: 0,
+            open: BTreeMap::new(),
+            progress: Progress {
+                last,
+                holds: BTreeMap::new(),
+            },
+            released: Vec::new(),
+            changes,
+            changes_sent: 0,
+            texts_sent: HashMap::new(),
+            is_bound: false,
+            is_closed: false,
+        })))
+    }
+
+    fn state(&self) -> MutexGuard<'_, LinkState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a message that a later leader does not need.
+    pub(super) fn tell(&self, message: AttemptMessage) {
+        self.state().send(message);
+    }
+
+    pub(super) fn take_reply(&self, number: u64, reply: Reply) {
+        self.state().take_reply(number, reply);
+    }
+
+    /// Lets the attempt end with its connection. The next host then continues it from its records.
+    pub(super) fn bind(&self) {
+        self.state().is_bound = true;
+    }
+
+    /// Leaves the last leader, and describes the attempt for the next one.
+    pub(super) fn offer(&self) -> Option<Offer> {
+        let mut state = self.state();
+        state.leader = None;
+        state.released.clear();
+        let mut sent = state.progress.clone();
+        sent.add(state.open_append().unwrap_or_default().1);
+        // No leader could tell whether such an append has arrived. The attempt does nothing before the reply, so nothing is lost.
+        let is_unclear = state.open_append().is_some_and(|(_, records)| {
+            records
+                .iter()
+                .filter_map(RecordMessage::head)
+                .all(|(_, envelope)| envelope.kind() == RecordKind::Resumed)
+        });
+        (!state.is_bound && !is_unclear).then(|| Offer {
+            ticket: state.ticket,
+            attempt: state.attempt,
+            confirmed: state.progress.clone(),
+            sent,
+        })
+    }
+
+    /// Goes on with the leader that has adopted the attempt. With `has_arrived`, the ledger has the open append.
+    pub(super) fn attach(&self, leader: Outgoing<FromWorker>, has_arrived: bool) {
+        let mut state = self.state();
+        (state.leader, state.changes_sent) = (Some(leader), 0);
+        state.texts_sent.clear();
+        if let Some((number, _)) = state.open_append().filter(|_| has_arrived) {
+            state.take_reply(number, Reply::Done);
+        }
+        state.send_changes();
+        state
+            .released
+            .iter()
+            .for_each(|number| state.send(AttemptMessage::Release(*number)));
+        state.open.iter().for_each(|(number, (request, _))| {
+            state.send(AttemptMessage::Request(*number, request.clone()))
+        });
+    }
+
+    /// Lets all appends fail, after the worker has given up the attempt.
+    pub(super) fn close(&self) {
+        let mut state = self.state();
+        (state.leader, state.is_closed) = (None, true);
+        state.open.clear();
+    }
+
+    /// Sends a request. The lease gives it up, with all that it holds. No reply comes after [`Self::close`].
+    fn ask(&self, request: Request) -> (oneshot::Receiver<Reply>, Lease) {
+        let (waiting, reply) = oneshot::channel();
+        let mut state = self.state();
+        state.last_request += 1;
+        let (number, link) = (state.last_request, self.clone());
+        if !state.is_closed {
+            state.send_changes();
+            state.send(AttemptMessage::Request(number, request.clone()));
+            state.open.insert(number, (request, waiting));
+        }
+        (reply, Lease::new(move || link.state().release(number)))
+    }
+
+    /// The reply to a request. If the worker gives up the attempt, it ends the task that waits here.
+    pub(super) async fn request(&self, request: Request) -> (Reply, Lease) {
+        let (reply, lease) = self.ask(request);
+        match reply.await {
+            Ok(reply) => (reply, lease),
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// Passes the text of the attempt's models to the leader, for the clients that follow its flow.
+    pub(super) async fn forward_text(&self, flow: Option<DraftReader>) -> Infallible {
+        let Some(mut flow) = flow else {
+            return std::future::pending().await;
+        };
+        loop {
+            flow.changed().await;
+            flow.read(|drafts| {
+                let mut state = self.state();
+                let own = (state.attempt.activation, state.attempt.number);
+                for draft in drafts.iter().filter(|draft| {
+                    !draft.has_ended && (draft.source.activation, draft.source.attempt) == own
+                }) {
+                    let (call, now) = (draft.source.call, (draft.request, draft.text.len()));
+                    let (request, sent) = state
+                        .texts_sent
+                        .insert(call, now)
+                        .unwrap_or((draft.request, 0));
+                    let restarts = request != draft.request;
+                    if (request, sent) != now {
+                        let text = draft
+                            .text
+                            .get(if restarts { 0 } else { sent }..)
+                            .unwrap_or_default()
+                            .to_owned();
+                        state.send(AttemptMessage::Text {
+                            call,
+                            restarts,
+                            text,
+                        });
+                    }
+                }
+            });
+            tokio::time::sleep(TEXT_PAUSE).await;
+        }
+    }
+}
+
+impl Reply {
+    /// The reason in a reply that does not grant its request.
+    pub(super) fn refusal(self) -> String {
+        match self {
+            Self::Refused(why) => why,
+            _ => "the leader has answered another request".to_owned(),
+        }
+    }
+}
+
+impl RecordSink for AttemptLink {
+    fn append_when_room(&self, batch: Vec<Record>) -> BoxFuture<'_, Result<Appended, LedgerError>> {
+        let (reply, mut lease) = self.ask(Request::Append(
+            batch.into_iter().map(RecordMessage::new).collect(),
+        ));
+        lease.keep();
+        Box::pin(async move {
+            match reply.await.map_err(|_| LedgerError::Closed)? {
+                // An attempt does not use the places of its records.
+                Reply::Done => Ok(Appended {
+                    first: 0,
+                    block: Digest::default(),
+                }),
+                other => Err(LedgerError::Poisoned {
+                    why: other.refusal().into(),
+                }),
+            }
+        })
+    }
+}
+
+impl Leader for AttemptLink {
+    fn reserve(
+        &self,
+        call: u64,
+        request: BudgetRequest,
+    ) -> BoxFuture<'_, Result<Reservation, String>> {
+        Box::pin(async move {
+            match self.request(Request::Reserve(call, request)).await {
+                (Reply::Held(Hold::Budget { grant, .. }), lease) => {
+                    Ok(Reservation::granted(*grant, lease))
+                }
+                (other, _) => Err(other.refusal()),
+            }
+        })
+    }
+
+    fn check(&self, budgets: BudgetChoice, call: CallCharge) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            match self.request(Request::CheckBudgets(budgets, call)).await.0 {
+                Reply::Done => Ok(()),
+                other => Err(other.refusal()),
+            }
+        })
+    }
+
+    fn place(&self, gate: &str) -> BoxFuture<'_, Lease> {
+        let placed = self.request(Request::Place(gate.to_owned()));
+        Box::pin(async { placed.await.1 })
+    }
+
+    fn cost(&self, provider: &str, function: &FunctionId, args: &[u8]) -> BoxFuture<'_, CostRange> {
+        let asked = self.request(Request::Cost(CallTarget {
+            provider: provider.to_owned(),
+            function: function.to_string(),
+            args: args.to_vec(),
+        }));
+        Box::pin(async {
+            match asked.await.0 {
+                Reply::Cost(cost) => cost,
+                _ => CostRange::NOTHING,
+            }
+        })
+    }
+}

@@ -1,0 +1,203 @@
+//! The way from the front door of a process to the host that leads: its own, or another one.
+//!
+//! A standby passes all requests over one connection in HTTP/2, whose flow control keeps a slow client from holding up
+//! the others. Only the leader checks tokens and counts requests, so the limits of a token hold over all hosts.
+
+use super::limits::Limits;
+use super::request::Entrance;
+use crate::connection::HEAD_BYTES_MAX;
+use axum::Router;
+use axum::body::Body;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use http::{Request, StatusCode};
+use hyper::body::Incoming;
+use hyper::client::conn::http2::SendRequest;
+use hyper::service::service_fn;
+use hyper::{client, server};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use manes_runtime::host::Host;
+use std::convert::Infallible;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::DuplexStream;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+const HEALTH: &str = "/healthz";
+const READINESS: &str = "/readyz";
+/// The time for which a host stays ready without a leader. Otherwise each takeover would empty the load balancer.
+const VACANCY_MAX: Duration = Duration::from_secs(10);
+/// The bytes of one body that are under way between two hosts.
+const STREAM_WINDOW: u32 = 64 << 10;
+/// The same for all bodies. This is the maximum of HTTP/2.
+const CONNECTION_WINDOW: u32 = u32::MAX / 2;
+/// HTTP/2 adds 32 bytes to the size of each header.
+const HEADERS_BYTES_MAX: u32 = 2 * HEAD_BYTES_MAX as u32;
+
+/// Who answers requests.
+#[derive(Clone)]
+pub(super) enum Destination {
+    /// Nobody, since this time or since the start of the process.
+    Nobody(Option<Instant>),
+    Own(Arc<Entrance>),
+    Leader(SendRequest<Body>),
+}
+
+/// Knows who answers the requests of this process. It outlives each change of the leader.
+#[derive(Clone)]
+pub struct Gateway {
+    pub(super) destination: watch::Sender<Destination>,
+    leaving: watch::Receiver<bool>,
+}
+
+impl Gateway {
+    /// A gateway without a leader. When `leaving` is true, the process is not ready any more.
+    #[must_use]
+    pub fn new(leaving: watch::Receiver<bool>) -> Self {
+        Self {
+            destination: watch::Sender::new(Destination::Nobody(None)),
+            leaving,
+        }
+    }
+
+    /// Lets the host of this process answer. `api` has its routes without any authentication, and `requests` is the
+    /// limit for the open requests at the doors of all hosts.
+    #[must_use]
+    pub fn lead(&self, host: Arc<Host>, api: Router, requests: u64) -> LeaderDoor {
+        let entrance = Arc::new(Entrance {
+            host,
+            api,
+            limits: Limits::new(requests),
+        });
+        LeaderDoor {
+            _tenure: self.direct(Destination::Own(entrance.clone())),
+            standbys: StandbyDoor {
+                entrance,
+                closing: watch::Sender::new(false),
+            },
+        }
+    }
+
+    /// Lets the leader at the other end of `stream` answer, until the connection ends. If this future is dropped, the open
+    /// requests go on. The caller has authenticated the leader.
+    pub async fn follow(&self, stream: DuplexStream) {
+        let connected = client::conn::http2::Builder::new(TokioExecutor::new())
+            .initial_stream_window_size(STREAM_WINDOW)
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .max_header_list_size(HEADERS_BYTES_MAX)
+            .handshake(TokioIo::new(stream));
+        if let Ok((leader, connection)) = connected.await {
+            let _tenure = self.direct(Destination::Leader(leader));
+            let _ended = tokio::spawn(connection).await;
+        }
+    }
+
+    fn direct(&self, destination: Destination) -> Tenure {
+        self.destination.send_replace(destination);
+        Tenure(self.destination.clone())
+    }
+
+    /// The routes for health and readiness, for another listener than the front door.
+    pub fn probes(&self) -> Router {
+        [HEALTH, READINESS]
+            .into_iter()
+            .fold(Router::new(), |routes, path| {
+                let gateway = self.clone();
+                routes.route(
+                    path,
+                    get(async move || gateway.probe(path).unwrap_or_default()),
+                )
+            })
+    }
+
+    /// The answer, if `path` asks for health or readiness.
+    pub(super) fn probe(&self, path: &str) -> Option<Response> {
+        let obstacle = match path {
+            HEALTH => None,
+            READINESS => self.obstacle(),
+            _ => return None,
+        };
+        Some(
+            obstacle
+                .map_or((StatusCode::OK, "ok\n"), |why| {
+                    (StatusCode::SERVICE_UNAVAILABLE, why)
+                })
+                .into_response(),
+        )
+    }
+
+    fn obstacle(&self) -> Option<&'static str> {
+        match &*self.destination.borrow() {
+            _ if *self.leaving.borrow() => Some("this host is stopping\n"),
+            Destination::Own(own) if own.host.ledger().is_stuck() => {
+                Some("this host cannot write the ledger\n")
+            }
+            Destination::Nobody(since)
+                if since.is_none_or(|since| since.elapsed() > VACANCY_MAX) =>
+            {
+                Some("this host does not lead, and is not connected to a leader\n")
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Requests wait again when this is dropped.
+struct Tenure(watch::Sender<Destination>);
+
+impl Drop for Tenure {
+    fn drop(&mut self) {
+        self.0
+            .send_replace(Destination::Nobody(Some(Instant::now())));
+    }
+}
+
+/// The host of this process answers while this exists.
+pub struct LeaderDoor {
+    _tenure: Tenure,
+    pub standbys: StandbyDoor,
+}
+
+/// The leader's end of the connections on which standbys pass on requests.
+#[derive(Clone)]
+pub struct StandbyDoor {
+    entrance: Arc<Entrance>,
+    /// Each connection has a receiver.
+    closing: watch::Sender<bool>,
+}
+
+impl StandbyDoor {
+    /// Answers the requests of one standby, which the caller has authenticated.
+    pub async fn serve(self, stream: DuplexStream) {
+        let mut closing = self.closing.subscribe();
+        let entrance = self.entrance.clone();
+        let service = service_fn(move |request: Request<Incoming>| {
+            let answer = entrance.clone().answer(request.map(Body::new), None);
+            async { Ok::<_, Infallible>(answer.await) }
+        });
+        let connection = server::conn::http2::Builder::new(TokioExecutor::new())
+            .initial_stream_window_size(STREAM_WINDOW)
+            .initial_connection_window_size(CONNECTION_WINDOW)
+            .max_header_list_size(HEADERS_BYTES_MAX)
+            // The standby limits its clients, and none of them may end the connection of all.
+            .max_concurrent_streams(None)
+            .max_pending_accept_reset_streams(usize::MAX)
+            .max_local_error_reset_streams(None)
+            .serve_connection(TokioIo::new(stream), service);
+        let mut connection = pin!(connection);
+        tokio::select! {
+            _ended = &mut connection => return,
+            _ = closing.wait_for(|closing| *closing) => {}
+        }
+        connection.as_mut().graceful_shutdown();
+        let _ended = connection.await;
+    }
+
+    /// Makes the standbys keep new requests for the next leader. Returns when the open ones are finished.
+    pub async fn close(self) {
+        self.closing.send_replace(true);
+        self.closing.closed().await;
+    }
+}
