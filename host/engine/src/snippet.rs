@@ -15,7 +15,7 @@ pub const SERVER: &str = "code";
 pub const LANGUAGES: [&str; 2] = ["javascript", "python"];
 /// The tool that gives a paused snippet the answer to its request.
 pub const CONTINUE: &str = "code/continue";
-/// The setting of each agent for which [`SERVER`] is the host's. A manifest may also have its own server with that name.
+/// The setting with an agent's languages, separated by spaces. Without it, a server with the name [`SERVER`] is not the host's.
 pub const SETTING: &str = "manes.code";
 
 /// True if `tool` runs a snippet for an agent with these settings.

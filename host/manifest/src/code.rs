@@ -53,6 +53,7 @@ impl Manifest {
         }
         let mut used = BTreeSet::new();
         for (name, agent) in &mut self.agent {
+            let mut own = BTreeSet::new();
             for rule in agent
                 .tools
                 .iter()
@@ -75,8 +76,12 @@ impl Manifest {
                         ),
                     );
                 }
-                used.extend(matching);
-                Arc::make_mut(&mut agent.config).insert(SETTING.to_owned(), true.to_string());
+                own.extend(matching);
+            }
+            if !own.is_empty() {
+                used.extend(own.iter().copied());
+                Arc::make_mut(&mut agent.config)
+                    .insert(SETTING.to_owned(), Vec::from_iter(own).join(" "));
             }
         }
         for language in used {

@@ -4,7 +4,7 @@ use super::HandleTable;
 use super::approval::named;
 use super::boxed::boxed;
 use super::open::OpenCalls;
-use super::refuse::{EqualCalls, call_digest};
+use super::refuse::EqualCalls;
 use super::snippet::{SnippetRole, ask_agent};
 use super::started::id_in;
 use super::wait::Absence;
@@ -157,7 +157,10 @@ impl CallPath {
             SnippetRole::Interpreter(agent) if function.id.unversioned() == TOOLS => {
                 ask_agent(agent.clone(), args).await
             }
-            _ => self.handle_call(function, args).await,
+            _ => match self.started_snippet(function, &args) {
+                Some(started) => boxed(|| self.start_snippet(started, args)).await,
+                None => self.handle_call(function, args).await,
+            },
         };
         let outcome = outcome.map_err(wasmtime::Error::new)?;
         self.absence.end(&self.journal).await;
@@ -270,7 +273,7 @@ impl CallPath {
             answer,
         } = incoming;
         let may_change_memory = self.scope == CallScope::Agent && is_capability(&call.provider);
-        let digest = call_digest(classification, &call.args);
+        let digest = self.call_digest(classification, &call.args);
         let decided = (classification, decision);
         let outcome = match answer {
             JournalAnswer::Recorded(recorded) => {

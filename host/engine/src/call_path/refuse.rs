@@ -1,6 +1,7 @@
 //! Budgets and loops: refuses calls that the grants allow.
 
 use super::call::CallPath;
+use super::snippet::SnippetRole;
 use crate::abort::AbortReason;
 use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
@@ -8,7 +9,7 @@ use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::Classification;
+use manes_policy::classifier::{Classification, Effect};
 use manes_policy::grants::{budget_value, denied_value};
 use serde_json::json;
 use std::collections::HashMap;
@@ -45,12 +46,20 @@ pub(super) enum Refusal {
     End(AbortReason),
 }
 
-/// Identifies equal calls of tools and models.
-pub(super) fn call_digest(classification: &Classification, args: &[u8]) -> Option<Digest> {
-    classification.facts.target().map(|_| Digest::of(args))
-}
-
 impl CallPath {
+    /// Identifies equal calls of tools and models. Ordinary code repeats reads, and a snippet has its own limit.
+    pub(super) fn call_digest(
+        &self,
+        classification: &Classification,
+        args: &[u8],
+    ) -> Option<Digest> {
+        if matches!(self.snippet, SnippetRole::Requesting) && classification.effect != Effect::Write
+        {
+            return None;
+        }
+        classification.facts.target().map(|_| Digest::of(args))
+    }
+
     /// Checks whether the agent is in a loop.
     pub(super) fn check_loop(
         &self,
@@ -61,7 +70,7 @@ impl CallPath {
         if self.equal_calls.highest < max {
             return Ok(());
         }
-        let digest = call_digest(classification, &call.args);
+        let digest = self.call_digest(classification, &call.args);
         let known = digest.and_then(|digest| self.equal_calls.counts.get(&digest));
         let count = known.map_or(0, |(_, count)| *count);
         if count < max {

@@ -1,11 +1,14 @@
 //! Makes the calls that a [snippet](crate::snippet) asks for, as calls of its agent.
 
 use super::call::CallPath;
+use super::open::{CallState, OpenCall};
+use super::pieces::Pieces;
 use crate::abort::AbortReason;
-use crate::interface::tools_function;
-use crate::snippet::{CONTINUE, Continuation, Pause, Request, Transcript};
+use crate::interface::{CallForm, InterfaceFunction, tools_function};
+use crate::snippet::{CONTINUE, Continuation, Pause, Request, Transcript, is_snippet};
 use crate::tool_result;
 use manes_format::value::Value;
+use manes_policy::classifier::TOOLS;
 use serde_json::json;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
@@ -20,6 +23,8 @@ pub(super) enum SnippetRole {
     None,
     /// The agent is about to get the outcome of a snippet, which may be a pause.
     Returned,
+    /// The current call is one that a snippet has asked for.
+    Requesting,
     /// The current call is [`CONTINUE`], which the grant of the snippet covers.
     Continuing,
     /// The guest is an interpreter.
@@ -31,6 +36,45 @@ impl CallPath {
     pub(crate) fn of_interpreter(mut self, agent: RequestSender) -> Self {
         self.snippet = SnippetRole::Interpreter(agent);
         self
+    }
+
+    /// The blocking form of `function`, if this call starts a snippet.
+    pub(super) fn started_snippet(
+        &self,
+        function: &InterfaceFunction,
+        args: &[Value],
+    ) -> Option<&'static InterfaceFunction> {
+        let settings = &self.providers.guest().environment.config;
+        if let [Value::String(tool), _] = args
+            && is_snippet(tool, settings)
+            && let CallForm::Start(started) = CallForm::of(&function.id)
+            && started.id.unversioned() == TOOLS
+        {
+            return Some(started);
+        }
+        None
+    }
+
+    /// Runs a started snippet to its end. It may write to any server, so the guest's later calls must not overtake it.
+    pub(super) async fn start_snippet(
+        &mut self,
+        function: &'static InterfaceFunction,
+        args: Vec<Value>,
+    ) -> Result<Option<Value>, AbortReason> {
+        let id = self.new_started()?.id;
+        let classification = self.classify(function, &args);
+        let first = self.handle_call(function, args).await?;
+        self.absence.end(&self.journal).await;
+        let call = OpenCall {
+            function,
+            classification,
+            digest: None,
+            state: CallState::Ended(self.finish_snippet(first).await?, None),
+            is_cancelled: false,
+            pieces: Pieces::default(),
+        };
+        self.open.insert(id, call, None);
+        Ok(Some(Value::U64(id)))
     }
 
     /// Runs a snippet from its first outcome to its result.
@@ -54,6 +98,7 @@ impl CallPath {
         });
         let mut step = 0;
         let mut result = loop {
+            self.snippet = SnippetRole::Requesting;
             let answer = self.request(&request).await?;
             if let Some(transcript) = &mut *current.lock() {
                 transcript

@@ -9,7 +9,6 @@ use super::call::{CallPath, IncomingCall, UNKNOWN, decode};
 use super::open::{CallState, LostCall, OpenCall};
 use super::perform::Begun;
 use super::pieces::Pieces;
-use super::refuse::call_digest;
 use crate::abort::AbortReason;
 use crate::interface::{CallForm, InterfaceFunction};
 use crate::journal::{CallEnd, CallRecord, JournalAnswer, StartedMark};
@@ -98,7 +97,7 @@ impl CallPath {
             answer,
         } = incoming;
         let id = call.started.map_or(0, |mark| mark.id);
-        let digest = call_digest(classification, &call.args);
+        let digest = self.call_digest(classification, &call.args);
         let lost = |mut record: CallRecord<'_>, args, intent| {
             record.started = Some(StartedMark::again(id));
             let (record, decision) = (record.into_owned(), decision.clone());

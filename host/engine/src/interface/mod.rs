@@ -67,9 +67,10 @@ pub fn find_function(
     match id.name.strip_prefix("[resource-drop]") {
         Some(name) => Some(drop_function(&format!("{}/{name}", id.interface))),
         None => interfaces
-            .get(&id.interface)?
-            .functions
-            .get(&id.name)
+            .get(&id.interface)
+            .and_then(|interface| interface.functions.get(&id.name))
+            // The host calls these for a snippet, whether its agent imports them or not.
+            .or_else(|| tools_function(&id.name).filter(|function| function.id == *id))
             .cloned(),
     }
 }

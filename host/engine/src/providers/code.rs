@@ -23,7 +23,7 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
 
 /// The most requests of one snippet, their size with their answers, and the size of one. They are far below the usual limits of
-/// an attempt, so that a snippet cannot end its agent.
+/// an attempt, so that one runaway snippet does not end its agent.
 const REQUESTS_MAX: usize = 1_000;
 const TRANSCRIPT_BYTES_MAX: usize = 16 << 20;
 const REQUEST_BYTES_MAX: usize = 512 << 10;
@@ -102,8 +102,11 @@ impl Provider for CodeInstance {
 impl CodeInstance {
     async fn list(&self) -> Result<Value, ProviderFailure> {
         let mut all = Vec::new();
-        if self.guest.environment.config.contains_key(SETTING) {
-            for Interpreter { toolbox, tools } in self.interpreters.values() {
+        if let Some(languages) = self.guest.environment.config.get(SETTING) {
+            for Interpreter { toolbox, tools } in languages
+                .split(' ')
+                .filter_map(|language| self.interpreters.get(language))
+            {
                 all.extend_from_slice(
                     tools
                         .get_or_try_init(|| run::list(toolbox, &self.guest))

@@ -240,8 +240,7 @@ impl Host {
         };
         for name in names {
             if let Some(grants) = capability_grants.get(&name) {
-                self.plan_capability(registry, &mut plan, &name, grants)
-                    .await?;
+                Box::pin(self.plan_capability(registry, &mut plan, &name, grants)).await?;
             }
         }
         if uses_tools {
@@ -253,7 +252,7 @@ impl Host {
             plan.native.push(Arc::new(ToolCapability::new(servers)?));
         }
         for (name, grants) in agent_grants {
-            self.check_tools(&mut plan, &name, &grants).await?;
+            Box::pin(self.check_tools(&mut plan, &name, &grants)).await?;
             self.plan_agent(registry, &mut plan, &name, grants);
         }
         self.plan_removals(registry, &mut plan)?;
@@ -316,7 +315,12 @@ impl Host {
             .components
             .capabilities
             .get(server)
-            .filter(|_| !plan.manifest.sandboxed_mcp.contains_key(server))?
+            .filter(|_| {
+                plan.manifest
+                    .capability
+                    .get(server)
+                    .is_none_or(|section| section.kind() != "mcp")
+            })?
             .clone();
         if let Some(known) = plan.tools.get(&loaded.digest) {
             return Some(known.clone());

@@ -86,8 +86,8 @@ fn javascript_calls_tools_and_harms_nothing() {
                 "raise it in [code]",
             ),
             (
-                "for (;;) try { tools.shop.get({ id: 1 }) } catch {}",
-                "equal calls",
+                "let sum = 0; for (let n = 0; n < 12; n++) sum += tools.shop.get({ id: 1001 }).total; console.log(sum)",
+                "12012",
             ),
             (
                 "for (let id = 0; ; id++) try { tools['shop/wipe']({ id }) } catch {}",
@@ -176,4 +176,38 @@ fn a_server_with_the_name_code_cannot_ask_for_calls() {
     ]);
     assert!(call(&desk, "code/python", &json!({})).contains("mine"));
     assert_eq!(server.calls(), ["python {}"]);
+}
+
+#[test]
+fn a_snippet_ends_before_the_next_call_and_needs_a_rule_for_its_language() {
+    let model = Mock::new(|request| match request.results().as_slice() {
+        [] => Reply::chat(
+            &[
+                mock::call(
+                    0,
+                    "code__javascript",
+                    json!({ "code": "tools.shop.pay({ id: 1 }); 6 * 7007" }),
+                ),
+                mock::call(1, "shop__pay", json!({ "id": 2 })),
+            ],
+            "tool_calls",
+        ),
+        _ => Reply::say("Paid."),
+    });
+    let shop = shop();
+    let grants = "tools = ['code/javascript', '*']\n[role.other]\nprompt = 'Count.'\ntools = ['code/python']";
+    let Some(desk) = desk(&model, &shop, grants) else {
+        return;
+    };
+    let (host, door) = crate::front_door::start(&desk);
+    let stream = door.post("/v1/runs", &json!({ "topic": "clerk", "data": "Pay." }));
+    let events: Vec<_> = stream.map(|event| event.to_string()).collect();
+    assert!(
+        events.concat().contains("42042") && !events.concat().contains("code/continue"),
+        "{events:?}"
+    );
+    assert!(!model.requests()[0].text.contains("code__python"));
+    assert_eq!(shop.calls(), [r#"pay {"id":1}"#, r#"pay {"id":2}"#]);
+    host.terminate();
+    replay_without(&desk, "canary");
 }

@@ -29,6 +29,8 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, PoisonError};
 
+type Instance = (Box<dyn Provider>, Journal);
+
 /// The servers of the tools that an agent may call.
 fn servers(deployment: &Deployment) -> impl Iterator<Item = &Arc<dyn ProviderFactory>> {
     let tools = deployment
@@ -122,7 +124,7 @@ pub(super) struct LentProviders {
     deployment: Arc<Deployment>,
     subject: Arc<AttemptContext>,
     wait: Arc<WaitRecord>,
-    instances: tokio::sync::Mutex<HashMap<Caller, (Box<dyn Provider>, Journal)>>,
+    instances: tokio::sync::Mutex<HashMap<Caller, Instance>>,
 }
 
 impl LentProviders {

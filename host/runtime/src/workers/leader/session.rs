@@ -261,7 +261,9 @@ impl Session {
         match message {
             FromWorker::Hello(_) | FromWorker::Offers(_) => {}
             FromWorker::Attempt(ticket, message) => {
-                drop(self.inboxes.get(&ticket).map(|inbox| inbox.send(message)))
+                if let Some(inbox) = self.inboxes.get(&ticket) {
+                    drop(inbox.send(message));
+                }
             }
             FromWorker::Proved { number, result } => {
                 drop(self.proofs.remove(&number).map(|reply| reply.send(result)))
