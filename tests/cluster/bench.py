@@ -2,15 +2,18 @@
 
 Roles send 16 KB with each request. The model streams its answers in pieces, and takes uneven times. It shares the
 machine with the clients, the hosts and NATS. A missed target is marked, but only a wrong or missing answer fails
-the run.
+the run. The part `join` needs 23 GB in the temporary folder.
 """
 
 import argparse
 import asyncio
+import base64
 import itertools
 import os
 import random
+import shutil
 import signal
+import statistics
 import sys
 import time
 from collections import Counter
@@ -232,7 +235,36 @@ async def sigterm(options: argparse.Namespace) -> None:
     row("longest time from a request to its model call after SIGTERM of the leader", figure, "under 1 s", after < 1)
 
 
-PARTS = {part.__name__: part for part in [share, python, conversations, ceiling, kill, sigterm]}
+async def join(options: argparse.Namespace) -> None:
+    seconds = []
+    with Bench(options) as bench:
+        await bench.start(hosts=1)
+        leader = bench.hosts[0]
+
+        async def fill(size: float) -> None:
+            while sum(file.stat().st_size for file in leader.folder.glob(".home/copies/*/segments/*")) < size:
+                for _ in range(10):
+                    event = {"topic": "ballast", "data": base64.b64encode(os.urandom(300_000)).decode()}
+                    await bench.ask("/v1/events", event, PATIENCE_S)
+
+        async def once() -> float:
+            began = time.monotonic()
+            await bench.add_warm_host()
+            ended, host = time.monotonic(), bench.hosts.pop()
+            await host.stop(signal.SIGTERM)
+            shutil.rmtree(host.folder)
+            return ended - began
+
+        sizes = [options.scale, 10 * options.scale]
+        for gigabytes in sizes:
+            await asyncio.gather(*(fill(gigabytes * 1e9) for _ in range(4)))
+            seconds.append(statistics.median([await once() for _ in range(3)]))
+    small, large = seconds
+    work = f"from a new host's start to its first model call: a ledger of {sizes[1]:g} GB against {sizes[0]:g} GB"
+    row(work, f"{large / small:.2f}× ({large:.1f} s against {small:.1f} s)", "at most 1.5×", large <= 1.5 * small)
+
+
+PARTS = {part.__name__: part for part in [share, python, conversations, ceiling, kill, sigterm, join]}
 
 
 def main() -> None:

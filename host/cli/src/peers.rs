@@ -152,6 +152,7 @@ impl Standbys {
         };
         let connected = watch::Sender::new(Vec::new());
         let mut listeners = JoinSet::new();
+        listeners.spawn(shared.clone().offer_snapshots(ledger.clone(), own.clone()));
         let workers = shared
             .listen_to_peers(PeerService::Work, own.clone())
             .await?;

@@ -7,8 +7,10 @@ use crate::shared::{ELECTION_MAX, failure, place, this_host};
 use crate::{paths, private};
 use anyhow::Context as _;
 use manes_cluster::{
-    ClusterError, HostObstacles, SharedLedger, StandbyObserver, StandbyStatus, Term,
+    ClusterError, HostObstacles, JoinSnapshot, SharedLedger, StandbyObserver, StandbyStatus, Term,
 };
+use manes_format::ids::PublicKey;
+use manes_ledger::records::Records;
 use manes_ledger::{EmbeddedLedger, LedgerCopy};
 use manes_runtime::router::RouterSnapshot;
 use manes_runtime::workers::Worker;
@@ -141,6 +143,8 @@ struct StandbyNotes {
     history: Arc<StandbyHistory>,
     /// True while another process has the copy open.
     is_waiting: bool,
+    /// True while this host works with an incomplete copy.
+    is_joining: bool,
     /// Number of records in the last snapshot.
     stored: u64,
     /// The earliest time for the next snapshot.
@@ -148,6 +152,22 @@ struct StandbyNotes {
 }
 
 impl StandbyNotes {
+    fn ask_for_enrolment(&self, key: &PublicKey) {
+        print_note!(
+            "this host cannot take over yet, because its key is not enrolled. Where the ledger was \
+             created, run: manes key add {key} --ledger {}",
+            self.address
+        );
+    }
+
+    fn read_deployments(&self, ledger: &impl Records) {
+        if let Some(worker) = &self.worker
+            && let Err(error) = worker.read_deployments(ledger)
+        {
+            tracing::warn!(%error, "this host cannot run new agents for the leader");
+        }
+    }
+
     fn report(&mut self, obstacle: &'static str) {
         if let Some(report) = self.obstacle.take() {
             // `manes up` does not wait for this.
@@ -187,11 +207,7 @@ impl StandbyObserver for StandbyNotes {
             print_note!("standing by: the host on {leader} leads this ledger");
         }
         match (may_lead, last.map(|last| last.may_lead)) {
-            (false, None | Some(true)) => print_note!(
-                "this host cannot take over yet, because its key is not enrolled. Where the ledger was \
-                 created, run: manes key add {key} --ledger {}",
-                self.address
-            ),
+            (false, None | Some(true)) => self.ask_for_enrolment(key),
             (true, Some(false)) => {
                 print_note!("the key of this host is enrolled; it can take over")
             }
@@ -229,6 +245,22 @@ impl StandbyObserver for StandbyNotes {
         self.terms.send_replace(term.clone());
     }
 
+    fn works_for_leader(&self) -> bool {
+        self.worker.is_some()
+    }
+
+    fn joins(&mut self, snapshot: &JoinSnapshot<'_>) {
+        if !std::mem::replace(&mut self.is_joining, true) {
+            print_note!("joining: this host works for the leader while it copies the ledger");
+            if !snapshot.term.is_enrolled {
+                self.ask_for_enrolment(&snapshot.key);
+            }
+        }
+        self.history.note_leader();
+        self.read_deployments(snapshot.deployments);
+        self.has_term(&snapshot.term);
+    }
+
     fn has_given_up(&self) -> bool {
         self.worker.is_none() && self.obstacle.is_none()
     }
@@ -245,11 +277,10 @@ impl StandbyObserver for StandbyNotes {
     fn has_grown(&mut self, copy: &LedgerCopy) {
         self.history.note_use_of_copy();
         self.is_waiting = false;
-        if let Some(worker) = &self.worker
-            && let Err(error) = worker.read_deployments(copy)
-        {
-            tracing::warn!(%error, "this host cannot run new agents for the leader");
+        if std::mem::take(&mut self.is_joining) {
+            print_note!("this host's copy of the ledger is complete");
         }
+        self.read_deployments(copy);
         if copy.records() < self.stored + SNAPSHOT_RECORDS
             || Some(Instant::now()) < self.next_snapshot
         {
@@ -271,7 +302,6 @@ impl StandbyObserver for StandbyNotes {
 mod tests {
     use super::*;
     use manes_engine::engine::WasmEngine;
-    use manes_format::ids::PublicKey;
 
     fn worker() -> Arc<Worker> {
         let wasm = WasmEngine::with_small_pool(None).unwrap();

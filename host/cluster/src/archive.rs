@@ -5,7 +5,7 @@
 //! Invariant: an anchor counts only as the first message of the log. So the purge that makes it the first one is the
 //! commit point, and the anchor of a stranger or of an interrupted cut is skipped like any other message.
 
-use crate::message::ANCHOR;
+use crate::message::{self, ANCHOR};
 use crate::piece::Piece;
 use crate::server::{LedgerServer, ServerError};
 use bytes::Bytes;
@@ -131,6 +131,17 @@ impl<'a> ArchiveReader<'a> {
             .get(self.server)?
             .filter(|content| Digest::of(content) == *digest);
         Ok(Some(content.ok_or_else(damaged)?.into()))
+    }
+}
+
+/// An artifact from the log, or else from the archive.
+pub(crate) fn artifact(
+    server: &dyn LedgerServer,
+    digest: &Digest,
+) -> Result<Option<Bytes>, ServerError> {
+    match message::content(server, digest)? {
+        None => ArchiveReader::open(server)?.map_or(Ok(None), |archive| archive.artifact(digest)),
+        content => Ok(content),
     }
 }
 

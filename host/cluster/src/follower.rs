@@ -5,7 +5,7 @@
 
 mod archived;
 
-use crate::archive::{Anchor, ArchiveReader, damaged};
+use crate::archive::{self, Anchor, ArchiveReader, damaged};
 use crate::message;
 use crate::position::LogPosition;
 use crate::server::{LedgerServer, LogMessage, ServerError};
@@ -100,6 +100,18 @@ impl Follower {
         server: &Arc<dyn LedgerServer>,
         place: &CopyPlace,
     ) -> Result<OpenedLedger, ClusterError> {
+        let mut opened = Self::open_copy(server, place)?;
+        if let OpenedLedger::Found(follower) = &mut opened {
+            follower.synchronize()?;
+        }
+        Ok(opened)
+    }
+
+    /// Opens the copy. It has at least the first block, and needs [`Follower::synchronize`].
+    pub(crate) fn open_copy(
+        server: &Arc<dyn LedgerServer>,
+        place: &CopyPlace,
+    ) -> Result<OpenedLedger, ClusterError> {
         let open = |first: Option<&[u8]>| {
             LedgerCopy::open(
                 &place.folder,
@@ -121,8 +133,7 @@ impl Follower {
             Err(OpenError::NoLedger { .. }) => return Ok(OpenedLedger::Missing { last: after }),
             copy => copy?,
         };
-        let mut follower = Self::new(server, place, copy)?;
-        follower.synchronize()?;
+        let follower = Self::new(server, place, copy)?;
         Ok(OpenedLedger::Found(Box::new(follower)))
     }
 
@@ -170,12 +181,24 @@ impl Follower {
     ///
     /// If the log has lost blocks that the copy has, they are appended again, byte for byte.
     pub(crate) fn synchronize(&mut self) -> Result<(), ClusterError> {
+        self.synchronize_with(|_| {})
+    }
+
+    /// Like [`Follower::synchronize`]. `progress` is called whenever the copy has grown.
+    pub(crate) fn synchronize_with(
+        &mut self,
+        progress: impl Fn(&Self),
+    ) -> Result<(), ClusterError> {
         let stored = LogPosition::load(self.copy.derived().as_ref()).0;
         loop {
             for start in [stored, 0] {
                 (self.last, self.before) = (start, start);
                 self.is_found = false;
-                while self.follow()? {}
+                while self.follow()? {
+                    if self.is_found {
+                        progress(self);
+                    }
+                }
                 if self.is_found {
                     return Ok(());
                 }
@@ -215,12 +238,7 @@ impl Follower {
     /// Stores the artifacts of a component. The interpreter comes first, so that a crash leaves no program without it.
     fn fetch_component(&self, digest: &Digest) -> Result<(), ClusterError> {
         let fetch = |digest: &Digest| {
-            let mut content = message::content(&*self.server, digest)?;
-            if content.is_none()
-                && let Some(archive) = ArchiveReader::open(&*self.server)?
-            {
-                content = archive.artifact(digest)?;
-            }
+            let content = archive::artifact(&*self.server, digest)?;
             if content.is_none() {
                 tracing::warn!(%digest, "the server does not have this component");
             }

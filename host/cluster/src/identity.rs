@@ -4,10 +4,9 @@ use ed25519_dalek::SigningKey;
 use manes_format::block::BlockHeader;
 use manes_format::ids::{LedgerId, PublicKey, hex, unhex};
 use manes_format::keys;
-use manes_format::record::RecordKind;
 use manes_ledger::keystore::Keystore;
-use manes_ledger::records::Records as _;
-use manes_ledger::{LedgerCopy, LedgerError};
+use manes_ledger::records::Records;
+use manes_ledger::{LedgerCopy, LedgerError, RecordQuery, Tag};
 use manes_system::disk::RealDisk;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -18,8 +17,6 @@ use std::sync::Arc;
 pub(crate) const LEADS: &str = "application/vnd.manes.leads";
 /// Payload type for the signature of a [`Resignation`].
 const RESIGNS: &str = "application/vnd.manes.resigns";
-/// Number of records that are read at a time.
-const WINDOW: usize = 1024;
 
 /// A host of one ledger.
 #[derive(Debug, Clone)]
@@ -59,11 +56,25 @@ pub struct Term {
     pub is_enrolled: bool,
     /// The enrolled keys, each with the start of its host that has sealed a block last.
     hosts: Vec<(PublicKey, Option<u64>)>,
-    /// Number of records at the last update.
-    records: u64,
 }
 
 impl Term {
+    /// The term according to the leader. The next [`Term::update`] replaces it.
+    pub(crate) const fn of_snapshot(
+        ledger: LedgerId,
+        number: u64,
+        leader: PublicKey,
+        is_enrolled: bool,
+    ) -> Self {
+        Self {
+            ledger,
+            number,
+            leader,
+            is_enrolled,
+            hosts: Vec::new(),
+        }
+    }
+
     /// Takes the new blocks of the copy into account. True if the leader or the enrolled keys have changed.
     pub(crate) fn update(&mut self, copy: &LedgerCopy) -> Result<bool, LedgerError> {
         let chain = copy.next_block().0;
@@ -73,42 +84,39 @@ impl Term {
         if has_changed {
             let last = copy.block_of(copy.records().saturating_sub(1))?;
             let last = last.and_then(|block| BlockHeader::decode(&block.header).ok());
-            self.number += u64::from(self.records == 0 || has_takeover(copy, self.records)?);
+            self.number = term_number(copy)?;
             self.leader = last.map(|header| header.host).unwrap_or_default();
             self.is_enrolled = hosts.iter().any(|(key, _)| *key == copy.key());
             (self.ledger, self.hosts) = (copy.id(), hosts);
         }
-        self.records = copy.records();
         Ok(has_changed)
     }
 
     /// True if an enrolled host has made this signature with [`HostIdentity::sign`].
     pub(crate) fn is_signed(&self, purpose: &str, content: &[u8], signature: &str) -> bool {
-        let content = [&self.ledger.0[..], content].concat();
-        let signature = unhex(signature).and_then(|bytes| <[u8; 64]>::try_from(bytes).ok());
-        let mut signers =
-            std::iter::once(&self.leader).chain(self.hosts.iter().map(|(key, _)| key));
-        signature.is_some_and(|signature| {
-            signers.any(|key| keys::verify(key, purpose, &content, &signature))
-        })
+        std::iter::once(&self.leader)
+            .chain(self.hosts.iter().map(|(key, _)| key))
+            .any(|key| is_signed_by(key, &self.ledger, purpose, content, signature))
     }
 }
 
-/// True if a host has taken over at the record `from` or later.
-fn has_takeover(copy: &LedgerCopy, mut from: u64) -> Result<bool, LedgerError> {
-    loop {
-        let entries = copy.window(from, WINDOW)?;
-        let Some(last) = entries.last() else {
-            return Ok(false);
-        };
-        if entries
-            .iter()
-            .any(|entry| entry.envelope.kind() == RecordKind::Lead)
-        {
-            return Ok(true);
-        }
-        from = last.index + 1;
-    }
+/// True if the host with `key` has made this signature with [`HostIdentity::sign`].
+pub(crate) fn is_signed_by(
+    key: &PublicKey,
+    ledger: &LedgerId,
+    purpose: &str,
+    content: &[u8],
+    signature: &str,
+) -> bool {
+    let signature = unhex(signature).and_then(|bytes| <[u8; 64]>::try_from(bytes).ok());
+    signature.is_some_and(|signature| {
+        keys::verify(key, purpose, &[&ledger.0[..], content].concat(), &signature)
+    })
+}
+
+/// The number of the last term. It is the same on all hosts.
+pub(crate) fn term_number(ledger: &impl Records) -> Result<u64, LedgerError> {
+    Ok(1 + ledger.positions(&RecordQuery::Tagged(Tag::Leads))?.len() as u64)
 }
 
 /// A leader says that it has closed the ledger. This counts only until the next record, so nobody can use it again.

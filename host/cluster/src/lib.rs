@@ -17,6 +17,7 @@
 //! | `cut` | removing erased bodies from the server |
 //! | `archive`, `piece` | the blocks that have left the log then |
 //! | `position` | where reading the log continues after a restart |
+//! | `join` | working for the leader before the copy is complete |
 //! | `standby` | when this host takes over |
 //! | `connection` | connections from other machines to the leader |
 //! | `identity` | the key of this host, and the leader according to its copy |
@@ -39,6 +40,7 @@ mod events;
 mod follower;
 mod handshake;
 mod identity;
+mod join;
 mod log;
 mod message;
 mod nats;
@@ -59,6 +61,7 @@ pub use connection::RemoteListener;
 pub use events::{IncomingEvent, IncomingEvents, OutgoingEvents};
 pub use follower::{ClusterError, CopyPlace};
 pub use identity::{HostIdentity, Term};
+pub use join::{JoinSnapshot, SnapshotDeployments};
 pub use peers::{PeerListener, PeerService};
 pub use server::{HostInfo, HostObstacles, HostStatus, ServerError};
 pub use shared_ledger::SharedLedger;

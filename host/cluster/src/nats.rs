@@ -373,6 +373,10 @@ impl LedgerServer for NatsServer {
         answer.unwrap_or(LeaderState::Silent)
     }
 
+    fn snapshots(&self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError> {
+        self.ask(self.roster.clone().snapshots(challenge))
+    }
+
     fn announce(
         &self,
         host: &HostInfo,

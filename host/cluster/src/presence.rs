@@ -4,6 +4,7 @@
 
 use crate::connect::describe;
 use crate::identity::{HostIdentity, LEADS, Term};
+use crate::join::SnapshotSource;
 use crate::server::{HostInfo, HostObstacles, HostStatus, LeaderState, Presence, ServerError};
 use async_nats::{Client, Message, Subscriber};
 use bytes::Bytes;
@@ -12,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
-use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Time limit for the leader to answer another host.
 const LEADER_MAX: Duration = Duration::from_millis(500);
@@ -123,6 +124,34 @@ impl Roster {
             }
         }
         Ok(state)
+    }
+
+    /// Asks for snapshots. This takes the leader's whole time, so that a faster answer cannot hide its answer.
+    pub(crate) async fn snapshots(self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError> {
+        let answers = self.ask("snapshot", challenge.to_vec().into()).await?;
+        Ok(answers
+            .take_until(sleep(LEADER_MAX))
+            .map(|answer| answer.payload)
+            .collect()
+            .await)
+    }
+
+    /// Answers questions for snapshots, one at a time.
+    pub(crate) async fn offer(&self, mut source: SnapshotSource) -> Result<(), ServerError> {
+        let mut questions = self.subscribe("snapshot").await?;
+        while let Some(Message { payload, reply, .. }) = questions.next().await {
+            let answer;
+            (answer, source) = spawn_blocking(move || (source.answer(&payload), source))
+                .await
+                .map_err(failed)?;
+            match (answer, reply) {
+                // A lost answer is asked for again.
+                (Ok(answer), Some(reply)) => drop(self.client.publish(reply, answer).await),
+                (Ok(_), None) => {}
+                (Err(error), _) => tracing::debug!(%error, "cannot make a snapshot"),
+            }
+        }
+        Ok(())
     }
 
     /// Wakes the standbys.

@@ -134,6 +134,9 @@ pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
     /// Asks for the host that leads. It has to sign the random `challenge`.
     fn leader(&self, term: &Term, challenge: [u8; 16]) -> LeaderState;
 
+    /// Asks the leader for a [snapshot](crate::join) with this `challenge`, and returns all answers unchecked.
+    fn snapshots(&self, challenge: [u8; 16]) -> Result<Vec<Bytes>, ServerError>;
+
     /// Answers others that this host leads or stands by. `last` is the sequence number of the last
     /// message of the log that it has.
     fn announce(

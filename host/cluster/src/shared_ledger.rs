@@ -6,12 +6,13 @@ use crate::connection::RemoteListener;
 use crate::events::{IncomingEvents, OutgoingEvents};
 use crate::follower::{self, ClusterError, CopyPlace, Follower};
 use crate::identity::{HostIdentity, Resignation};
+use crate::join::SnapshotSource;
 use crate::nats::NatsServer;
 use crate::peers::{self, PeerListener, PeerService};
 use crate::server::{HostInfo, HostObstacles, HostStatus, LedgerServer, ServerError};
 use crate::standby::{self, StandbyObserver};
 use manes_format::ids::{LedgerId, PublicKey};
-use manes_ledger::{EmbeddedLedger, Ledger as _, OpenError};
+use manes_ledger::{EmbeddedLedger, Ledger, OpenError};
 use std::io;
 use std::sync::Arc;
 use tokio::io::DuplexStream;
@@ -46,7 +47,7 @@ impl SharedLedger {
     /// Keeps a copy of the ledger until this host leads it. This may take forever. `host` is what
     /// other hosts learn about this host.
     ///
-    /// A host that finds no leader at the start takes over at once.
+    /// A host that finds no other host at the start takes over at once.
     ///
     /// # Errors
     /// The copy cannot be used. While the server does not answer, this function waits.
@@ -57,7 +58,8 @@ impl SharedLedger {
         observer: &mut dyn StandbyObserver,
     ) -> Result<EmbeddedLedger, ClusterError> {
         let server: Arc<dyn LedgerServer> = self.server.clone();
-        let ledger = standby::lead(&server, place, host, observer, true)?;
+        let is_alone = self.server.hosts().is_ok_and(|hosts| hosts.is_empty());
+        let ledger = standby::lead(&server, place, host, observer, is_alone)?;
         let identity = Some(HostIdentity {
             ledger: ledger.id(),
             home: place.home.clone(),
@@ -82,6 +84,14 @@ impl SharedLedger {
             .notify(notice.into())
             .await
             .map_err(io::Error::other)
+    }
+
+    /// Lets hosts with incomplete copies join this host, which leads `ledger`, until the future is dropped.
+    pub async fn offer_snapshots(self, ledger: Arc<dyn Ledger>, own: HostIdentity) {
+        let source = SnapshotSource::new(self.server.clone(), ledger, own);
+        if let Err(error) = self.server.roster.offer(source).await {
+            tracing::warn!(%error, "new hosts have to copy the ledger before they can work");
+        }
     }
 
     /// Sets the obstacles of this host in [`SharedLedger::hosts`].

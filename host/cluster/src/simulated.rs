@@ -260,6 +260,10 @@ impl LedgerServer for SimulatedServer {
         leader.map_or(LeaderState::Absent, LeaderState::Leads)
     }
 
+    fn snapshots(&self, _: [u8; 16]) -> Result<Vec<Bytes>, ServerError> {
+        Ok(Vec::new())
+    }
+
     fn announce(
         &self,
         host: &HostInfo,

@@ -5,6 +5,7 @@
 
 use crate::follower::{ClusterError, CopyPlace, Follower, OpenedLedger};
 use crate::identity::{Resignation, Term};
+use crate::join::{JoinSnapshot, Newcomer};
 use crate::log::LeaderLog;
 use crate::server::{HostInfo, LeaderState, LedgerServer, Presence};
 use manes_format::ids::PublicKey;
@@ -14,6 +15,7 @@ use manes_ledger::{
 use manes_system::System;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
@@ -21,6 +23,8 @@ use std::time::Duration;
 const ASK_EVERY: Duration = Duration::from_millis(200);
 /// Time without a leader after which this host takes over.
 const ABSENT_MAX: Duration = Duration::from_millis(500);
+/// The same for a host that has not known the leader. The other standbys go first, because they know its workers.
+const NEWCOMER_ABSENT_MAX: Duration = Duration::from_secs(1);
 /// Time without an answer after which this host takes over. A host that is only slow must have time to
 /// answer.
 const SILENT_MAX: Duration = Duration::from_secs(2);
@@ -56,6 +60,12 @@ pub trait StandbyObserver {
     fn has_grown(&mut self, copy: &LedgerCopy);
     /// The copy shows another leader or other enrolled keys.
     fn has_term(&mut self, _term: &Term) {}
+    /// True if this host has a use for [`StandbyObserver::joins`].
+    fn works_for_leader(&self) -> bool {
+        false
+    }
+    /// The copy is still far behind. This is called about once per second while the leader answers.
+    fn joins(&mut self, _snapshot: &JoinSnapshot<'_>) {}
     /// True if nobody waits for the lead any more. Standing by then ends with an error, and releases the copy.
     fn has_given_up(&self) -> bool {
         false
@@ -182,7 +192,7 @@ pub(crate) fn lead(
         if observer.has_given_up() {
             return Err(LedgerError::Closed.into());
         }
-        let led = match Follower::open(server, place) {
+        let led = match Follower::open_copy(server, place) {
             Ok(OpenedLedger::Found(follower)) => {
                 follower.stand_by(host, observer, &mut watch, at_once)
             }
@@ -255,6 +265,10 @@ impl Follower {
         watch: &mut Watch,
         mut at_once: bool,
     ) -> Result<Option<EmbeddedLedger>, ClusterError> {
+        match observer.works_for_leader() {
+            true => self.join(host, observer, watch)?,
+            false => self.synchronize()?,
+        }
         let system = self.place.system.clone();
         let mut vacancy = Vacancy::new(&system);
         watch.has_grown(&self, observer)?;
@@ -270,7 +284,10 @@ impl Follower {
             let (leader, is_vacant) = match answer {
                 LeaderState::Leads(leader) => (Some(leader), false),
                 LeaderState::Claimed(leader) => (Some(leader), vacancy.lasts(CLAIMED_MAX)),
-                LeaderState::Absent => (None, at_once || vacancy.lasts(ABSENT_MAX)),
+                LeaderState::Absent if watch.signed_term.is_some() => {
+                    (None, vacancy.lasts(ABSENT_MAX))
+                }
+                LeaderState::Absent => (None, at_once || vacancy.lasts(NEWCOMER_ABSENT_MAX)),
                 LeaderState::Silent => (None, vacancy.lasts(SILENT_MAX)),
             };
             at_once = false;
@@ -294,6 +311,44 @@ impl Follower {
             }
             return self.take_over(host);
         }
+    }
+
+    /// Brings the copy up to date on another thread. If that takes long, the observer gets snapshots meanwhile.
+    fn join(
+        &mut self,
+        host: &HostInfo,
+        observer: &mut dyn StandbyObserver,
+        watch: &mut Watch,
+    ) -> Result<(), ClusterError> {
+        let (server, known) = (self.server.clone(), watch.known.clone());
+        let mut newcomer = Newcomer::new(server.clone(), self.place.system.clone(), &self.copy);
+        let (end, ended) = mpsc::channel();
+        thread::scope(|scope| {
+            scope.spawn(move || {
+                let _awaited = end.send(self.synchronize_with(|follower| {
+                    follower.store_position();
+                    known.store(follower.last, Ordering::Relaxed);
+                }));
+            });
+            loop {
+                match ended.recv_timeout(ASK_EVERY) {
+                    Err(RecvTimeoutError::Timeout) => {}
+                    // Without a result, the scope passes the panic on.
+                    ended => return ended.unwrap_or(Ok(())),
+                }
+                match newcomer.ask() {
+                    Ok(Some(snapshot)) => {
+                        if watch.presence.is_none() {
+                            watch.presence = server.announce(host, false, watch.known.clone()).ok();
+                        }
+                        observer.joins(&snapshot);
+                        watch.term = snapshot.term;
+                    }
+                    Ok(None) => {}
+                    Err(error) => tracing::debug!(%error, "cannot get a snapshot"),
+                }
+            }
+        })
     }
 
     /// Reads the log to its end. True if it had a new block, and not only messages of strangers.

@@ -1,4 +1,4 @@
-//! The tags under which the index lists records about users, threads and erasures.
+//! The tags under which the index lists records about users, threads, erasures and hosts.
 
 use manes_format::ids::{ThreadId, UserId};
 use manes_format::record::{Envelope, RecordKind};
@@ -20,6 +20,8 @@ pub enum Tag {
     Erasures,
     /// The records with which a host begins to lead.
     Leads,
+    /// The enrolments and revocations of host keys.
+    Keys,
 }
 
 /// A tag as the index stores it. Like the id of a flow, it needs no further hashing.
@@ -35,6 +37,7 @@ impl Tag {
             Self::Forgetting => ([0; 16], 0),
             Self::Erasures => ([0; 16], 1),
             Self::Leads => ([0; 16], 2),
+            Self::Keys => ([0; 16], 3),
         };
         key[7] ^= list;
         key
@@ -56,6 +59,7 @@ impl Tag {
             }
             (RecordKind::Erasure, _) => [Some(Self::Erasures), None],
             (RecordKind::Lead, _) => [Some(Self::Leads), None],
+            (RecordKind::Key, _) => [Some(Self::Keys), None],
             _ => [None, None],
         };
         tags.into_iter().flatten()

@@ -107,10 +107,10 @@ async fn start(
     process.leaving.send_replace(true);
     while process.is_working() {
         tokio::select! {
-                    host = &mut starting => return Ok(host.ok()),
-        () = signals.next() => return Ok(None),
-                    () = tokio::time::sleep(WATCH) => {}
-                }
+            host = &mut starting => return Ok(host.ok()),
+            () = signals.next() => return Ok(None),
+            () = tokio::time::sleep(WATCH) => {}
+        }
     }
     if let Some(requests) = process.close_door() {
         tokio::select! {

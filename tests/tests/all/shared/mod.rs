@@ -5,6 +5,7 @@
 //! real processes, and the servers are real ones.
 
 mod access;
+mod capacity;
 mod conformance;
 mod credentials;
 mod erasing;
