@@ -61,7 +61,7 @@ impl Shop {
             "[role.clerk]\nprompt = 'Help.'\ntools = ['shop/refund ask']\nbudget = ['1 calls of shop/refund per day']",
             "[role.hold]\nprompt = 'Wait.'\nmodel = 'silent'\nhosts = 'leader'",
             "[workflow.twice]\nsteps = [{ do = 'clerk' }]",
-            &model.section("key = 'model'\n[secret.model]\nenv = 'MODEL_KEY'"),
+            &model.section("key = 'secret:model'\n[secret.model]\nenv = 'MODEL_KEY'"),
             &silent.model("silent", "openai/m", "concurrency = 1000"),
             &tools.server("shop"),
         ];
