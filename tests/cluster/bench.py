@@ -31,6 +31,14 @@ prompt = "{PROMPT}"
 prompt = "{PROMPT}"
 tools  = ["shop/orders"]
 """
+BALLAST = """
+[role.ballast]
+prompt = "Say ok."
+model  = "scripted"
+
+[model.scripted]
+uses = "script:script.toml"
+"""
 PYTHON = """
 results = ["python.done"]
 
@@ -238,14 +246,14 @@ async def sigterm(options: argparse.Namespace) -> None:
 async def join(options: argparse.Namespace) -> None:
     seconds = []
     with Bench(options) as bench:
-        await bench.start(hosts=1)
+        await bench.start(hosts=1, agents=ROLES + BALLAST)
         leader = bench.hosts[0]
 
         async def fill(size: float) -> None:
             while sum(file.stat().st_size for file in leader.folder.glob(".home/copies/*/segments/*")) < size:
                 for _ in range(10):
-                    event = {"topic": "ballast", "data": base64.b64encode(os.urandom(300_000)).decode()}
-                    await bench.ask("/v1/events", event, PATIENCE_S)
+                    event = {"topic": "ballast", "data": base64.b64encode(os.urandom(150_000)).decode()}
+                    await bench.ask("/v1/events", event | {"wait_ms": 60_000}, PATIENCE_S)
 
         async def once() -> float:
             began = time.monotonic()

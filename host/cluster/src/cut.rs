@@ -41,6 +41,8 @@ pub(crate) struct LogCut {
     erased: RecordRanges,
     /// The pieces that the server had before this cut.
     earlier: BTreeSet<Digest>,
+    /// The pieces that this cut has stored, as long as no anchor names them.
+    unnamed: Vec<Digest>,
 }
 
 impl LogCut {
@@ -97,15 +99,16 @@ impl LogCut {
             },
             erased: blocks.erased_since(0)?,
             earlier: BTreeSet::new(),
+            unnamed: Vec::new(),
         };
-        for run in kept.runs {
-            cut.add_blocks(server, blocks, run.records.start)?;
-            cut.index.runs.push(run);
-        }
-        server.clear_traces(new)?;
-        for _ in 0..ROUNDS {
-            cut.add_latest(server, blocks)?;
-        }
+        cut.or_discard(server, |cut| {
+            for run in kept.runs {
+                cut.add_blocks(server, blocks, run.records.start)?;
+                cut.index.runs.push(run);
+            }
+            server.clear_traces(new)?;
+            (0..ROUNDS).try_for_each(|_| cut.add_latest(server, blocks))
+        })?;
         Ok(cut)
     }
 
@@ -115,8 +118,14 @@ impl LogCut {
         server: &dyn LedgerServer,
         blocks: StoredBlocks<'_>,
     ) -> Result<Bytes, CutError> {
-        self.add_latest(server, blocks)?;
-        let index = serde_json::to_vec(&self.index).map_err(ServerError::new)?;
+        let index = self.or_discard(server, |cut| {
+            cut.add_latest(server, blocks)?;
+            Ok(Piece::put(
+                server,
+                serde_json::to_vec(&cut.index).map_err(ServerError::new)?,
+            )?)
+        })?;
+        self.unnamed.clear();
         let anchor = Anchor {
             ledger: blocks.id(),
             records: self.records(),
@@ -126,7 +135,7 @@ impl LogCut {
                 .last()
                 .map(|run| run.last)
                 .unwrap_or_default(),
-            index: Piece::put(server, index)?,
+            index,
         };
         Ok(anchor.encode()?)
     }
@@ -139,6 +148,20 @@ impl LogCut {
         self.earlier
             .difference(&used)
             .try_for_each(|name| persist(|| server.remove_piece(name)))
+    }
+
+    /// Frees the new pieces if `step` fails. They may have filled the server, and that would stop the ledger.
+    fn or_discard<T>(
+        &mut self,
+        server: &dyn LedgerServer,
+        step: impl FnOnce(&mut Self) -> Result<T, CutError>,
+    ) -> Result<T, CutError> {
+        step(self).inspect_err(|_| {
+            let _left_to_the_next_cut = self
+                .unnamed
+                .iter()
+                .try_for_each(|name| server.remove_piece(name));
+        })
     }
 
     fn records(&self) -> u64 {
@@ -154,7 +177,8 @@ impl LogCut {
             if let Entry::Vacant(entry) = self.index.artifacts.entry(digest)
                 && let Some(content) = blocks.artifact(&digest)?
             {
-                entry.insert(Piece::put(server, content.into())?);
+                let piece = entry.insert(Piece::put(server, content.into())?);
+                self.unnamed.push(piece.name());
             }
         }
         self.add_blocks(server, blocks, blocks.records())
@@ -176,10 +200,12 @@ impl LogCut {
             );
             next += block.envelopes.len() as u64;
             if next >= end || content.len() >= RUN_BYTES {
+                let piece = Piece::put(server, std::mem::take(&mut content))?;
+                self.unnamed.push(piece.name());
                 self.index.runs.push(BlockRun {
                     records: self.records()..next,
                     last: block.hash(),
-                    piece: Piece::put(server, std::mem::take(&mut content))?,
+                    piece,
                 });
             }
         }

@@ -107,9 +107,9 @@ pub(crate) fn put_content(
     digest: &Digest,
     content: &[u8],
 ) -> Result<(), ServerError> {
-    // The last part is shorter than the others, and is stored last.
+    // The last part is shorter than the others, and is stored last. A cut of the log can remove only the first ones.
     let last = content.len() / PART_BYTES;
-    if server.part(digest, last)?.is_some() {
+    if server.part(digest, last)?.is_some() && (last == 0 || server.part(digest, 0)?.is_some()) {
         return Ok(());
     }
     for number in 0..=last {

@@ -38,7 +38,8 @@ impl Piece {
             .map_err(ServerError::new)?;
         let content = Bytes::from(content);
         for (number, part) in content.chunks(PART_BYTES).enumerate() {
-            persist(|| server.put_archived(&piece.name(), number, &content.slice_ref(part)))?;
+            persist(|| server.put_archived(&piece.name(), number, &content.slice_ref(part)))
+                .inspect_err(|_| drop(server.remove_piece(&piece.name())))?;
         }
         Ok(piece)
     }

@@ -22,12 +22,18 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until it is dropped. `folder` is the folder of the ledger.
 pub async fn run(host: Arc<Host>, folder: PathBuf) {
+    let mut pause = SOON;
     while !succeeds(&host, async |ledger, _| Ok(ledger.scrub().await?)).await {
-        sleep(SOON).await;
+        back_off(&mut pause).await;
     }
     let (mut last, mut longest, mut has_failed) = (Instant::now(), SOON, false);
     loop {
-        sleep(if has_failed { SOON } else { CHECK_INTERVAL }).await;
+        if has_failed {
+            back_off(&mut pause).await;
+        } else {
+            pause = SOON;
+            sleep(CHECK_INTERVAL).await;
+        }
         let is_due =
             |retain: &Duration| has_failed || last.elapsed() >= longest.min(*retain / COMPACTIONS);
         if let Some(retain) = host.manifest().retain.filter(is_due) {
@@ -44,6 +50,12 @@ pub async fn run(host: Arc<Host>, folder: PathBuf) {
             (last, longest) = (Instant::now(), INTERVAL_MAX);
         }
     }
+}
+
+/// Each try can send much data to a server that is nearly full, so the pauses grow.
+async fn back_off(pause: &mut Duration) {
+    sleep(*pause).await;
+    *pause = INTERVAL_MAX.min(*pause * 2);
 }
 
 /// Removes erased content from the places outside the segments. Returns the size of the removed blobs.

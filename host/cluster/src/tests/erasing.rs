@@ -212,3 +212,19 @@ async fn a_copy_restores_a_lost_archive_and_a_lost_server() {
         check(&TestHost::new(&server), kept);
     }
 }
+
+#[tokio::test]
+async fn an_archive_that_does_not_fit_leaves_no_pieces() {
+    let fates = Arc::<QueuedFates>::default();
+    let server = Arc::new(SimulatedServer::default().connect(fates.clone()));
+    let (_first, leading, _) = two_hosts(&server).await;
+    for _ in 0..10 {
+        append(&leading, &[1; 5_000]).await.unwrap();
+    }
+    erase(&leading, append(&leading, CANARY).await.unwrap()).await;
+    *fates.0.lock().unwrap() = [vec![Fate::Stored; 6], vec![Fate::Lost; 4]].concat().into();
+    leading.scrub().await.unwrap_err();
+    assert!(server.pieces().unwrap().is_empty());
+    leading.scrub().await.unwrap();
+    assert!(!server.has(CANARY));
+}

@@ -261,7 +261,7 @@ impl Commit<'_> {
             None => backoff_ns(run.status, subject.attempt),
         };
         if run.status != EndStatus::Done {
-            tracing::warn!(agent = subject.agent, flow = %subject.flow.short(), status = run.status.name(), "{}", run.message.escape_debug());
+            tracing::warn!(target: "manes_runtime::activation", agent = subject.agent, flow = %subject.flow.short(), status = run.status.name(), "{}", run.message.escape_debug());
         }
         Envelope {
             status: Some(run.status.number()),

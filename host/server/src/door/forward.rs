@@ -34,8 +34,17 @@ pub(super) async fn answer(
     place: Arc<Place>,
 ) -> Response {
     let uri = request.uri().clone();
+    let is_unkeyed =
+        uri.path() == openai::COMPLETIONS && !request.headers().contains_key("idempotency-key");
     let answered = forward(&gateway, request, place).await;
-    answered.unwrap_or_else(|error| finish(uri.path(), Err(error)))
+    let mut response = answered.unwrap_or_else(|error| finish(uri.path(), Err(error)));
+    // The flow may have begun, and OpenAI's clients would begin another one: they do not know the key of this host.
+    if is_unkeyed && response.status().is_server_error() {
+        response
+            .headers_mut()
+            .insert("x-should-retry", HeaderValue::from_static("false"));
+    }
+    response
 }
 
 async fn forward(

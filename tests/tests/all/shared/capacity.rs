@@ -252,7 +252,7 @@ fn a_host_works_before_its_copy_is_complete_and_leads_only_afterwards() {
         .collect();
     submit(
         &leader.control,
-        &json!({ "topic": "ballast", "data": ballast }),
+        &json!({ "topic": "hold", "data": ballast }),
     );
     let is_open = Arc::new(AtomicBool::new(false));
     let worker = shop.start_worker(&without_large_blocks(&shop.ledger, is_open.clone()));

@@ -4,6 +4,7 @@ use super::server::NatsServer;
 use super::{manes, manifest, run, two_machines};
 use crate::cli::cmd::{Running, until};
 use crate::cli::desk::{Desk, Up};
+use crate::models::mock::{Mock, Reply};
 use manes_tests::TestServer;
 use manes_tests::door::{DoorClient, DoorReply};
 use serde_json::{Value, json};
@@ -58,7 +59,7 @@ impl Standby {
 }
 
 fn token(desk: &Desk, ledger: &str, arguments: &[&str]) -> String {
-    let created = manes(desk, ledger).args(["token", "create", "--topics", "a.do"]);
+    let created = manes(desk, ledger).args(["token", "create", "--topics", ">"]);
     created.args(arguments).ok().stdout.trim().to_owned()
 }
 
@@ -167,12 +168,20 @@ fn a_standby_passes_requests_on_unreadably_and_within_the_limits_of_their_token(
 #[test]
 fn requests_streams_and_commands_outlast_the_leader() {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let silent = Mock::new(|_| Reply {
+        hangs: true,
+        ..Reply::break_off("")
+    });
     let http = runtime.block_on(TestServer::start()).expect("a server");
     let server = NatsServer::start("");
     let ledger = server.ledger("", "orders");
     let (first, leader, second) = two_machines(
         &ledger,
-        &format!("http = [\"GET {}/\"]\n", http.authority()),
+        &format!(
+            "http = [\"GET {}/\"]\n[role.slow]\nprompt = 'Wait.'\n{}",
+            http.authority(),
+            silent.section("")
+        ),
     );
     let token = token(&first, &ledger, &["client"]);
     let standby = Standby::start(&second, &ledger, &token).ready();
@@ -187,6 +196,13 @@ fn requests_streams_and_commands_outlast_the_leader() {
     let request = standby
         .door
         .begin("POST /v1/events", &[], &event.to_string());
+    // The standby cannot repeat so large a request, and its client must not.
+    let chat = json!({ "model": "slow", "messages": [{ "role": "user", "content": "Hello" }] });
+    let large = standby.door.begin(
+        "POST /v1/chat/completions",
+        &[],
+        &(chat.to_string() + &" ".repeat(100_000)),
+    );
     let (key, streamed) = (
         ("idempotency-key", "one"),
         json!({ "topic": "a.do", "data": steps }).to_string(),
@@ -201,7 +217,7 @@ fn requests_streams_and_commands_outlast_the_leader() {
             .expect("a list")
             .len()
     };
-    until("all flows", || (flows() == 4).then_some(()));
+    until("all flows", || (flows() == 5).then_some(()));
 
     leader.kill();
     runtime.block_on(http.stop());
@@ -222,7 +238,8 @@ fn requests_streams_and_commands_outlast_the_leader() {
         let ran = command.end("a run whose leader is killed");
         assert_eq!(ran.code, Some(0), "{}", ran.stderr);
     }
-    assert_eq!(flows(), 4);
+    assert_eq!(DoorReply::read(large).headers["x-should-retry"], "false");
+    assert_eq!(flows(), 5);
     assert!(standby.leads());
 
     // A host that loses the lead keeps its ports.
