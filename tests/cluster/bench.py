@@ -154,18 +154,24 @@ async def python(options: argparse.Namespace) -> None:
     if len(cores) < 2:
         raise Failed("this part needs two cores")
     rates: dict[str, list[float]] = {"ask": [], "compute": []}
+    busiest: dict[str, list[float]] = {"ask": [], "compute": []}
     with Bench(options) as bench:
         bench.seconds = 0.1
         await bench.start(hosts=0, agents=PYTHON)
         for core in cores:
             await bench.add_warm_host(core)
             for topic, events in [("ask", bench.scaled(1200)), ("compute", bench.scaled(400))]:
+                before = {host: host.processor_seconds() for host in bench.hosts}
                 rates[topic].append(events / await bench.load(topic, events, clients=96))
+                busiest[topic].append(max(host.processor_seconds() - began for host, began in before.items()))
     steps = bench.scaled(80_000_000)
     plain = await plain_seconds(cores[:1], steps) / await plain_seconds(cores, steps)
-    for work, (one, two) in zip(["only asks a model", "also computes"], rates.values(), strict=True):
+    for topic, work in [("ask", "only asks a model"), ("compute", "also computes")]:
+        one, two = rates[topic]
         ratio = two / one / plain
         figure = f"{ratio:.0%} of the {plain:.2f}× of plain processes ({two:.0f} against {one:.0f} events a second)"
+        # On a machine with two cores, the second host takes its core from NATS, the model and the clients.
+        figure += f"; the busier host needs {busiest[topic][1] / busiest[topic][0]:.0%} of the processor time of one"
         row(f"a Python agent that {work}: two hosts against one, a core each", figure, "at least 90%", ratio >= 0.9)
 
 

@@ -54,6 +54,9 @@ impl ToLeader {
     /// The error says why there is no connection.
     async fn connect(&self, service: PeerService, number: u64) -> Result<DuplexStream, String> {
         let term = self.terms.borrow().clone();
+        if term == Term::default() {
+            return Err("it is starting".to_owned());
+        }
         if !term.is_enrolled {
             return Err(NOT_ENROLLED.to_owned());
         }
@@ -105,6 +108,7 @@ impl ToLeader {
     }
 
     async fn work(&self, stream: DuplexStream) -> WorkerEnd {
+        self.report(None);
         let mut work = Box::pin(self.worker.work(stream));
         loop {
             match timeout(REPORT_EVERY, &mut work).await {

@@ -255,10 +255,18 @@ impl StandbyObserver for StandbyNotes {
             if !snapshot.term.is_enrolled {
                 self.ask_for_enrolment(&snapshot.key);
             }
+        } else if snapshot.term.is_enrolled && !self.terms.borrow().is_enrolled {
+            print_note!("the key of this host is enrolled");
         }
         self.history.note_leader();
         self.read_deployments(snapshot.deployments);
         self.has_term(&snapshot.term);
+    }
+
+    fn is_last_resort(&self) -> bool {
+        self.worker
+            .as_ref()
+            .is_some_and(|worker| worker.lacks_something())
     }
 
     fn has_given_up(&self) -> bool {

@@ -28,6 +28,8 @@ const NEWCOMER_ABSENT_MAX: Duration = Duration::from_secs(1);
 /// Time without an answer after which this host takes over. A host that is only slow must have time to
 /// answer.
 const SILENT_MAX: Duration = Duration::from_secs(2);
+/// The further time for which a host waits if it may be unable to run the agents.
+const LAST_RESORT: Duration = Duration::from_secs(2);
 /// Time without a block after which this host takes over although somebody claims to lead without a signature. A leader of
 /// version 0.2.0 does that, and may be waiting for a slow call.
 const CLAIMED_MAX: Duration = Duration::from_secs(300);
@@ -73,6 +75,10 @@ pub trait StandbyObserver {
     /// False if this host must not take over, because it is about to stop.
     fn wants_to_lead(&self) -> bool {
         true
+    }
+    /// True if this host should take over only if no other host does.
+    fn is_last_resort(&self) -> bool {
+        false
     }
     /// Another process has had the copy open for several seconds. Returns true to keep waiting.
     fn waits_for_copy(&mut self) -> bool {
@@ -281,14 +287,14 @@ impl Follower {
             if self.read_blocks(watch, observer)? || matches!(answer, LeaderState::Leads(_)) {
                 vacancy = Vacancy::new(&system);
             }
+            let is_last_resort = observer.is_last_resort();
+            let lasts = |limit| vacancy.lasts(limit + LAST_RESORT * u32::from(is_last_resort));
             let (leader, is_vacant) = match answer {
                 LeaderState::Leads(leader) => (Some(leader), false),
-                LeaderState::Claimed(leader) => (Some(leader), vacancy.lasts(CLAIMED_MAX)),
-                LeaderState::Absent if watch.signed_term.is_some() => {
-                    (None, vacancy.lasts(ABSENT_MAX))
-                }
-                LeaderState::Absent => (None, at_once || vacancy.lasts(NEWCOMER_ABSENT_MAX)),
-                LeaderState::Silent => (None, vacancy.lasts(SILENT_MAX)),
+                LeaderState::Claimed(leader) => (Some(leader), lasts(CLAIMED_MAX)),
+                LeaderState::Absent if watch.signed_term.is_some() => (None, lasts(ABSENT_MAX)),
+                LeaderState::Absent => (None, at_once || lasts(NEWCOMER_ABSENT_MAX)),
+                LeaderState::Silent => (None, lasts(SILENT_MAX)),
             };
             at_once = false;
             let may_lead = self.copy.may_lead()?;
@@ -304,7 +310,7 @@ impl Follower {
                 if watch.pause(&self.copy) && self.read_blocks(watch, observer)? {
                     vacancy = Vacancy::new(&system);
                 }
-                let inherits = watch.inherited == Some(self.copy.records());
+                let inherits = !is_last_resort && watch.inherited == Some(self.copy.records());
                 if !(inherits && may_lead && observer.wants_to_lead()) {
                     continue;
                 }

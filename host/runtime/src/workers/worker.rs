@@ -12,7 +12,7 @@ use crate::manifest::NativeCapabilities;
 use crate::people::PeopleFactory;
 use crate::proof::TaskProver;
 use connection::Connection;
-use deployments::DeploymentFactory;
+use deployments::{DeploymentFactory, Refusal};
 use link::AttemptLink;
 use manes_engine::engine::WasmEngine;
 use manes_engine::provider::HostProviders;
@@ -68,7 +68,7 @@ struct WorkerState {
     started: u64,
     /// The ids of the last leader's other workers.
     peers: Vec<u128>,
-    refusals: BTreeMap<String, String>,
+    refusals: BTreeMap<String, Refusal>,
     /// Gives up the attempts if the worker leaves while it has no leader.
     patience: Option<AbortHandle>,
 }
@@ -195,6 +195,21 @@ impl Worker {
     /// The agents that it cannot run for its leader, each with the reason.
     #[must_use]
     pub fn refusals(&self) -> BTreeMap<String, String> {
+        self.current_refusals()
+            .into_iter()
+            .map(|(agent, why)| (agent, why.to_string()))
+            .collect()
+    }
+
+    /// True if this machine lacks a credential, a file or a server for one of the agents.
+    #[must_use]
+    pub fn lacks_something(&self) -> bool {
+        self.current_refusals()
+            .values()
+            .any(|why| matches!(why, Refusal::Lacking(_)))
+    }
+
+    fn current_refusals(&self) -> BTreeMap<String, Refusal> {
         let mut refusals = self.state().refusals.clone();
         refusals.retain(|agent, _| self.deployments.recorded.leaf(agent).is_some());
         refusals

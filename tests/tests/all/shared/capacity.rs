@@ -280,3 +280,51 @@ fn a_host_works_before_its_copy_is_complete_and_leads_only_afterwards() {
     shop.manes("run later hello").ok();
     shop.manes("verify").ok();
 }
+
+#[test]
+fn a_successor_without_a_credential_leaves_the_lead_to_another_host() {
+    let (shop, leader) = Shop::open();
+    let worker = shop.start_worker(&shop.ledger);
+    let third = Desk::new(&std::fs::read_to_string(shop.desks[0].manifest()).unwrap());
+    let keyless = manes(&third, &shop.ledger).arg("up").start();
+    let key = until("its key", || {
+        Some(
+            keyless
+                .errors()
+                .split_once("key add ")?
+                .1
+                .get(..64)?
+                .to_owned(),
+        )
+    });
+    manes(&shop.desks[0], &shop.ledger)
+        .args(["key", "add", &key])
+        .ok();
+    until("its refusal", || {
+        keyless
+            .errors()
+            .contains("does not run clerk")
+            .then_some(())
+    });
+    for flow in shop
+        .manes("flows --last 1000")
+        .json()
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|flow| flow["topic"] == "hold")
+    {
+        shop.manes(&format!("cancel {}", flow["flow"].as_str().unwrap()))
+            .ok();
+    }
+    leader.terminate();
+    until("the next leader", || {
+        (keyless.errors().matches("leads this ledger").count() > 1).then_some(())
+    });
+    assert_eq!(
+        shop.manes("run clerk who").ok().stdout.trim(),
+        "worker",
+        "{}",
+        worker.errors()
+    );
+}

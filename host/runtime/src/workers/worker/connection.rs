@@ -1,5 +1,6 @@
 //! One connection of a worker: it takes the leader's orders, and begins attempts as far as this host has room.
 
+use super::deployments::Refusal;
 use super::link::AttemptLink;
 use super::{RunningAttempt, Worker, WorkerEnd};
 use crate::activation::{self, ActivationError, Executed};
@@ -24,7 +25,10 @@ const RETRY: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A request to prepare a deployment, with the name of its agent and the result. These are missing if it is not active.
-type Prepared = (PrepareMessage, Option<(String, Result<Deployment, String>)>);
+type Prepared = (
+    PrepareMessage,
+    Option<(String, Result<Deployment, Refusal>)>,
+);
 
 pub(super) struct Connection {
     worker: Arc<Worker>,

@@ -28,6 +28,23 @@ use std::sync::Arc;
 const IF_EVERYWHERE: &str =
     "if all machines have the same, write `hosts = \"all\"` in the agent's section";
 
+/// Why a worker does not run an agent.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Refusal {
+    /// The agent runs on whichever host leads.
+    #[error("{0}")]
+    Pinned(String),
+    /// This machine lacks something, and would lack it as the leader too.
+    #[error("{0}")]
+    Lacking(String),
+}
+
+impl From<String> for Refusal {
+    fn from(why: String) -> Self {
+        Self::Lacking(why)
+    }
+}
+
 /// Creates the deployments of a worker.
 #[derive(Debug)]
 pub(super) struct DeploymentFactory {
@@ -45,9 +62,9 @@ impl DeploymentFactory {
         &self,
         agent: &DeploymentBody,
         message: &PrepareMessage,
-    ) -> Result<Deployment, String> {
+    ) -> Result<Deployment, Refusal> {
         if agent.role != AGENT {
-            return Err("it is not an agent".to_owned());
+            return Err("it is not an agent".to_owned().into());
         }
         let mut plan = Plan {
             factory: self,
@@ -110,10 +127,10 @@ impl Plan<'_> {
     fn parts<'a>(
         &'a mut self,
         body: &'a DeploymentBody,
-    ) -> BoxFuture<'a, Result<(Arc<CompiledComponent>, Capabilities), String>> {
+    ) -> BoxFuture<'a, Result<(Arc<CompiledComponent>, Capabilities), Refusal>> {
         Box::pin(async move {
             check_place(&body.grants, self.agent.hosts)
-                .map_err(|why| format!("{} {why}", body.name))?;
+                .map_err(|why| Refusal::Pinned(format!("{} {why}", body.name)))?;
             self.secrets.extend(body.grants.secrets.iter().cloned());
             let component = self
                 .factory
@@ -141,9 +158,9 @@ impl Plan<'_> {
                     }),
                     Some(native) => self.service(&native.name, version).await?,
                     None => {
-                        return Err(format!(
+                        return Err(Refusal::Lacking(format!(
                             "the leader has not named the provider of {interface}"
-                        ));
+                        )));
                     }
                 };
                 capabilities.insert(interface.clone(), provider);
@@ -152,7 +169,7 @@ impl Plan<'_> {
         })
     }
 
-    async fn capability(&mut self, leaf: Digest) -> Result<Arc<ComponentCapability>, String> {
+    async fn capability(&mut self, leaf: Digest) -> Result<Arc<ComponentCapability>, Refusal> {
         let DeploymentFactory {
             recorded,
             system,
@@ -184,7 +201,7 @@ impl Plan<'_> {
         Ok(Arc::new(capability.with_tool_claims(body.repeats.clone())))
     }
 
-    async fn tools(&mut self, wanted: &[ToolServer]) -> Result<Arc<ToolCapability>, String> {
+    async fn tools(&mut self, wanted: &[ToolServer]) -> Result<Arc<ToolCapability>, Refusal> {
         let interpreters = snippet::LANGUAGES.iter().filter_map(|language| {
             self.factory
                 .recorded
@@ -211,7 +228,7 @@ impl Plan<'_> {
         }
         let all = component_servers(components, |_| true)
             .and_then(|others| ToolCapability::new([servers, others].concat()));
-        all.map(Arc::new).map_err(|error| error.to_string())
+        all.map(Arc::new).map_err(|error| error.to_string().into())
     }
 
     /// A native provider of this host.
@@ -219,7 +236,7 @@ impl Plan<'_> {
         &mut self,
         name: &str,
         version: Digest,
-    ) -> Result<Arc<dyn ProviderFactory>, String> {
+    ) -> Result<Arc<dyn ProviderFactory>, Refusal> {
         let (factory, agent) = (self.factory, self.agent);
         let is_same = |provider: &Arc<dyn ProviderFactory>| provider.identity().version == version;
         if let Some(built_in) = factory
@@ -237,15 +254,15 @@ impl Plan<'_> {
                 .get(name)
                 .is_some_and(|server| server.url.is_none());
         if is_local && agent.hosts.is_none() {
-            return Err(format!(
+            return Err(Refusal::Pinned(format!(
                 "{name} is a folder or a program on the leader's machine; {IF_EVERYWHERE}"
-            ));
+            )));
         }
         for (section, host, port) in manifest.loopback_servers(&agent.grants) {
             if !is_listening(&factory.system, &host, port).await {
-                return Err(format!(
+                return Err(Refusal::Lacking(format!(
                     "[{section}] is at {host}:{port}, where nothing answers on this machine"
-                ));
+                )));
             }
         }
         for service in &factory.services {
@@ -262,9 +279,9 @@ impl Plan<'_> {
         } else {
             "the models, servers or people"
         };
-        Err(format!(
+        Err(Refusal::Lacking(format!(
             "this host's files describe {what} differently from the leader's"
-        ))
+        )))
     }
 }
 
