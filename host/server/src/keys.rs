@@ -11,7 +11,7 @@ use manes_format::record::RecordKind;
 use manes_format::verify::KEY_REVOKED;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::records::Records;
-use manes_ledger::{KeyChange, LedgerError};
+use manes_ledger::{KeyChange, LedgerError, RecordQuery, Tag};
 use manes_system::disk::RealDisk;
 use std::path;
 use std::sync::Arc;
@@ -83,7 +83,10 @@ pub fn keys(records: &impl Records, home: &path::Path) -> Result<KeysView, Ledge
     let own = store.host(&id)?.map(|key| public(&key));
     let mut root = PublicKey::default();
     let mut keys: Vec<KeyView> = Vec::new();
-    records.each(|entry| {
+    let mut positions = records.positions(&RecordQuery::Tagged(Tag::Keys))?;
+    // The first record has the root key.
+    positions.insert(0, 0);
+    records.each_at(&positions, |entry| {
         let envelope = &entry.envelope;
         match (envelope.kind(), envelope.key) {
             (RecordKind::Genesis, Some(key)) => root = key,
@@ -102,7 +105,6 @@ pub fn keys(records: &impl Records, home: &path::Path) -> Result<KeysView, Ledge
             }),
             _ => {}
         }
-        true
     })?;
     let root_here = store.root(&id)?.is_some_and(|key| public(&key) == root);
     Ok(KeysView {
