@@ -8,6 +8,11 @@
 //!
 //! Invariant: no block leaves the server before step 3. Until then, the ledger has an erasure after the anchor, and
 //! that tells the next leader to begin again.
+//!
+//! An anchor counts only as the first message, so the purge is the commit point, and a stranger's anchor means
+//! nothing. Each piece of the archive is encrypted with its own key, because NATS keeps the bytes of replaced
+//! pieces, while their keys go with the old anchor. A copy takes a block without bodies only after it has
+//! verified the later records that erase them.
 
 use crate::archive::{Anchor, ArchiveIndex, BlockRun};
 use crate::piece::Piece;

@@ -2,6 +2,13 @@
 //!
 //! Invariant: all hosts take the same messages as blocks and skip the same others, so their copies are
 //! equal.
+//!
+//! A message counts only if an enrolled host key has sealed it, if it continues the chain, and if it has all
+//! records and bodies of the block. The signature covers only the header, so a stranger could combine it with
+//! other content.
+//!
+//! A copy is synced only before a checkpoint, because the log still has its blocks. After a power cut, the copy
+//! ends before its first damaged block, and the rest is read again.
 
 mod archived;
 

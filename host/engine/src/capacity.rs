@@ -1,4 +1,8 @@
 //! How many instances and how much memory a process has for attempts that wait.
+//!
+//! If there is pressure when a wait begins, the instance ends. After its calls have ended, the router queues the
+//! attempt, and it continues from its records under the same deployment. The ledger has no record of this.
+//! Attempts that already wait keep their instances, so the cache does not churn.
 
 use manes_system::memory;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -4,6 +4,11 @@
 //! Results are found by function and arguments, not by position. So an attempt may log other lines than before, and a
 //! corrected component can follow the record too. An attempt that departs from the record gets live results, but it
 //! may cause no new effect until it has reached each earlier one again.
+//!
+//! An *effect* is a write that has not returned an error, or the start of a task; requests to models and safe
+//! HTTP methods are none. A new attempt follows the last one that reached all earlier effects. Results are
+//! recorded again as reused, so each attempt replays alone. Calls that share handles are answered all together or
+//! not at all.
 
 mod read;
 mod resources;

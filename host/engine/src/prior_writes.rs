@@ -1,5 +1,10 @@
 //! The writes of earlier attempts of an activation, by idempotency key. With them, a later attempt
 //! reuses a write or repeats it knowingly.
+//!
+//! If an earlier attempt made the same write successfully, and the result has no handles, the result is reused.
+//! If the write failed, it is repeated. A write that started and never reported a result follows the grant's
+//! `on-unknown`: repeat, fail, or ask the operator. Without that setting, a request follows its HTTP method (RFC
+//! 9110, 9.2.2), a file is written again, and every other write fails.
 
 use crate::bodies::{AnswerBody, CallBody, QuestionBody};
 use manes_format::ids::Digest;

@@ -1,4 +1,9 @@
 //! The amounts that the agents of a host have used. All attempts share them.
+//!
+//! The router derives them from the records of earlier hosts: an intent has the reserved amount, its outcome has
+//! the real one. A longer answer of a model has an extra reservation, which is not recorded. Reservations only
+//! delay other calls. A refused call is recorded as a returned error with a note, not as a denial, because the
+//! grants allow it.
 
 mod remote;
 mod users;

@@ -1,6 +1,11 @@
 //! The open tasks of agents. A task is an event that an agent has submitted, with everything that follows from it.
 //!
 //! The router derives this state from the ledger alone, and attempts read it. So every host finds the same outcomes.
+//!
+//! The router counts the open activations of each task as it counts those of a flow. At zero the task has ended.
+//! Its results are the events that no agent subscribes to, so they need no line in the manifest. The outcomes are
+//! a function of the ledger up to the record that ended the last needed task. Only a deadline depends on the
+//! clock.
 
 use manes_format::ids::{ActivationId, EventKey};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -3,6 +3,9 @@
 //! The ledger has each change of the memory as a record. This crate keeps the current entries in a SQLite file, which
 //! is rebuilt from these records if it is missing or outdated. [`capability()`] answers the calls of agents, and
 //! [`Memory::prepare`] checks the changes of an attempt before the attempt ends.
+//!
+//! That check locks the memory until the record of the changes has its place in the ledger. So the order of the
+//! records is the order of the changes, and an attempt never reads a change that is not in the ledger.
 
 mod capability;
 mod entries;

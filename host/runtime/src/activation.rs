@@ -1,4 +1,11 @@
 //! Runs one attempt of an activation live, and commits its result.
+//!
+//! If a host stops during an attempt, the next host continues it from its records, under the deployment it
+//! started with. Recorded calls are answered from the record, and the first unrecorded call is performed. Grants
+//! that were revoked in the meantime are denied. An attempt is closed as interrupted, and retried, if this is
+//! impossible: its capabilities or component changed, it holds handles that ended with the host, or it was
+//! resumed three times without progress. A new engine is no obstacle, because the attempt runs from its start and
+//! must follow its records.
 
 mod commit;
 

@@ -1,4 +1,8 @@
 //! The calls with which a fork begins. They are in the records of the original attempt.
+//!
+//! The new flow has copies of the events, so that rules with `from event` decide as before. The agent gets the
+//! attributes of the original event. The journal answers the first calls from the original attempt and records
+//! them again as reused, so a fork can be replayed without the original.
 
 use crate::attempt_record::AttemptRecord;
 use manes_engine::journal::ForkedCalls;

@@ -1,4 +1,7 @@
 //! Runs ended tasks again from their records.
+//!
+//! The leader asks a worker to replay the attempts of a task from the worker's own copy, and to sign the result.
+//! If no worker can confirm it, the leader replays the task itself.
 
 use crate::attempt_record::AttemptRecord;
 use crate::proof::{self, ProofError, ProvenTasks, SignedProof, TaskProver};

@@ -7,6 +7,14 @@
 //! Guests are interrupted by epochs. A thread advances the engine's epoch every millisecond, and a
 //! guest that notices the change lets other guests run. This does not change any result. Fuel only
 //! measures how much a guest computed.
+//!
+//! Fuel is set after the instance is created, and is compared only between equal engines. If the host ended an
+//! attempt (fuel, deadline, limit), the replay compares the calls before that, and then gives the attempt only
+//! the rest of the recorded fuel and about one second more. Memory growth within the limit succeeds or ends the
+//! attempt. It returns -1 only above the maximum that the component itself declares.
+//!
+//! A slot of the instance pool clears the changed pages that it keeps, and returns the others to the kernel.
+//! wasmtime finds these pages with `pagemap_scan`, also if they are in swap or the kernel is moving them.
 
 mod compile;
 mod load_error;

@@ -1,4 +1,8 @@
 //! Gives the names of users and threads their ids.
+//!
+//! The first event with a name adds a record with a random key, and envelopes have only hashes with that key. The
+//! key is in a body and not in the key store, so backups and other hosts have it, and it is erased with the user.
+//! The memory's SQLite file finds it by the name.
 
 use super::{Host, HostError};
 use crate::activation::HostContext;
