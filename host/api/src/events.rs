@@ -5,6 +5,17 @@ use manes_format::ids::{EventKey, FlowId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A value is not parsed, so its numbers and the order of its keys stay as they are.
+fn text_or_json<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    let value = Box::<serde_json::value::RawValue>::deserialize(deserializer)?;
+    match value.get() {
+        text if text.starts_with('"') => {
+            serde_json::from_str(text).map_err(serde::de::Error::custom)
+        }
+        json => Ok(json.to_owned()),
+    }
+}
+
 /// An event to submit.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -27,7 +38,9 @@ pub struct SubmitRequest {
     /// MIME type of the data; `application/json` if absent.
     #[serde(default = "json")]
     pub content_type: String,
-    /// Data of the event, as text.
+    /// Data of the event, as text. Any other JSON value stands for its own text.
+    #[serde(deserialize_with = "text_or_json")]
+    #[schemars(with = "serde_json::Value")]
     pub data: String,
     /// Maximum time to wait for the end of the flow, in milliseconds. Without it, the host answers
     /// as soon as the event is recorded.

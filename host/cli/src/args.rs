@@ -151,7 +151,7 @@ pub(crate) enum CliCommand {
             Example: manes apply"
     )]
     Apply,
-    /// Replace the component of an agent or capability; running attempts finish on the old one
+    /// Replace an agent or capability; running attempts finish on the old component
     #[command(after_help = "Example: manes swap table target/wasm32-wasip2/release/table.wasm")]
     Swap(SwapArgs),
     /// Remove an agent or a capability from the running host
@@ -261,7 +261,7 @@ pub(crate) enum CliCommand {
             Example: manes copy nats://nats.example:4222/orders"
     )]
     Copy(CopyArgs),
-    /// Erase the content of old flows (arguments, results, event data); the ledger still verifies
+    /// Erase the arguments, results and event data of old flows; the ledger still verifies
     #[command(
         after_help = "Unfinished flows and dead letters keep their content. An erased flow \
             cannot be replayed.\n\
@@ -278,7 +278,7 @@ pub(crate) enum CliCommand {
     /// List the keys that may sign this ledger, rotate the key of this host, or revoke a key
     #[command(after_help = "Example: manes key\n         manes key rotate")]
     Key(KeyArgs),
-    /// Accept a ledger that is older than the newest state this machine has seen, and record that
+    /// Accept a ledger that is older than this machine has seen it, and record that
     #[command(
         after_help = "A host refuses such a ledger, because it may have been rolled back. Use \
             this command after you restored a backup.\n\

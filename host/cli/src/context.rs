@@ -1,7 +1,6 @@
 //! Opens the ledger, the manifest, the engine and a host. Errors say what to do next.
 
 use crate::args::Global;
-use crate::build;
 use crate::exit::{CommandExit, coded, ledger_failure, usage};
 use crate::progress::Progress;
 use crate::standby::{self, StandbyRole};
@@ -162,14 +161,6 @@ pub(crate) fn manifest(global: &Global) -> anyhow::Result<Manifest> {
         };
         usage(format!("{error}{help}"))
     })
-}
-
-/// Starts a host in this process.
-pub(crate) async fn host(global: &Global) -> anyhow::Result<Host> {
-    build::refresh(&manifest(global)?).await?;
-    let host = idle_host(global, None).await?;
-    host.begin().await?;
-    Ok(host)
 }
 
 /// What `manes up` keeps from one of its hosts to the next.

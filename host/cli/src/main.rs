@@ -13,6 +13,8 @@ mod daily_verification;
 mod exit;
 mod files;
 mod front_door;
+mod help;
+mod invocation;
 mod memory;
 mod nats_events;
 mod observers;
@@ -27,14 +29,13 @@ mod standby;
 mod watch;
 
 use args::{Cli, CliCommand};
-use clap::Parser as _;
 use exit::CommandExit;
 use output::print_note;
 use std::process::ExitCode;
 use tracing_appender::non_blocking::WorkerGuard;
 
 fn main() -> ExitCode {
-    let cli = Cli::parse();
+    let cli = invocation::parse();
     let _log = log(cli.global.verbose, matches!(cli.command, CliCommand::Up(_)));
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()

@@ -4,6 +4,7 @@ use crate::args::Global;
 use crate::exit::usage;
 use anyhow::Context as _;
 use manes_cluster::{AddressError, SharedAddress};
+use manes_runtime::manifest::text_file;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -39,7 +40,7 @@ pub(crate) fn shared_ledger(global: &Global) -> anyhow::Result<Option<SharedAddr
 /// The ledger's folder that a manifest names. The rest of the manifest is not checked, so that a
 /// ledger can be read beside an invalid manifest.
 fn ledger_in_manifest(manifest: &Path) -> Option<PathBuf> {
-    let text = std::fs::read_to_string(manifest).ok()?;
+    let text = text_file::read(manifest).ok()?;
     let table: toml::Table = toml::from_str(&text).ok()?;
     table
         .get("ledger")?
@@ -89,4 +90,17 @@ pub(crate) fn own_executable() -> anyhow::Result<PathBuf> {
         return Ok(running.to_owned());
     }
     std::env::current_exe().context("cannot find the file of this program")
+}
+
+/// The options with which another command uses the same ledger.
+pub(crate) fn options(global: &Global) -> String {
+    match &global.ledger {
+        // The address may contain a password, which must not appear here.
+        Some(_) if let Ok(Some(address)) = shared_ledger(global) => {
+            format!(" --ledger {address}")
+        }
+        Some(ledger) => format!(" --ledger {}", ledger.display()),
+        None if global.manifest == Path::new("manes.toml") => String::new(),
+        None => format!(" --manifest {}", global.manifest.display()),
+    }
 }

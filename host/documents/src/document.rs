@@ -5,8 +5,8 @@ pub(crate) mod pdf;
 use crate::markup;
 use anyhow::{Result, bail, ensure};
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use manes_manifest::text_file;
 use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
 const FILE_MIB_MAX: u64 = 128;
@@ -40,10 +40,12 @@ impl Document {
             "txt" | "text" | "rst" | "adoc" => |text: &str| vec![(String::new(), text.to_owned())],
             _ => bail!("its type is not known; save it as .md, .txt, .html or .pdf"),
         };
-        let mut bytes = Vec::new();
-        file.take(size).read_to_end(&mut bytes)?;
-        // A byte order mark overrides the guess.
-        let (text, encoding, is_damaged) = guess_encoding(&bytes).decode(&bytes);
+        let bytes = text_file::read_bytes(file, FILE_MIB_MAX << 20)?;
+        // A guess is better than a document that no search finds. A byte order mark overrides the guess.
+        let (text, encoding, is_damaged) = text_file::decode(&bytes).map_or_else(
+            |_| guess_encoding(&bytes).decode(&bytes),
+            |text| (text.into(), UTF_8, false),
+        );
         ensure!(!text.contains('\0'), "it has binary data; save it as UTF-8");
         let sections = sections(&text.replace("\r\n", "\n"));
         ensure!(
@@ -61,9 +63,6 @@ impl Document {
 }
 
 fn guess_encoding(bytes: &[u8]) -> &'static Encoding {
-    if str::from_utf8(bytes).is_ok() {
-        return UTF_8;
-    }
     let head = String::from_utf8_lossy(bytes.get(..1024).unwrap_or(bytes)).to_lowercase();
     let label = head.split_once("charset=").and_then(|(_, rest)| {
         rest.split(['"', '\'', ' ', '>', ';'])

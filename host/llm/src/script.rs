@@ -24,6 +24,7 @@ use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
 use crate::types::{Message, Request, ToolCall, Turn, Usage};
 use serde::Deserialize;
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -75,9 +76,25 @@ struct ScriptedError {
 impl Script {
     /// Reads a script.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path)
+        let text = manes_manifest::text_file::read(path)
             .map_err(|error| format!("failed to read the script {}: {error}", path.display()))?;
-        toml::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))
+        let invalid = |error| format!("{}: {error}", path.display());
+        let script = toml::from_str(&text).map_err(invalid)?;
+        // An empty `text` imitates a sloppy model, but a missing one is a mistake.
+        let written: BTreeMap<String, Vec<toml::Table>> = toml::from_str(&text).map_err(invalid)?;
+        let answers = |reply: &toml::Table| {
+            ["text", "json", "calls", "error", "pause"]
+                .iter()
+                .any(|key| reply.contains_key(*key))
+        };
+        match written.values().flatten().position(|reply| !answers(reply)) {
+            Some(place) => Err(format!(
+                "{}: reply {} has no `text`, `json`, `calls` or `error`",
+                path.display(),
+                place + 1
+            )),
+            None => Ok(script),
+        }
     }
 
     /// Answers a request. In a chat of several events, each message of the user begins the script again.

@@ -304,7 +304,9 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
     let Some(variable) = variables.first() else {
         return Ok(None);
     };
-    let mut values = variables.iter().filter_map(|name| std::env::var(name).ok());
+    let mut values = variables
+        .iter()
+        .filter_map(|name| manes_manifest::dotenv::credential(&manifest.folder, name).ok());
     match values.find(|value| !value.trim().is_empty()) {
         Some(value) => Ok(Some(SecretValue::new(value.trim().to_owned()))),
         None => Err(format!(

@@ -8,6 +8,7 @@ mod component;
 mod confinement;
 pub mod did_you_mean;
 mod documents;
+pub mod dotenv;
 mod front_door;
 mod lock;
 mod memory;
@@ -23,6 +24,7 @@ mod role;
 mod schema;
 mod services;
 pub mod text;
+pub mod text_file;
 mod toolboxes;
 mod workflow;
 
@@ -514,7 +516,7 @@ impl Manifest {
     /// # Errors
     /// The file cannot be read, or the manifest is not valid.
     pub fn read_with_addresses(path: &Path) -> Result<Self, ManifestError> {
-        let text = std::fs::read_to_string(path).map_err(|source| ManifestError::Read {
+        let text = text_file::read(path).map_err(|source| ManifestError::Read {
             path: path.to_owned(),
             source,
         })?;

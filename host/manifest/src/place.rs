@@ -70,6 +70,21 @@ pub(super) fn parsed(error: &toml::de::Error) -> String {
         error.message().starts_with("unknown field"),
         names.split_first(),
     ) {
+        (
+            true,
+            Some((
+                key @ &("ledger" | "retain" | "results" | "cloudevents" | "budget" | "unstreamed"),
+                _,
+            )),
+        ) => {
+            let advice = format!(
+                "unknown field `{key}` in this section; if it is meant for the whole project, move it to the top, above the first section"
+            );
+            return error
+                .to_string()
+                .trim_end()
+                .replace(error.message(), &advice);
+        }
         (true, Some((unknown, known))) => did_you_mean::suggest(unknown, known.iter().copied()),
         _ => String::new(),
     };

@@ -456,10 +456,10 @@ impl SecretSection {
     /// Reads the credential. `folder` is the manifest's folder.
     pub(super) fn read(&self, folder: &Path) -> Result<SecretValue, String> {
         let value = if let Some(name) = &self.env {
-            std::env::var(name).map_err(|_| format!("the variable {name} is not set"))?
+            crate::dotenv::credential(folder, name)?
         } else if let Some(file) = &self.file {
             let path = folder.join(file);
-            std::fs::read_to_string(&path)
+            crate::text_file::read(&path)
                 .map_err(|error| format!("failed to read {}: {error}", path.display()))?
         } else if let Some((program, arguments)) = self.command.split_first() {
             let output = Command::new(program)

@@ -1,6 +1,7 @@
 //! A file in OpenAPI 3.0 or 3.1. Published files have mistakes, so it is read field by field, and a mistake costs only its operation.
 
 use manes_format::ids::Digest;
+use manes_manifest::text_file;
 use manes_manifest::{Manifest, OpenApiSection};
 use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;
@@ -54,9 +55,7 @@ pub(crate) fn plain(name: &str) -> String {
 }
 
 fn parse(bytes: &[u8]) -> Result<Json, Box<dyn std::error::Error>> {
-    let text = str::from_utf8(bytes)
-        .map_err(|_| "save the file as UTF-8")?
-        .trim_start_matches('\u{feff}');
+    let text = &text_file::decode(bytes)?;
     let root: Json = if text.trim_start().starts_with('{') {
         serde_json::from_str(text)?
     } else {
@@ -84,7 +83,9 @@ impl Spec {
         let read = move || {
             let unread =
                 |why: &dyn std::fmt::Display| format!("cannot read {}: {why}", file.display());
-            let bytes = std::fs::read(&file).map_err(|error| unread(&error))?;
+            let bytes = std::fs::File::open(&file)
+                .and_then(|file| text_file::read_bytes(file, text_file::BYTES_MAX))
+                .map_err(|error| unread(&error))?;
             Ok(Self {
                 root: parse(&bytes).map_err(|error| unread(&error))?,
                 digest: Digest::of(&bytes),

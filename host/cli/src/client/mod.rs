@@ -4,6 +4,7 @@
 mod drift;
 mod event_stream;
 mod leader;
+mod open_flows;
 mod requests;
 mod socket;
 
@@ -13,7 +14,7 @@ use crate::args::Global;
 use crate::exit::usage;
 use crate::output::print_note;
 use crate::standby::CannotLead;
-use crate::{context, paths, shared};
+use crate::{build, context, paths, shared};
 use bytes::Bytes;
 use http::{Request, Response};
 use manes_api::{ApiError, ErrorCode, HostView};
@@ -26,6 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use event_stream::EventStream;
+pub(crate) use open_flows::announce_open_flows;
 pub(crate) use socket::HostGone;
 
 /// The principal of requests from the command line.
@@ -79,10 +81,13 @@ impl HostClient {
         if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
-        let host = match context::host(global).await {
+        build::refresh(&context::manifest(global)?).await?;
+        let host = match context::idle_host(global, None).await {
             Ok(opened) => Arc::new(opened),
             Err(error) => return Self::of_late_leader(global, error).await,
         };
+        announce_open_flows(global, &host).await;
+        host.begin().await?;
         if let Err(error) = check_capabilities(&host).await {
             host.stop().await?;
             return Err(error);

@@ -1,10 +1,13 @@
 //! `manes run` and `manes emit`: submit events.
 
+mod data;
+mod interrupt;
+
 use crate::args::{EmitArgs, EventArgs, Global, RunArgs};
 use crate::client::{Changing, HostClient, HostGone};
-use crate::exit::{CommandExit, coded, usage};
+use crate::exit::{CommandExit, coded};
 use crate::output::{self, print_line, print_note};
-use crate::paths;
+use crate::paths::options;
 use crate::progress::Progress;
 use crate::render;
 use anyhow::Context as _;
@@ -15,8 +18,7 @@ use manes_policy::toml::quoted;
 use std::collections::BTreeSet;
 use std::collections::HashSet;
 use std::convert::Infallible;
-use std::io::{IsTerminal as _, Read as _};
-use std::path::Path;
+use std::io::IsTerminal as _;
 use std::time::Duration;
 
 /// Time that the host needs to answer after the end of the wait.
@@ -31,12 +33,23 @@ const RETRIES_DELAY: Duration = Duration::from_millis(500);
 pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<CommandExit> {
     let event = event(args.event, Some(args.timeout.saturating_mul(1000)))?;
     let host = HostClient::open(global).await?;
+    let last_words = interrupt::with_last_words()?;
+    let begun = |flow: FlowId| {
+        let (id, options) = (flow.short(), options(global));
+        let who = if matches!(host, HostClient::Running(_)) {
+            "the running host"
+        } else {
+            "the next command that runs agents"
+        };
+        last_words.send_replace(Some(format!("flow {id}… is still open, and {who} continues it; to stop it: manes{options} cancel {id}")));
+    };
     let waiting = Progress::begin("waiting for the flow to end");
     let answer = tokio::time::timeout(
         Duration::from_secs(args.timeout).saturating_add(ANSWER_DELAY_MAX),
-        submit(&host, &event, &waiting),
+        submit(&host, &event, &waiting, begun),
     );
     let answer = answer.await;
+    last_words.send_replace(None);
     let Ok(answer) = answer else {
         let id = event.id.as_deref().unwrap_or_default();
         return Err(coded(
@@ -79,12 +92,14 @@ async fn submit(
     host: &HostClient,
     event: &SubmitRequest,
     waiting: &Progress,
+    begun: impl FnOnce(FlowId),
 ) -> anyhow::Result<SubmitReply> {
     let first = SubmitRequest {
         wait_ms: None,
         ..event.clone()
     };
     let first = host.submit(&first).await?;
+    begun(first.flow);
     // The host knows the event by its id, so it does not run twice.
     let ended = tokio::select! {
         ended = host.submit(event) => ended?,
@@ -213,8 +228,7 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
         user,
         thread,
     } = event;
-    let data = data(argument.as_deref().unwrap_or("{}"))?;
-    check_json(&content_type, &data)?;
+    let data = data::read(argument.as_deref().unwrap_or("{}"), &content_type)?;
     Ok(SubmitRequest {
         id: Some(id.map_or_else(random_id, Ok)?),
         topic,
@@ -227,38 +241,11 @@ fn event(event: EventArgs, wait_ms: Option<u64>) -> anyhow::Result<SubmitRequest
     })
 }
 
-/// Refuses a JSON object with a syntax error. Other data may be plain text.
-fn check_json(content_type: &str, data: &str) -> anyhow::Result<()> {
-    if content_type != "application/json" || !data.trim_start().starts_with('{') {
-        return Ok(());
-    }
-    match serde_json::from_str::<serde::de::IgnoredAny>(data) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(usage(format!(
-            "the data is not valid JSON: {error}; correct it, or add --content-type text/plain"
-        ))),
-    }
-}
-
 pub(super) fn random_id() -> anyhow::Result<String> {
     let mut id = [0; 16];
     getrandom::fill(&mut id)
         .map_err(|error| anyhow::anyhow!("cannot create a random id: {error}"))?;
     Ok(manes_format::ids::hex(&id))
-}
-
-fn data(argument: &str) -> anyhow::Result<String> {
-    if argument == "-" {
-        let mut text = String::new();
-        let read = std::io::stdin().read_to_string(&mut text);
-        read.map_err(|error| usage(format!("failed to read standard input: {error}")))?;
-        return Ok(text);
-    }
-    match argument.strip_prefix('@') {
-        Some(path) => std::fs::read_to_string(path)
-            .map_err(|error| usage(format!("failed to read {path}: {error}"))),
-        None => Ok(argument.to_owned()),
-    }
 }
 
 pub(super) fn exit(outcome: &FlowOutcome) -> CommandExit {
@@ -280,19 +267,6 @@ fn refusals(outcome: &FlowOutcome) -> BTreeSet<(&str, &str)> {
             .map(|reason| (attempt.agent.as_str(), reason))
     });
     refusals.collect()
-}
-
-/// The options with which another command uses the same ledger.
-fn options(global: &Global) -> String {
-    match &global.ledger {
-        // The address may contain a password, which must not appear here.
-        Some(_) if let Ok(Some(address)) = paths::shared_ledger(global) => {
-            format!(" --ledger {address}")
-        }
-        Some(ledger) => format!(" --ledger {}", ledger.display()),
-        None if global.manifest == Path::new("manes.toml") => String::new(),
-        None => format!(" --manifest {}", global.manifest.display()),
-    }
 }
 
 /// Prints the results of a flow. `new` is false if its event was submitted before.

@@ -17,6 +17,7 @@ pub(crate) mod desk;
 mod eval;
 mod follow;
 mod grants;
+mod habits;
 mod help;
 mod ids;
 mod keys;

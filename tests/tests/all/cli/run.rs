@@ -53,7 +53,7 @@ fn data_comes_from_the_argument_a_file_or_standard_input_alike() {
 #[test]
 fn data_that_cannot_be_read_is_usage_and_reaches_no_ledger() {
     let desk = Desk::csv();
-    std::fs::write(desk.folder().join("bytes"), [0xff, 0xfe]).expect("a file");
+    std::fs::write(desk.folder().join("bytes"), b"M\xfcnster").expect("a file");
     std::fs::write(desk.folder().join("big"), "x".repeat((1 << 20) + 1)).expect("a file");
     run(&desk, "@absent").refuses(2, &["absent", "No such file"]);
     run(&desk, "@bytes").refuses(2, &["bytes", "UTF-8"]);

@@ -10,25 +10,30 @@ use std::path::PathBuf;
 pub(super) fn pages() -> BTreeMap<PathBuf, String> {
     let mut cli = Cli::command();
     cli.build();
-    let shown = |command: &&Command| !command.is_hide_set() && command.get_name() != "help";
     let mut pages = BTreeMap::new();
     let mut list = String::from(
         "# Commands\n\
          \n\
-         `./justw docs` generates these pages from the code that reads the command line.\n\
-         \n\
-         | command | what it does |\n\
-         |---|---|\n",
+         `./justw docs` generates these pages from the code that reads the command line.\n",
     );
-    for command in cli.get_subcommands().filter(shown) {
-        let name = command.get_name();
-        let about = text(command.get_about());
-        // Writing into a String cannot fail.
-        let _ = writeln!(list, "| [`manes {name}`]({name}.md) | {} |", cell(&about));
-        pages.insert(
-            PathBuf::from(format!("commands/{name}.md")),
-            page(command, &format!("manes {name}")),
+    for (heading, names) in crate::help::GROUPS {
+        let _ = write!(
+            list,
+            "\n## {heading}\n\n| command | what it does |\n|---|---|\n"
         );
+        for command in names
+            .split(' ')
+            .filter_map(|name| cli.find_subcommand(name))
+        {
+            let name = command.get_name();
+            let about = text(command.get_about());
+            // Writing into a String cannot fail.
+            let _ = writeln!(list, "| [`manes {name}`]({name}.md) | {} |", cell(&about));
+            pages.insert(
+                PathBuf::from(format!("commands/{name}.md")),
+                page(command, &format!("manes {name}")),
+            );
+        }
     }
     list.push_str(&common(&cli));
     pages.insert(PathBuf::from("commands/README.md"), list);

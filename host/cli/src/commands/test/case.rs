@@ -5,6 +5,7 @@ use super::people::CaseAnswer;
 use crate::exit::usage;
 use manes_engine::event::{EventContent, EventData, THREAD, USER};
 use manes_format::record::EndStatus;
+use manes_runtime::manifest::text_file;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -178,7 +179,7 @@ impl TestCase {
     /// Reads a case.
     pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
         let file = path.display();
-        let text = std::fs::read_to_string(path)
+        let text = text_file::read(path)
             .map_err(|error| usage(format!("failed to read {file}: {error}")))?;
         let case: Result<Self, _> = toml::from_str(&text);
         let mut case =

@@ -4,6 +4,7 @@ use super::case::TestCase;
 use super::play::CaseRun;
 use super::transcript::{ActualEvent, CaseOutcome, JSON};
 use anyhow::Context as _;
+use manes_runtime::manifest::text_file;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, HashMap};
 use toml_edit::{
@@ -17,8 +18,7 @@ pub(super) fn update(
     outcome: &CaseOutcome,
 ) -> anyhow::Result<()> {
     let file = case.path.display();
-    let text =
-        std::fs::read_to_string(&case.path).with_context(|| format!("failed to read {file}"))?;
+    let text = text_file::read(&case.path).with_context(|| format!("failed to read {file}"))?;
     let mut document: DocumentMut = text
         .parse()
         .with_context(|| format!("failed to read {file}"))?;

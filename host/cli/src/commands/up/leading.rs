@@ -85,7 +85,10 @@ pub(super) async fn run(
             host.take_over(&role.worker);
             Ok(())
         }
-        None => host.begin().await,
+        None => {
+            crate::client::announce_open_flows(global, &host).await;
+            host.begin().await
+        }
     };
     let mut servers = vec![ClientServer::start(listener, &api)];
     let listeners = listeners.into_iter();

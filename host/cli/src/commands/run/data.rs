@@ -1,0 +1,66 @@
+//! The data of an event: an argument, a file or standard input.
+
+use crate::exit::usage;
+use crate::output::print_note;
+use manes_api::{ApiError, ErrorCode};
+use manes_engine::limits::EVENT_BYTES_MAX;
+use manes_runtime::manifest::text_file;
+use std::fs::File;
+use std::io::{ErrorKind, stdin};
+use std::path::Path;
+
+const JSON: &str = "application/json";
+/// No larger file fits into an event, even in UTF-16 with Windows line ends.
+const FILE_BYTES_MAX: u64 = 4 * EVENT_BYTES_MAX as u64 + 2;
+
+/// Reads and checks the data.
+pub(super) fn read(argument: &str, content_type: &str) -> anyhow::Result<String> {
+    let (name, bytes) = match argument.strip_prefix('@') {
+        Some(path) => (
+            path,
+            File::open(path).and_then(|file| text_file::read_bytes(file, FILE_BYTES_MAX)),
+        ),
+        None if argument == "-" => (
+            "standard input",
+            text_file::read_bytes(stdin(), FILE_BYTES_MAX),
+        ),
+        None => {
+            if Path::new(argument).is_file() {
+                print_note!(
+                    "the data is the text {argument:?}; to send that file, write @{argument}"
+                );
+            }
+            return checked(argument.to_owned(), content_type);
+        }
+    };
+    let text = bytes.and_then(|bytes| text_file::decode(&bytes)).map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => ApiError {
+            code: ErrorCode::TooLarge,
+            message: format!("{name} is too large: an event has at most {EVENT_BYTES_MAX} bytes; grant the agent a folder, and send the name of the file"),
+        }.into(),
+        _ => usage(format!("failed to read {name}: {error}")),
+    })?;
+    if content_type != JSON {
+        // Line ends can be a part of another format.
+        return Ok(text);
+    }
+    if name.ends_with(".json") && matches!(text.trim_start().get(..2), Some("//" | "/*")) {
+        return Err(usage(format!(
+            "{name} begins with a comment, which JSON does not allow; remove it"
+        )));
+    }
+    checked(text.replace("\r\n", "\n"), content_type)
+}
+
+/// Refuses a JSON object with a syntax error. Other data may be plain text.
+fn checked(data: String, content_type: &str) -> anyhow::Result<String> {
+    if content_type == JSON
+        && data.trim_start().starts_with('{')
+        && let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(&data)
+    {
+        return Err(usage(format!(
+            "the data is not valid JSON: {error}; correct it, or add --content-type text/plain"
+        )));
+    }
+    Ok(data)
+}

@@ -1,0 +1,70 @@
+//! Text files as people save them: in UTF-8 or UTF-16, with or without a byte order mark, and with any line ends.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
+use std::path::Path;
+
+/// The size limit of a file for which no smaller one is known.
+pub const BYTES_MAX: u64 = 256 << 20;
+
+/// The text of a file, with Unix line ends.
+///
+/// # Errors
+/// As [`read_bytes`] and [`decode`].
+pub fn read(path: &Path) -> io::Result<String> {
+    Ok(decode(&read_bytes(File::open(path)?, BYTES_MAX)?)?.replace("\r\n", "\n"))
+}
+
+/// Reads to the end, and stops at the limit even if the source is a pipe.
+///
+/// # Errors
+/// The source cannot be read, or is too large.
+pub fn read_bytes(source: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if source.take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max {
+        return Err(io::Error::new(
+            ErrorKind::FileTooLarge,
+            format!("it is larger than {} MiB", bytes_max >> 20),
+        ));
+    }
+    Ok(bytes)
+}
+
+/// The text in these bytes, without a byte order mark.
+///
+/// # Errors
+/// They have another encoding. The message names the line.
+pub fn decode(bytes: &[u8]) -> io::Result<String> {
+    let text = match bytes {
+        [0xff, 0xfe, 0, 0, ..] => return Err(invalid(&[], "UTF-8")),
+        // Without a mark, UTF-16 shows in the zero bytes of its first characters.
+        [0xff, 0xfe, ..] | [9..=0xff, 0, 9..=0xff, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, 9..=0xff, 0, 9..=0xff, ..] => utf16(bytes, u16::from_be_bytes)?,
+        _ => str::from_utf8(bytes)
+            .map_err(|error| invalid(bytes.split_at(error.valid_up_to()).0, "UTF-8"))?
+            .to_owned(),
+    };
+    Ok(text
+        .strip_prefix('\u{feff}')
+        .map(str::to_owned)
+        .unwrap_or(text))
+}
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
+    let (pairs, rest) = bytes.as_chunks();
+    let mut text = String::new();
+    let whole = char::decode_utf16(pairs.iter().copied().map(unit))
+        .try_for_each(|next| next.map(|next| text.push(next)));
+    if whole.is_err() || !rest.is_empty() {
+        return Err(invalid(text.as_bytes(), "valid UTF-16"));
+    }
+    Ok(text)
+}
+
+fn invalid(before: &[u8], encoding: &str) -> io::Error {
+    let line = before.split(|byte| *byte == b'\n').count();
+    io::Error::new(
+        ErrorKind::InvalidData,
+        format!("line {line} is not {encoding}; save the file as UTF-8"),
+    )
+}

@@ -1,0 +1,170 @@
+//! What people do out of habit: subfolders, `.env`, Ctrl-C, and files from Windows.
+
+use super::cmd::{Cmd, until};
+use super::desk::Desk;
+use crate::models::mock::{Mock, Reply, ask, clerk};
+use crate::users::{listed, manes};
+use crate::waiting::{dead_letters, submit};
+use serde_json::json;
+use std::fs;
+
+const SCRIPTED: &str =
+    "[role.clerk]\nprompt = 'Help.'\n[model.default]\nuses = 'script:model.toml'\n";
+
+#[test]
+fn files_from_windows_give_the_same_result_also_in_a_subfolder() {
+    let forms: [fn(String) -> Vec<u8>; 4] = [
+        |text| format!("\u{feff}{text}").into_bytes(),
+        |text| {
+            format!("\u{feff}{text}")
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes)
+                .collect()
+        },
+        |text| {
+            format!("\u{feff}{text}")
+                .encode_utf16()
+                .flat_map(u16::to_be_bytes)
+                .collect()
+        },
+        |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+    ];
+    let desk = Desk::new("");
+    fs::create_dir(desk.folder().join("cases")).unwrap();
+    let below = |words: &str| {
+        Cmd::bare(&desk)
+            .inside(desk.folder().join("cases"))
+            .args(words.split(' '))
+    };
+    let mut case = None;
+    for form in forms {
+        let save = |name: &str, text: &str| {
+            fs::write(desk.folder().join(name), form(text.replace('\n', "\r\n"))).unwrap()
+        };
+        save(
+            "manes.toml",
+            &format!(
+                "ledger = 'own'\n{SCRIPTED}[openapi.shop]\nspec = 'shop.yaml'\nurl = 'https://shop.invalid'\n"
+            ),
+        );
+        save(
+            "shop.yaml",
+            "openapi: 3.1.0\npaths:\n  /orders:\n    get:\n      operationId: orders\n      summary: Größe\n",
+        );
+        save(
+            "model.toml",
+            "[[reply]]\nwhen = \"Grüß\\ndich\"\ntext = '''Olá\n🙂'''\n",
+        );
+        save("event.txt", "Grüß\ndich");
+        let ran = below("run clerk @../event.txt").json();
+        assert_eq!(ran["results"][0]["data"], "Olá\n🙂");
+        assert!(below("tools").json().to_string().contains("Größe"));
+        let text = case.get_or_insert_with(|| {
+            below(&format!("test --from {}", ran["flow"].as_str().unwrap())).ok();
+            fs::read_to_string(
+                fs::read_dir(desk.folder().join("cases"))
+                    .unwrap()
+                    .next()
+                    .unwrap()
+                    .unwrap()
+                    .path(),
+            )
+            .unwrap()
+        });
+        save("cases/saved.toml", text);
+        assert!(below("test").ok().stdout.contains("2 passed"));
+    }
+    assert!(desk.folder().join("own").exists());
+}
+
+#[test]
+fn mistakes_get_their_cure() {
+    let desk = Desk::new(SCRIPTED);
+    let save = |name: &str, bytes: &[u8]| fs::write(desk.folder().join(name), bytes).unwrap();
+    save("model.toml", b"[[reply]]\nwhen = '*'\n");
+    ask(&desk, "Hi").refuses(1, &["reply 1 has no `text`"]);
+    save("model.toml", b"[[reply]]\ntext = 'Hi'\n");
+    save("q.json", b"// Ada\n{}");
+    assert!(ask(&desk, "q.json").ok().stderr.contains("write @q.json"));
+    ask(&desk, "@q.json").refuses(2, &["a comment"]);
+    ask(&desk, "@/dev/zero").refuses(2, &["too large"]);
+    assert!(manes(&desk, "serve").exits(2).stderr.contains("'up'"));
+    desk.write_manifest(&format!("{SCRIPTED}results = ['a']"));
+    ask(&desk, "Hi").refuses(2, &["move it to the top"]);
+    save("manes.toml", b"\n# M\xfcnster");
+    ask(&desk, "Hi").refuses(2, &["line 2 is not UTF-8", "save the file as UTF-8"]);
+}
+
+#[test]
+fn a_secret_comes_from_the_environment_or_else_from_dotenv() {
+    let model = Mock::new(|_| Reply::say("Hello"));
+    let desk = clerk(&[&model.section("key = 'secret:key'\n[secret.key]\nenv = 'SHOP_KEY'")]);
+    fs::write(desk.folder().join(".env"), "SHOP_KEY='canary").unwrap();
+    assert!(
+        !ask(&desk, "Hi")
+            .refuses(1, &["no valid line SHOP_KEY"])
+            .stderr
+            .contains("canary")
+    );
+    fs::write(
+        desk.folder().join(".env"),
+        "\u{feff}# keys\r\nnot an entry\r\nexport SHOP_KEY='from-the-$file' # new\r\n",
+    )
+    .unwrap();
+    ask(&desk, "Hi").ok();
+    ask(&desk, "Hi").env("SHOP_KEY", "from-the-shell").ok();
+    let keys: Vec<_> = model
+        .requests()
+        .iter()
+        .map(|request| request.headers["authorization"].clone())
+        .collect();
+    assert_eq!(keys, ["Bearer from-the-$file", "Bearer from-the-shell"]);
+}
+
+#[test]
+fn an_interrupted_flow_is_named_when_it_is_left_and_when_it_continues() {
+    let model = Mock::new(|request| match request.number {
+        0 => Reply {
+            hangs: true,
+            ..Reply::break_off("")
+        },
+        _ => Reply::say("Hello"),
+    });
+    let desk = clerk(&[&model.section("")]);
+    let run = ask(&desk, "Refund").start();
+    until("the request", || model.requests().pop());
+    let flow = listed(&desk, "flows", "flow").remove(0);
+    run.signal("INT");
+    let ran = run.end("an interrupted run");
+    assert!(
+        ran.code.is_none() && ran.stderr.contains(&format!("cancel {}", &flow[..8])),
+        "{}",
+        ran.stderr
+    );
+    assert!(
+        ask(&desk, "Hi")
+            .ok()
+            .stderr
+            .contains(&format!("continuing the open flow {}", &flow[..8]))
+    );
+    manes(&desk, "emit clerk later").ok();
+    assert!(
+        desk.up()
+            .terminate()
+            .stderr
+            .contains("continuing the open flow")
+    );
+}
+
+#[test]
+fn the_data_of_an_event_can_be_an_object() {
+    let model = Mock::new(|_| Reply::say("Hello"));
+    let desk = clerk(&[&model.section("")]);
+    let up = desk.up();
+    submit(
+        &up.control,
+        &json!({ "topic": "clerk", "data": { "order": "A7" } }),
+    );
+    assert_eq!(dead_letters(&desk), 0);
+    assert!(model.requests()[0].text.contains("A7"));
+}
