@@ -143,11 +143,12 @@ setup-languages: dev
     target/languages/venv/bin/pip install --quiet componentize-py==0.25.1 pytest==9.0.2
     target/languages/venv/bin/componentize-py -d wit/agent.wit -w agent componentize -p tests/languages/python app -o target/languages/python.wasm
 
-# Generate the reference pages, check all links, and build the documentation as HTML in target/docs.
+# Generate the reference pages, check all links, and build the manual with mdBook in target/docs.
 docs:
     cargo build {{workspace}} --bin manes --bin docs
     target/debug/manes reference docs
     target/debug/docs
+    docs/build.sh
 
 # Install the accessibility checks for the tests of the dashboard. These tests also need Chromium.
 setup-browser:

@@ -1,4 +1,4 @@
-//! Checks the links of the documentation and renders its pages as HTML into `target/docs`.
+//! Checks the links of the documentation, and that its summary lists every page.
 
 use manes_tests::docs;
 use std::path::Path;
@@ -6,20 +6,11 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let broken = docs::broken_links(&root);
-    broken.iter().for_each(|link| eprintln!("{link}"));
-    if !broken.is_empty() {
-        return ExitCode::FAILURE;
-    }
-    let to = root.join("target/docs");
-    match docs::render(&root, &to) {
-        Ok(pages) => {
-            println!("wrote {pages} pages without broken links: target/docs/docs/index.html");
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("cannot write the pages to {}: {error}", to.display());
-            ExitCode::FAILURE
-        }
+    let problems = [docs::broken_links(&root), docs::unlisted_pages(&root)].concat();
+    problems.iter().for_each(|problem| eprintln!("{problem}"));
+    if problems.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     }
 }

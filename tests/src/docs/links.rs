@@ -79,7 +79,7 @@ fn headings(text: &str) -> BTreeSet<String> {
 }
 
 /// Returns the anchor of a heading, by the rule of GitHub and other code hosts.
-pub(super) fn slug(title: &str) -> String {
+fn slug(title: &str) -> String {
     let kept = title
         .to_lowercase()
         .chars()

@@ -1,10 +1,10 @@
 //! The documentation: its pages, their links and their blocks of code.
 
 mod links;
-mod site;
+mod summary;
 
 pub use links::broken_links;
-pub use site::render;
+pub use summary::unlisted_pages;
 
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use std::path::{Path, PathBuf};

@@ -158,7 +158,7 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 14] = [
+const PAGES_RUN_IN_ORDER: [&str; 15] = [
     "docs/workflows.md",
     "examples/refund/README.md",
     "examples/research/README.md",
@@ -173,6 +173,7 @@ const PAGES_RUN_IN_ORDER: [&str; 14] = [
     "examples/hello/README.md",
     "tests/pages/local.md",
     "tests/pages/host.md",
+    "tests/pages/rust.md",
 ];
 
 /// The page whose commands need a NATS server. `shared` tests them.

@@ -21,6 +21,12 @@ fn every_link_leads_somewhere() {
 }
 
 #[test]
+fn the_summary_lists_every_page() {
+    let unlisted = manes_tests::docs::unlisted_pages(&repository());
+    assert!(unlisted.is_empty(), "{}", unlisted.join("\n"));
+}
+
+#[test]
 fn generated_pages_match_the_code() {
     let desk = Desk::new("");
     let docs = repository().join("docs");

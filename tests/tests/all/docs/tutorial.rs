@@ -230,7 +230,12 @@ fn run_page_on(page: &'static str, desk: &Desk) {
 
 #[test]
 fn the_tutorial_does_what_it_says() {
-    run_page("docs/tutorial.md");
+    run_page_with_languages("docs/tutorial.md", &Desk::new(""));
+}
+
+#[test]
+fn a_new_rust_agent_gets_a_capability_and_a_verified_record() {
+    run_page("tests/pages/rust.md");
 }
 
 #[test]
@@ -349,7 +354,7 @@ fn run_page_with_languages(page: &'static str, desk: &Desk) {
 
 #[test]
 fn the_first_five_minutes_are_as_the_readme_says() {
-    run_page_with_languages("README.md", &Desk::new(""));
+    run_page("README.md");
 }
 
 /// One test for each page, so that they run at the same time.
