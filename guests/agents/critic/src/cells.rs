@@ -1,6 +1,8 @@
 //! Interprets cells by the same rules as the table capability, in code that was written
 //! independently.
 
+use unicode_normalization::UnicodeNormalization;
+
 /// A cell without surrounding white space; `None` if it is missing.
 pub(crate) fn present(cell: &str) -> Option<&str> {
     let cell = cell.trim_matches(|c: char| c.is_ascii_whitespace());
@@ -30,13 +32,17 @@ pub(crate) fn decimal(cell: &str) -> Option<f64> {
     cell.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
-/// A text in lower case, for comparisons that ignore case.
+/// A text in lower case and Unicode form NFC, for comparisons that ignore case and form.
 pub(crate) fn lowercase(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         out.extend(c.to_lowercase());
     }
-    out
+    if out.is_ascii() {
+        out
+    } else {
+        out.nfc().collect()
+    }
 }
 
 #[cfg(test)]

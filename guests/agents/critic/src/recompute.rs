@@ -7,7 +7,7 @@ use csv_lang::payload::Counts;
 use csv_lang::plan::{Plan, Shape};
 use table_client::{Error, Scan};
 
-use crate::cells::{decimal, present};
+use crate::cells::{decimal, lowercase, present};
 use crate::conditions::passes;
 use crate::records::{CsvRecord, for_each};
 pub use crate::tally::MeasuredValue;
@@ -44,6 +44,8 @@ struct Recomputation<'a> {
     position: BTreeMap<u32, usize>,
     counts: Counts,
     groups: BTreeMap<PackedKey, Vec<Tally>>,
+    /// The cells of a group in lower case → its key, which has the first spelling.
+    spellings: BTreeMap<Cells, PackedKey>,
     rows: Vec<Candidate>,
     kept: usize,
     key: PackedKey,
@@ -71,6 +73,7 @@ pub fn recompute(plan: &Plan, scanned: &[u32], scan: impl Scan) -> Result<Recomp
             used: 0,
         },
         groups: BTreeMap::new(),
+        spellings: BTreeMap::new(),
         rows: Vec::new(),
         kept: 0,
         key: Vec::new(),
@@ -105,7 +108,16 @@ impl Recomputation<'_> {
                         .collect()
                 };
                 if !self.groups.contains_key(&self.key) {
-                    self.groups.insert(self.key.clone(), fresh());
+                    let lower = groups
+                        .iter()
+                        .map(|&column| present(cell(column)).map(lowercase))
+                        .collect();
+                    let first = self
+                        .spellings
+                        .entry(lower)
+                        .or_insert_with(|| self.key.clone());
+                    self.key.clone_from(first);
+                    self.groups.entry(self.key.clone()).or_insert_with(fresh);
                 }
                 let Some(tallies) = self.groups.get_mut(&self.key) else {
                     return Ok(());

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use csv_lang::ast::AggregateFunction;
 use table_client::Error;
 
-use crate::cells::decimal;
+use crate::cells::{decimal, lowercase};
 
 /// The largest number of values (numbers and distinct texts) that are kept over all groups. The
 /// table capability has similar limits and reaches them first.
@@ -103,7 +103,11 @@ impl Tally {
         };
         match self {
             Self::Count(count) => exactly(count),
-            Self::Distinct(seen) => exactly(seen.len() as u64),
+            Self::Distinct(seen) => {
+                let names: BTreeSet<String> =
+                    seen.into_iter().map(|name| lowercase(&name)).collect();
+                exactly(names.len() as u64)
+            }
             Self::Sum(total) => total.measured(1.0),
             #[expect(clippy::cast_precision_loss, reason = "below 2^53")]
             Self::Mean(total) => total.measured(total.count.max(1) as f64),

@@ -176,7 +176,13 @@ impl Accumulator {
     pub fn finish(self) -> Result<Value, Error> {
         let number = match self {
             Self::Count(count) => return Ok(Value::Count(count)),
-            Self::Distinct(seen) => return Ok(Value::Count(seen.len() as u64)),
+            Self::Distinct(seen) => {
+                let names: HashSet<String, FixedHasher> = seen
+                    .into_iter()
+                    .map(|name| cell::folded(&cell::text(&name)))
+                    .collect();
+                return Ok(Value::Count(names.len() as u64));
+            }
             Self::Sum(sum) => sum.total(),
             #[expect(clippy::cast_precision_loss, reason = "below 2^53 records")]
             Self::Mean(sum) => sum.total().map(|total| total / sum.count as f64),

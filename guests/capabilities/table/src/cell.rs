@@ -7,6 +7,8 @@
 
 use std::borrow::Cow;
 
+use unicode_normalization::UnicodeNormalization;
+
 /// A cell without surrounding white space, or `None` if it is missing.
 #[inline]
 #[must_use]
@@ -80,13 +82,13 @@ pub fn text(cell: &[u8]) -> Cow<'_, str> {
     String::from_utf8_lossy(cell)
 }
 
-/// A text in lower case, character by character, for comparisons that ignore case.
+/// A text in lower case and Unicode form NFC, for comparisons that ignore case and form.
 #[must_use]
 pub fn folded(text: &str) -> String {
     if text.is_ascii() {
         text.to_ascii_lowercase()
     } else {
-        text.chars().flat_map(char::to_lowercase).collect()
+        text.chars().flat_map(char::to_lowercase).nfc().collect()
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::cell;
 use crate::limits::{COLUMNS_MAX, SAMPLE_RECORDS};
+use crate::notation::{proves_decimal_comma, with_decimal_point};
 use crate::reader::{ByteSource, CsvReader};
 use crate::wit::{Column, Error, Kind};
 
@@ -12,6 +13,8 @@ use crate::wit::{Column, Error, Kind};
 pub struct TableHeader {
     /// The columns in order.
     pub columns: Vec<Column>,
+    /// The positions of the columns whose first records show decimal commas and no decimal point.
+    pub decimal_commas: BTreeSet<usize>,
 }
 
 /// Reads the header and the first records.
@@ -23,16 +26,19 @@ pub fn inspect<S: ByteSource>(source: S) -> Result<TableHeader, Error> {
     let mut reader = CsvReader::new(source)?;
     let headers = headers(&mut reader)?;
     let mut samples = vec![(0_u64, 0_u64); headers.len()];
+    let (mut commas, mut points) = (BTreeSet::new(), BTreeSet::new());
     let mut records = 0;
     while records < SAMPLE_RECORDS && reader.advance()? {
         records += 1;
         for (index, (numbers, texts)) in samples.iter_mut().enumerate() {
             if let Some(cell) = cell::present(&reader.cell(index)) {
-                *(if cell::number(cell).is_some() {
-                    numbers
-                } else {
-                    texts
-                }) += 1;
+                let (number, comma) = (cell::number(cell).is_some(), proves_decimal_comma(cell));
+                if comma {
+                    commas.insert(index);
+                } else if number && cell.contains(&b'.') && with_decimal_point(cell).is_none() {
+                    points.insert(index);
+                }
+                *(if number || comma { numbers } else { texts }) += 1;
             }
         }
     }
@@ -46,7 +52,10 @@ pub fn inspect<S: ByteSource>(source: S) -> Result<TableHeader, Error> {
             kind: kind(numbers, texts),
         })
         .collect();
-    Ok(TableHeader { columns })
+    Ok(TableHeader {
+        columns,
+        decimal_commas: &commas - &points,
+    })
 }
 
 /// Moves past the header and checks that it is still the same as `known`. A file may change between
@@ -64,6 +73,7 @@ pub fn skip_header<S: ByteSource>(
         .iter()
         .eq(known.columns.iter().map(|column| &column.header))
     {
+        reader.read_decimal_commas(known.decimal_commas.clone());
         Ok(())
     } else {
         Err(Error::Io(

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`reader`] | bytes → records, streaming |
 //! | [`cell`] | the meaning of a cell: missing, number, text |
+//! | `notation` | regional forms of numbers and dates |
 //! | [`inspect`] | header and kinds of columns |
 //! | [`filter`], [`accumulate`], [`order`] | the parts of a query |
 //! | [`query`] | a plan over a whole file |
@@ -19,6 +20,7 @@ pub mod cell;
 pub mod filter;
 pub mod inspect;
 pub mod limits;
+mod notation;
 pub mod order;
 pub mod query;
 pub mod reader;

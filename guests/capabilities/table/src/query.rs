@@ -1,5 +1,6 @@
 //! Runs a plan over a whole file, in one pass.
 
+mod doubts;
 mod groups;
 mod listing;
 
@@ -8,6 +9,7 @@ use crate::inspect::{TableHeader, skip_header};
 use crate::limits::{RESULT_BYTES_MAX, RESULT_ROWS_MAX};
 use crate::reader::{ByteSource, CsvReader};
 use crate::wit::{Counts, Error, Outcome, Plan, Shape, Value};
+use doubts::Doubts;
 use groups::Groups;
 use listing::Listing;
 
@@ -33,6 +35,7 @@ pub fn query<S: ByteSource>(
         Shape::Summary(summary) => ResultBuilder::Groups(Groups::new(summary, plan, columns)?),
         Shape::Rows(shown) => ResultBuilder::Listing(Listing::new(shown, plan, columns)?),
     };
+    let mut doubts = Doubts::new(header, plan)?;
     let mut reader = CsvReader::new(source)?;
     skip_header(&mut reader, header)?;
     let mut counts = Counts {
@@ -45,7 +48,9 @@ pub fn query<S: ByteSource>(
         counts.read += 1;
         short += u64::from(reader.len() < columns);
         long += u64::from(reader.len() > columns);
-        if filter.passes(&reader) {
+        let matched = filter.passes(&reader);
+        doubts.take(&reader, counts.read, matched)?;
+        if matched {
             counts.matched += 1;
             counts.used += u64::from(match &mut builder {
                 ResultBuilder::Groups(groups) => groups.take(&reader)?,
@@ -66,6 +71,7 @@ pub fn query<S: ByteSource>(
         ResultBuilder::Groups(groups) => groups.finish(plan, header, &mut notes)?,
         ResultBuilder::Listing(listing) => listing.finish(),
     };
+    doubts.finish(&mut notes);
     check_size(&rows)?;
     if rows
         .iter()

@@ -4,7 +4,7 @@
 //! Empty lines are skipped. A quoted cell may contain separators, line ends and doubled quotes. A
 //! quote inside an unquoted cell is an ordinary character, and text after a closing quote belongs
 //! to the cell. A UTF-8 byte order mark is dropped. The first line determines the separator: comma,
-//! else semicolon, else tab.
+//! else semicolon, else tab. A first line such as `sep=;` names the separator instead.
 //!
 //! Invariant: the current record is complete in the buffer, and the buffer never holds more than
 //! one record and one chunk. This module does not use the `csv` crate, because that crate accepts
@@ -12,8 +12,10 @@
 //! an error.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use crate::limits::{COLUMNS_MAX, RECORD_BYTES_MAX};
+use crate::notation::with_decimal_point;
 use crate::wit::Error;
 
 /// A source of bytes in chunks.
@@ -67,6 +69,7 @@ pub struct CsvReader<S> {
     separator: u8,
     cells: Vec<CellRange>,
     records: u64,
+    decimal_commas: BTreeSet<usize>,
 }
 
 impl<S: ByteSource> CsvReader<S> {
@@ -85,6 +88,7 @@ impl<S: ByteSource> CsvReader<S> {
             separator: b',',
             cells: Vec::new(),
             records: 0,
+            decimal_commas: BTreeSet::new(),
         };
         reader.refill()?;
         while reader.buffer.len() < 3 && !reader.ended {
@@ -104,8 +108,21 @@ impl<S: ByteSource> CsvReader<S> {
         {
             reader.refill()?;
         }
-        reader.separator = separator(reader.buffer.get(reader.next..).unwrap_or_default());
+        let start = reader.buffer.get(reader.next..).unwrap_or_default();
+        if let Some((key, [named, b'\r' | b'\n', ..])) = start.split_at_checked(4)
+            && key.eq_ignore_ascii_case(b"sep=")
+        {
+            reader.separator = *named;
+            reader.next += key.len() + 1;
+        } else {
+            reader.separator = separator(start);
+        }
         Ok(reader)
+    }
+
+    /// From now on, [`Self::cell`] returns `1.200,5` in these columns as `1200.5`.
+    pub(crate) fn read_decimal_commas(&mut self, columns: BTreeSet<usize>) {
+        self.decimal_commas = columns;
     }
 
     /// Moves to the next record; `false` at the end.
@@ -164,6 +181,11 @@ impl<S: ByteSource> CsvReader<S> {
             .buffer
             .get(self.start + cell.start..self.start + cell.end)
             .unwrap_or_default();
+        if self.decimal_commas.contains(&index)
+            && let Some(number) = with_decimal_point(raw.trim_ascii())
+        {
+            return Cow::Owned(number);
+        }
         match cell.quoting {
             Quoting::None | Quoting::Plain => Cow::Borrowed(raw),
             Quoting::Complex => Cow::Owned(unquote(raw)),

@@ -1,7 +1,8 @@
 //! Returns records, reduced to some columns, page by page as RFC 4180 text.
 //!
 //! A page is one string, so that a large file needs few calls. Cells are copied as written in the
-//! file, with their white space and their words for "missing". The caller interprets them.
+//! file, with their white space and their words for "missing". The caller interprets them. Only
+//! numbers in a column with decimal commas are rewritten, with a decimal point.
 
 use crate::inspect::{TableHeader, skip_header};
 use crate::limits::PAGE_BYTES_MAX;

@@ -22,6 +22,10 @@ pub(super) struct Groups {
     measures: Vec<(Function, Option<usize>)>,
     /// Key → number of the group. Its accumulators start at this number times `measures.len()`.
     index: HashMap<Box<[u8]>, usize, FixedHasher>,
+    /// The same by folded key, which is computed only for a key that is not in `index`.
+    folded: HashMap<Box<[u8]>, usize, FixedHasher>,
+    /// Whether a group was met in a second spelling.
+    respelled: bool,
     accumulators: Vec<Accumulator>,
     /// The key of the current record. `last` has the key and the group of the previous record.
     key: Vec<u8>,
@@ -59,6 +63,8 @@ impl Groups {
             by,
             measures,
             index: HashMap::default(),
+            folded: HashMap::default(),
+            respelled: false,
             accumulators: Vec::new(),
             key: Vec::new(),
             last: None,
@@ -114,7 +120,7 @@ impl Groups {
         }
         let group = match self.index.get(self.key.as_slice()) {
             Some(&group) => group,
-            None => self.new_group()?,
+            None => self.folded_group()?,
         };
         match &mut self.last {
             Some((key, known)) => {
@@ -123,6 +129,25 @@ impl Groups {
             }
             None => self.last = Some((self.key.clone(), group)),
         }
+        Ok(group)
+    }
+
+    /// The group that has the current key in another spelling, or else a new group.
+    fn folded_group(&mut self) -> Result<usize, Error> {
+        let mut key = Vec::new();
+        for value in cells(&self.key) {
+            if let Value::Text(text) = value {
+                key.extend(cell::folded(&text).bytes());
+            }
+            // This byte ends a cell, because it never occurs in UTF-8.
+            key.push(0xff);
+        }
+        if let Some(&group) = self.folded.get(key.as_slice()) {
+            self.respelled = true;
+            return Ok(group);
+        }
+        let group = self.new_group()?;
+        self.folded.insert(key.into(), group);
         Ok(group)
     }
 
@@ -166,6 +191,9 @@ impl Groups {
                     column.name
                 ));
             }
+        }
+        if self.respelled {
+            notes.push("groups that differ only in case or Unicode form are joined".to_owned());
         }
         let mut keys: Vec<(Box<[u8]>, usize)> = self.index.into_iter().collect();
         keys.sort_unstable_by_key(|&(_, group)| group);

@@ -202,9 +202,14 @@ fn bytes_that_are_not_utf8_are_shown_and_noted() {
     let outcome = query(
         &header,
         ChunkedText::new(text, 9),
-        &summary(&[0], &[(Function::Count, None)]),
+        &Plan {
+            shape: Shape::Rows(vec![0]),
+            filter: vec![],
+            order: vec![],
+            limit: Some(1),
+        },
     )
     .unwrap();
-    assert_eq!(show(&outcome), [["x\u{fffd}", "1"]]);
+    assert_eq!(show(&outcome), [["x\u{fffd}"]]);
     assert!(outcome.notes.iter().any(|note| note.contains("not UTF-8")));
 }

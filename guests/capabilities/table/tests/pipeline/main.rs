@@ -15,6 +15,7 @@
 mod bridge;
 mod oracle;
 mod questions;
+mod spreadsheets;
 
 use bridge::MemoryFolder;
 use csv_lang::payload::topic;
