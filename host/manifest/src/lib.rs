@@ -547,14 +547,17 @@ impl Manifest {
         let mut manifest: Self = toml::from_str(text).map_err(|error| place::parsed(&error))?;
         folder.clone_into(&mut manifest.folder);
         text.clone_into(&mut manifest.text);
+        let listed = |(path, message): ([String; 3], String)| (Vec::from(path), message);
         let added = manifest
             .add_programs(text)
             .and_then(|()| manifest.add_roles(text))
+            .map_err(listed)
             .and_then(|()| manifest.add_workflows())
-            .and_then(|()| manifest.add_toolboxes())
-            .and_then(|()| manifest.add_interpreters());
+            .and_then(|()| manifest.add_toolboxes().map_err(listed))
+            .and_then(|()| manifest.add_interpreters().map_err(listed));
         added.map_err(|(path, message)| {
-            place::at(text, &path.each_ref().map(String::as_str), &message)
+            let path: Vec<&str> = path.iter().map(String::as_str).collect();
+            place::at(text, &path, &message)
         })?;
         manifest.add_component_paths();
         manifest.check().map_err(|(path, message)| {
@@ -654,6 +657,8 @@ impl Manifest {
                 format!("an agent and a capability are both named {name}; rename one of them");
             return Err((path(&["capability", name]), message));
         }
+        // Steps come before the grants that follow from them, because only steps have a line.
+        self.check_workflows()?;
         self.check_names()?;
         self.check_people()?;
         self.check_memory()?;
@@ -662,7 +667,6 @@ impl Manifest {
             .and_then(|()| self.check_services())
             .and_then(|()| self.check_apis())
             .and_then(|()| self.check_documents())
-            .and_then(|()| self.check_workflows())
             .map_err(|(place, message)| (path(&place), message))
     }
 

@@ -4,12 +4,13 @@
 //! steps name, and nothing else.
 
 use super::{AgentSection, Manifest, WORKFLOW_COMPONENT, add_result};
+use crate::did_you_mean::suggest;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::grants::PEOPLE;
 use manes_policy::topic::Topic;
-use manes_workflow::{Recipient, Step, Target, Workflow};
+use manes_workflow::{Names, Recipient, Step, Target, Workflow};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -53,6 +54,14 @@ impl WorkflowSection {
         }
     }
 
+    /// The index of the step that an error of [`Workflow::check`] names, if only one step has this name.
+    fn step_of(&self, error: &str) -> Option<usize> {
+        let (name, _) = error.strip_prefix("step ")?.split_once(": ")?;
+        let is_named = |step: &Step| step.name() == name;
+        let first = self.steps.iter().position(is_named)?;
+        (self.steps.iter().rposition(is_named) == Some(first)).then_some(first)
+    }
+
     /// The agent that executes the workflow.
     fn agent(&self, name: &str) -> Result<AgentSection, String> {
         let workflow = self.workflow();
@@ -93,14 +102,15 @@ impl Manifest {
     ///
     /// # Errors
     /// The name of an invalid workflow, the key, and the reason.
-    pub(super) fn add_workflows(&mut self) -> Result<(), ([String; 3], String)> {
+    pub(super) fn add_workflows(&mut self) -> Result<(), (Vec<String>, String)> {
         for (name, section) in &self.workflow {
-            let at = || ["workflow", name, "steps"].map(str::to_owned);
             if self.agent.contains_key(name) {
                 let message = format!("another section is also named {name}; rename one of them");
-                return Err((at(), message));
+                return Err((step_path(name, None), message));
             }
-            let agent = section.agent(name).map_err(|why| (at(), why))?;
+            let agent = section
+                .agent(name)
+                .map_err(|why| (step_path(name, section.step_of(&why)), why))?;
             self.agent.insert(name.clone(), agent);
             add_result(&mut self.results, name);
         }
@@ -130,48 +140,97 @@ impl Manifest {
         }
     }
 
+    /// Checks that a target of a step of `workflow` exists.
+    fn check_target(&self, workflow: &str, target: &str) -> Result<(), String> {
+        let why = match Target::of(target) {
+            // `Workflow::check` has found its step.
+            Target::Proof(_) => None,
+            Target::Topic(topic) => self.missing_topic(workflow, topic),
+            Target::Tool(tool) => tool
+                .strip_prefix(PEOPLE)
+                .filter(|group| !self.people.contains_key(*group))
+                .map(|group| format!("add the section [people.{group}]")),
+        };
+        why.map_or(Ok(()), |why| Err(format!("{target:?}: {why}")))
+    }
+
+    /// Says what to do if no agent subscribes to a topic. It never suggests that `workflow` calls itself.
+    fn missing_topic(&self, workflow: &str, name: &str) -> Option<String> {
+        let patterns = || self.agent.values().flat_map(|agent| &agent.subscribe);
+        let topic = name.parse::<Topic>();
+        if topic.is_ok_and(|topic| patterns().any(|pattern| pattern.matches(&topic))) {
+            return None;
+        }
+        let topics: Vec<String> = patterns()
+            .map(ToString::to_string)
+            .filter(|topic| topic != workflow && topic.parse::<Topic>().is_ok())
+            .collect();
+        let mut advice = suggest(name, topics.iter().map(String::as_str));
+        if advice.is_empty() {
+            advice = format!("; add a role or an agent, as in [role.{name}]");
+        }
+        Some(format!("no agent subscribes to it{advice}"))
+    }
+
     /// Checks that each target of a step exists, and that each budget has an effect.
-    pub(super) fn check_workflows(&self) -> Result<(), ([&str; 3], String)> {
+    pub(super) fn check_workflows(&self) -> Result<(), (Vec<String>, String)> {
         for (name, section) in &self.workflow {
             if let Some(budget) = section.budget.iter().find(|one| one.is_for_models()) {
                 let why = format!(
                     "\"{budget}\" would limit nothing, because a workflow calls no model itself; move it to the \
                      top of the manifest, where it counts for all agents together, or to the section of a role"
                 );
-                return Err((["workflow", name, "budget"], why));
+                return Err((["workflow", name, "budget"].map(str::to_owned).into(), why));
             }
-            let mut steps = section.steps.iter();
-            steps
-                .try_for_each(|step| self.check_shares(step))
-                .map_err(|why| (["workflow", name, "steps"], why))?;
-            for target in section.workflow().targets() {
-                let missing = match target {
-                    // `Workflow::check` has found its step.
-                    Target::Proof(_) => None,
-                    Target::Topic(name) => {
-                        let topic = name.parse();
-                        let mut subscriptions =
-                            self.agent.values().flat_map(|agent| &agent.subscribe);
-                        let is_known = topic.is_ok_and(|topic| {
-                            subscriptions.any(|pattern| pattern.matches(&topic))
-                        });
-                        (!is_known).then(|| {
-                            format!("no agent subscribes to it; add a role or an agent, as in [role.{name}]")
-                        })
-                    }
-                    Target::Tool(tool) => {
-                        let group = tool.strip_prefix(PEOPLE);
-                        let group = group.filter(|group| !self.people.contains_key(*group));
-                        group.map(|group| format!("add the section [people.{group}]"))
-                    }
-                };
-                if let Some(why) = missing {
-                    let (Target::Topic(target) | Target::Tool(target) | Target::Proof(target)) =
-                        target;
-                    return Err((["workflow", name, "steps"], format!("{target:?}: {why}")));
-                }
+            for (index, step) in section.steps.iter().enumerate() {
+                let planned = step.plan.iter().flat_map(Names::iter);
+                let mut targets = step.targets.iter().chain(&step.undo).chain(planned);
+                self.check_shares(step)
+                    .and_then(|()| targets.try_for_each(|target| self.check_target(name, target)))
+                    .map_err(|why| (step_path(name, Some(index)), why))?;
             }
         }
         Ok(())
+    }
+}
+
+/// The path of a step in the manifest, or of the whole list.
+fn step_path(workflow: &str, index: Option<usize>) -> Vec<String> {
+    let mut path = Vec::from(["workflow", workflow, "steps"].map(str::to_owned));
+    path.extend(index.map(|index| index.to_string()));
+    path
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Manifest;
+    use std::path::Path;
+
+    /// The error of a workflow that has this step in line 6.
+    fn error(step: &str) -> String {
+        let text = format!(
+            "[role.support]\nprompt = 'p'\n[workflow.help]\nsteps = [\n{{ do = 'support' }},\n{{ {step} }},\n]"
+        );
+        Manifest::parse(&text, Path::new("/")).unwrap_err()
+    }
+
+    #[test]
+    fn a_wrong_step_is_shown_with_its_own_line() {
+        for step in [
+            "do = 'nobody'",
+            "do = 'people/finance'",
+            "do = 'support', name = 'again', undo = 'nobody'",
+            "do = 'support', name = 'again', to = { nobody = 1 }",
+            "do = 'support', name = 'again', times = 2",
+        ] {
+            let error = error(step);
+            assert!(error.contains(&format!("6 | {{ {step}")), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_step_suggests_a_similar_topic() {
+        assert!(error("do = 'suport'").contains("did you mean support?"));
+        assert!(error("do = 'helps'").contains("as in [role.helps]"));
     }
 }
