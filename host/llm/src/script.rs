@@ -87,14 +87,11 @@ impl Script {
                 .iter()
                 .any(|key| reply.contains_key(*key))
         };
-        match written.values().flatten().position(|reply| !answers(reply)) {
-            Some(place) => Err(format!(
-                "{}: reply {} has no `text`, `json`, `calls` or `error`",
-                path.display(),
-                place + 1
-            )),
-            None => Ok(script),
+        if let Some(place) = written.values().flatten().position(|reply| !answers(reply)) {
+            // The other replies still work. A call that gets this one fails as an empty answer.
+            tracing::warn!(target: "manes::manifest", "{}: reply {} has no `text`, `json`, `calls` or `error`", path.display(), place + 1);
         }
+        Ok(script)
     }
 
     /// Answers a request. In a chat of several events, each message of the user begins the script again.

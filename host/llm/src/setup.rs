@@ -13,6 +13,7 @@ use manes_engine::live_text::LiveText;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_format::ids::{Digest, hash};
 use manes_manifest::NativeCapabilities;
+use manes_manifest::dotenv;
 use manes_manifest::{Manifest, ModelPrice, ModelSection, SecretValue, VariableValue};
 use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
@@ -306,9 +307,14 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
     };
     let mut values = variables
         .iter()
-        .filter_map(|name| manes_manifest::dotenv::credential(&manifest.folder, name).ok());
+        .filter_map(|name| dotenv::credential(&manifest.folder, name).ok());
     match values.find(|value| !value.trim().is_empty()) {
         Some(value) => Ok(Some(SecretValue::new(value.trim().to_owned()))),
+        None if manifest.folder.join(".env").is_file()
+            && let Err(why) = dotenv::credential(&manifest.folder, variable) =>
+        {
+            Err(format!("{} needs a credential: {why}", section.uses))
+        }
         None => Err(format!(
             "{} needs a credential; set the variable {variable}, or write key = \"secret:NAME\" and add \
              [secret.NAME]",

@@ -18,10 +18,14 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
     }
     let text = text_file::read(&file)
         .map_err(|error| format!("{unset}, and .env cannot be read: {error}"))?;
-    let entries = dotenvy::from_read_iter(text.as_bytes()).filter_map(Result::ok);
-    let value = entries
-        .filter(|(key, _)| key == name)
-        .last()
-        .map(|(_, value)| value);
+    let find = |text: &str| {
+        let entries = dotenvy::from_read_iter(text.as_bytes()).filter_map(Result::ok);
+        entries
+            .filter(|(key, _)| key == name)
+            .last()
+            .map(|(_, value)| value)
+    };
+    // An open quote, as in NAME=Bob's, swallows the lines after it.
+    let value = find(&text).or_else(|| text.lines().rev().find_map(find));
     value.ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))
 }

@@ -4,7 +4,7 @@ use super::cmd::{Cmd, until};
 use super::desk::Desk;
 use crate::models::mock::{Mock, Reply, ask, clerk};
 use crate::users::{listed, manes};
-use crate::waiting::{dead_letters, submit};
+use crate::waiting::{Counter, dead_letters, submit};
 use serde_json::json;
 use std::fs;
 
@@ -82,7 +82,12 @@ fn mistakes_get_their_cure() {
     let desk = Desk::new(SCRIPTED);
     let save = |name: &str, bytes: &[u8]| fs::write(desk.folder().join(name), bytes).unwrap();
     save("model.toml", b"[[reply]]\nwhen = '*'\n");
-    ask(&desk, "Hi").refuses(1, &["reply 1 has no `text`"]);
+    assert!(
+        ask(&desk, "Hi")
+            .exits(3)
+            .stderr
+            .contains("reply 1 has no `text`")
+    );
     save("model.toml", b"[[reply]]\ntext = 'Hi'\n");
     save("q.json", b"// Ada\n{}");
     assert!(ask(&desk, "q.json").ok().stderr.contains("write @q.json"));
@@ -108,7 +113,7 @@ fn a_secret_comes_from_the_environment_or_else_from_dotenv() {
     );
     fs::write(
         desk.folder().join(".env"),
-        "\u{feff}# keys\r\nnot an entry\r\nexport SHOP_KEY='from-the-$file' # new\r\n",
+        "\u{feff}# keys\r\nnot an entry\r\nSHOP=Bob's\r\nexport SHOP_KEY='from-the-$file' # new\r\n",
     )
     .unwrap();
     ask(&desk, "Hi").ok();
@@ -131,7 +136,9 @@ fn an_interrupted_flow_is_named_when_it_is_left_and_when_it_continues() {
         _ => Reply::say("Hello"),
     });
     let desk = clerk(&[&model.section("")]);
-    let run = ask(&desk, "Refund").start();
+    let run = ask(&desk, "Refund")
+        .after_script("exec env --default-signal=INT \"$0\" \"$@\"")
+        .start();
     until("the request", || model.requests().pop());
     let flow = listed(&desk, "flows", "flow").remove(0);
     run.signal("INT");
@@ -167,4 +174,17 @@ fn the_data_of_an_event_can_be_an_object() {
     );
     assert_eq!(dead_letters(&desk), 0);
     assert!(model.requests()[0].text.contains("A7"));
+}
+
+#[test]
+fn a_shielded_run_ignores_ctrl_c() {
+    let release = Counter::default();
+    let held = release.clone();
+    let model = Mock::new(move |_| Reply::say_slowly(["Hel", "lo"], &held, 1));
+    let desk = clerk(&[&model.section("")]);
+    let run = ask(&desk, "Hi").after_script("trap '' INT").start();
+    until("the request", || model.requests().pop());
+    run.signal("INT");
+    release.add();
+    assert_eq!(run.end("a shielded run").code, Some(0));
 }
