@@ -245,6 +245,28 @@ pub(crate) fn mcp(request: &Request, tools: &Value, result: &dyn Fn(&Value) -> S
     )
 }
 
+/// Reads the whole body. A server that answers and closes earlier lets the client's writes fail at random.
+fn read_body(
+    stream: &mut BufReader<TcpStream>,
+    headers: &HashMap<String, String>,
+) -> std::io::Result<String> {
+    let mut body = Vec::new();
+    if let Some(length) = headers.get("content-length") {
+        let length = length.parse().map_err(std::io::Error::other)?;
+        stream.take(length).read_to_end(&mut body)?;
+    }
+    let mut has_chunks = headers.contains_key("transfer-encoding");
+    while has_chunks {
+        let mut line = String::new();
+        stream.read_line(&mut line)?;
+        let length = u64::from_str_radix(line.trim(), 16).map_err(std::io::Error::other)?;
+        stream.take(length).read_to_end(&mut body)?;
+        stream.read_line(&mut line)?;
+        has_chunks = length > 0;
+    }
+    String::from_utf8(body).map_err(std::io::Error::other)
+}
+
 fn serve(
     stream: TcpStream,
     requests: &Mutex<Vec<Request>>,
@@ -259,13 +281,7 @@ fn serve(
         Some((name.to_lowercase(), value.trim().to_owned()))
     };
     let headers: HashMap<String, String> = lines.map_while(header).collect();
-    let length = headers
-        .get("content-length")
-        .and_then(|length| length.parse().ok());
-    let mut text = String::new();
-    (&mut stream)
-        .take(length.unwrap_or_default())
-        .read_to_string(&mut text)?;
+    let text = read_body(&mut stream, &headers)?;
     let body = serde_json::from_str(&text).unwrap_or_default();
     let request = {
         let mut requests = requests.lock().expect("no test panicked here");

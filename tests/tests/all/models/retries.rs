@@ -145,7 +145,8 @@ fn a_request_or_a_file_that_was_finished_is_not_written_again() {
             "http",
             method,
             format!("http://{}/{path}", server.address),
-            "x"
+            // The host does not send the body of a GET, and closes its stream at any moment.
+            (method != "GET").then_some("x")
         ])
     };
     let append = json!(["append", "/files/log", "paid\n"]);
@@ -160,7 +161,12 @@ fn a_request_or_a_file_that_was_finished_is_not_written_again() {
             "paid\n"
         );
     }
-    assert_eq!(server.requests().len(), 3);
+    let bodies: Vec<String> = server
+        .requests()
+        .into_iter()
+        .map(|request| request.text)
+        .collect();
+    assert_eq!(bodies, ["", "x", "x"]);
     // The response may have been the reason for the retry, so it is not used again.
     let (_, view) = run_twice(&grants, json!([request("POST", "busy")]));
     assert_eq!(view["activations"][1]["status"], "unknown", "{view}");
