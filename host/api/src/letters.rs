@@ -146,6 +146,9 @@ pub struct ForkRequest {
         skip_serializing_if = "Option::is_none"
     )]
     pub answer: Option<serde_json::Value>,
+    /// If true, a workflow that has waited for the attempt continues with the new result.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_workflow: bool,
     /// Maximum time to wait for the end of the new flow, in milliseconds. Without it, the host answers as soon as
     /// the fork is recorded.
     #[serde(default)]

@@ -59,7 +59,7 @@ pub enum AgentHosts {
 }
 
 /// A deployed agent.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Deployment {
     /// Name of the agent.
     pub name: String,

@@ -22,7 +22,7 @@ mod tasks;
 pub use body::unknown;
 pub use call::{
     AttemptContext, CallEnd, CallRecord, EffectCounter, ForkedCalls, JournalAnswer, RecordedPrefix,
-    RootEvent, SharedState, StartedMark,
+    RootEvent, SharedState, StartedMark, UNDO,
 };
 pub use memory::{MemoryChange, MemoryChanges, Merge};
 pub use observer::{CallObserver, ObservedCall};
@@ -167,6 +167,7 @@ impl Journal {
                 attempt: Some(subject.attempt),
                 deployment: Some(subject.deployment),
                 generation: (subject.generation > 0).then_some(subject.generation),
+                rule: subject.is_undoing.then(|| UNDO.to_owned()),
                 ..Envelope::new(RecordKind::Start, system.clock.now_ns())
             },
             None,

@@ -18,6 +18,7 @@ mod fair_queue;
 pub mod flow_events;
 pub mod gate;
 pub mod guest;
+pub mod inherited_tasks;
 pub mod interface;
 pub mod interpose;
 pub mod introspection;

@@ -272,6 +272,27 @@ impl Limits {
         changed.map(|limit| (limit.key(), limit.of(self))).collect()
     }
 
+    /// The limits for undoing a workflow that has reached one of these limits. Undoing first repeats the attempt from its records, so
+    /// it needs more: twice as much, and at least the default.
+    #[must_use]
+    pub fn for_undoing(&self) -> Self {
+        let raised = |limit: LimitKey| {
+            let doubled = limit.of(self).saturating_mul(2);
+            doubled.clamp(limit.of(&Self::default()), limit.max())
+        };
+        Self {
+            memory_mib: raised(LimitKey::MemoryMib),
+            fuel: raised(LimitKey::Fuel),
+            deadline_ms: raised(LimitKey::DeadlineMs),
+            call_kib: raised(LimitKey::CallKib),
+            calls_max: raised(LimitKey::CallsMax),
+            local_calls_max: raised(LimitKey::LocalCallsMax),
+            recorded_mib: raised(LimitKey::RecordedMib),
+            repeats_max: raised(LimitKey::RepeatsMax),
+            ..self.clone()
+        }
+    }
+
     /// Checks that every limit is between 1 and its maximum.
     ///
     /// # Errors

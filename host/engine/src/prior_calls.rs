@@ -151,7 +151,7 @@ impl PriorCalls {
             followed.keys = keys;
             calls = read;
         }
-        if let Some(last) = followed.pending.values().map(|(number, _)| *number).max() {
+        if let Some((_, last)) = followed.last_effect() {
             followed.keep_results(calls, last, &versioned, grants);
         }
         followed
@@ -260,6 +260,13 @@ impl PriorCalls {
             "attempt {number} may already have changed something with its call {call} ({target}), and this attempt \
              has not made the same call"
         ))
+    }
+
+    /// The numbers of the followed attempt and of its last call with an effect.
+    #[must_use]
+    pub fn last_effect(&self) -> Option<(u64, u64)> {
+        let last = self.pending.values().map(|(number, _)| *number).max()?;
+        Some((self.attempt.0, last))
     }
 
     /// The leaf hash of the start of the followed attempt.

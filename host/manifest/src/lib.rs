@@ -47,7 +47,7 @@ pub use program::MODELS_SETTING;
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
 pub use toolboxes::MCP_FUNCTION;
-pub use workflow::{WORKFLOW_SETTING, WorkflowSection};
+pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;

@@ -13,10 +13,16 @@ use manes_policy::topic::Topic;
 use manes_workflow::{Names, Recipient, Step, Target, Workflow};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The setting with the steps.
 pub const WORKFLOW_SETTING: &str = "workflow";
+
+/// The workflow in the settings of an agent, if it executes one.
+#[must_use]
+pub fn workflow_in(settings: &BTreeMap<String, String>) -> Option<Workflow> {
+    serde_json::from_str(settings.get(WORKFLOW_SETTING)?).ok()
+}
 
 /// `[workflow.NAME]`.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
@@ -51,6 +57,7 @@ impl WorkflowSection {
         Workflow {
             steps: self.steps.clone(),
             answer: self.answer.clone(),
+            stop: None,
         }
     }
 
@@ -117,11 +124,17 @@ impl Manifest {
         Ok(())
     }
 
-    /// Checks that the agents to which a step gives shares subscribe to its topics.
-    fn check_shares(&self, step: &Step) -> Result<(), String> {
-        let Some(Recipient::Shares(shares)) = &step.to else {
-            return Ok(());
+    /// Checks that the agents to which a step gives shares or weights subscribe to its topics.
+    fn check_agents(&self, step: &Step) -> Result<(), String> {
+        let shares = match &step.to {
+            Some(Recipient::Shares(shares)) => Some(shares),
+            _ => None,
         };
+        let shares = shares.into_iter().flat_map(BTreeMap::keys);
+        let is_target = |name: &&String| step.targets.iter().any(|target| target == *name);
+        let weights = step.weights.keys().filter(|name| !is_target(name));
+        let mut named =
+            (shares.map(|name| ("to", name))).chain(weights.map(|name| ("weights", name)));
         let topics = step.targets.iter().filter_map(|topic| topic.parse().ok());
         let topics: Vec<Topic> = topics.collect();
         let subscribes = |name: &&String| {
@@ -131,9 +144,9 @@ impl Manifest {
                 |topic| patterns.is_some_and(|all| all.iter().any(|one| one.matches(topic)));
             topics.iter().all(handles)
         };
-        match shares.keys().find(|name| !subscribes(name)) {
-            Some(name) => Err(format!(
-                "step {}: `to` names {name:?}, and no agent with this name subscribes to the topic",
+        match named.find(|(_, name)| !subscribes(name)) {
+            Some((key, name)) => Err(format!(
+                "step {}: `{key}` names {name:?}, and no agent with this name subscribes to the topic",
                 step.name()
             )),
             None => Ok(()),
@@ -185,7 +198,7 @@ impl Manifest {
             for (index, step) in section.steps.iter().enumerate() {
                 let planned = step.plan.iter().flat_map(Names::iter);
                 let mut targets = step.targets.iter().chain(&step.undo).chain(planned);
-                self.check_shares(step)
+                self.check_agents(step)
                     .and_then(|()| targets.try_for_each(|target| self.check_target(name, target)))
                     .map_err(|why| (step_path(name, Some(index)), why))?;
             }
@@ -222,6 +235,7 @@ mod tests {
             "do = 'support', name = 'again', undo = 'nobody'",
             "do = 'support', name = 'again', to = { nobody = 1 }",
             "do = 'support', name = 'again', times = 2",
+            "do = 'support', name = 'again', to = 'all', take = 'most ok', weights = { nobody = 2 }",
         ] {
             let error = error(step);
             assert!(error.contains(&format!("6 | {{ {step}")), "{error}");

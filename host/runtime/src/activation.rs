@@ -14,7 +14,7 @@ pub(crate) use commit::{EndRules, commit_for_worker};
 use crate::attempt_record::{AttemptRecord, root_event};
 use crate::forked::ForkRecords;
 use crate::open_activations::OpenActivation;
-use crate::prior_attempts;
+use crate::{prior_attempts, undoing};
 use commit::Commit;
 use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
@@ -180,6 +180,12 @@ impl AttemptTask {
         })
     }
 
+    /// True if the attempt undoes the steps of a workflow that the host has ended.
+    fn is_undoing(&self) -> bool {
+        let copied = self.fork.iter().flat_map(|fork| fork.attempt.first());
+        self.earlier.iter().chain(copied).any(undoing::is_marked)
+    }
+
     /// Identifies the attempt. It lacks the data that only its guests need.
     pub(crate) fn subject(&self, deployment: &Deployment, event: &Event) -> AttemptContext {
         AttemptContext {
@@ -204,6 +210,12 @@ impl AttemptTask {
                 .as_ref()
                 .and_then(|fork| fork.fork.envelope.call)
                 .unwrap_or_default(),
+            inherited: self
+                .fork
+                .as_ref()
+                .map(|fork| fork.tasks.clone())
+                .unwrap_or_default(),
+            is_undoing: self.is_undoing(),
             memory: self.changes.clone(),
             ..AttemptContext::default()
         }
@@ -268,6 +280,11 @@ pub async fn execute(
     let earlier = PriorWrites::of(&task.earlier);
     let prior = prior_attempts::calls(&task.earlier, (&task.activation, task.attempt), deployment);
     let prior = prior.map_err(ActivationError::Attempt)?;
+    let undoing = task
+        .is_undoing()
+        .then(|| undoing::deployment(deployment, &task.earlier, &prior).map(Box::new));
+    let undoing = undoing.transpose().map_err(ActivationError::Attempt)?;
+    let deployment = undoing.as_deref().unwrap_or(deployment);
     let begun = task.begun.iter().flat_map(|begun| &begun.calls);
     let copied = task.fork.iter().flat_map(|fork| &fork.attempt);
     let kept = Kept::recorded(task.earlier.iter().chain(begun).chain(copied));

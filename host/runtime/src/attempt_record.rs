@@ -7,14 +7,18 @@ use manes_engine::journal::RootEvent;
 use manes_engine::snippet::is_snippet;
 use manes_format::cbor::Item;
 use manes_format::history::CallHistory;
+use manes_format::ids::EventKey;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError};
+use manes_manifest::workflow_in;
 use manes_policy::classifier::{Effect, TOOLS};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Evidence;
-use std::collections::BTreeMap;
+use manes_workflow::Workflow;
+use std::borrow::Borrow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use thiserror::Error;
 
@@ -59,6 +63,8 @@ pub struct ParkedCall {
     pub call: u64,
     /// True if the attempt has waited for people, false if it has waited for tasks.
     pub is_question: bool,
+    /// Position of the record with which it began to wait.
+    pub index: u64,
 }
 
 /// A question that needs more answers.
@@ -213,6 +219,12 @@ impl AttemptRecord {
         EndBody::decode(end.and_then(|end| end.body.as_deref()))
     }
 
+    /// The steps that the attempt executes, if its agent is a workflow.
+    #[must_use]
+    pub fn workflow(&self) -> Option<Workflow> {
+        workflow_in(&DeploymentBody::of(self.deployment.as_ref()?)?.config)
+    }
+
     /// Name of the agent.
     #[must_use]
     pub fn agent(&self) -> &str {
@@ -310,6 +322,25 @@ impl AttemptRecord {
         }
         Ok(calls.into_values().collect())
     }
+}
+
+/// The attempts of tasks, with those of the tasks that they have started.
+pub(crate) fn attempts_of<A: Borrow<AttemptRecord>>(
+    attempts: impl IntoIterator<Item = A>,
+    tasks: &[EventKey],
+) -> Vec<A> {
+    let mut tasks: BTreeSet<EventKey> = tasks.iter().copied().collect();
+    let mut found = Vec::new();
+    // An attempt comes after the attempt that has started its task.
+    for attempt in attempts {
+        let record: &AttemptRecord = attempt.borrow();
+        let task = record.event.as_ref().and_then(|event| event.envelope.task);
+        if task.is_some_and(|task| tasks.contains(&task)) {
+            tasks.extend(record.tasks.iter().filter_map(|first| first.envelope.event));
+            found.push(attempt);
+        }
+    }
+    found
 }
 
 /// The event that started a flow. `None` if its data was erased.

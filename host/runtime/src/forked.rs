@@ -5,21 +5,32 @@
 //! them again as reused, so a fork can be replayed without the original.
 
 use crate::attempt_record::AttemptRecord;
+use crate::task_calls;
+use manes_engine::inherited_tasks::InheritedTasks;
 use manes_engine::journal::ForkedCalls;
 use manes_format::cbor::Item;
+use manes_format::ids::EventKey;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use serde_json::Value as Json;
+use std::sync::Arc;
 
 /// Number of records that are read at a time.
 const WINDOW: usize = 256;
 
-/// The body of a fork record: the answer that a person has chosen for the call.
+/// The body of a fork record: the answer that a person has chosen for the call, or the task in which another attempt is forked.
 #[must_use]
-pub(crate) fn body(answer: Option<&Json>) -> Vec<u8> {
+pub(crate) fn body(answer: Option<&Json>, task: Option<EventKey>) -> Vec<u8> {
     let text = |text: &str| Item::Text(text.to_owned());
     let answer = answer.map(|answer| (text("answer"), text(&answer.to_string())));
-    Item::Map(answer.into_iter().collect()).to_bytes()
+    let task = task.map(|task| (text("task"), text(&task.to_string())));
+    Item::Map(task.into_iter().chain(answer).collect()).to_bytes()
+}
+
+/// A text in the body of a fork record.
+fn field(fork: &Entry, name: &str) -> Option<String> {
+    let body = Item::decode(fork.body.as_deref()?).ok()?;
+    Some(body.get(name)?.as_text()?.to_owned())
 }
 
 /// The records of a fork.
@@ -31,6 +42,8 @@ pub struct ForkRecords {
     pub attempt: Vec<Entry>,
     /// True if the original attempt was successful. Its changes of the memory count already.
     pub was_done: bool,
+    /// The tasks that the original attempt has started before the fork.
+    pub tasks: Arc<InheritedTasks>,
 }
 
 impl ForkRecords {
@@ -49,6 +62,7 @@ impl ForkRecords {
                 fork: event.clone(),
                 attempt: Vec::new(),
                 was_done: false,
+                tasks: Arc::default(),
             }));
         };
         let parent = fork.envelope.origin.unwrap_or(origin);
@@ -65,7 +79,8 @@ impl ForkRecords {
                 }
                 match envelope.kind() {
                     RecordKind::Start => attempt.push(entry),
-                    RecordKind::Intent | RecordKind::Outcome if envelope.call < original.call => {
+                    // The original attempt may go on, and the fork must not change with it.
+                    RecordKind::Intent | RecordKind::Outcome if entry.index < fork.index => {
                         attempt.push(entry);
                     }
                     RecordKind::End => was_done = envelope.status == Some(EndStatus::Done.number()),
@@ -73,7 +88,11 @@ impl ForkRecords {
                 }
             }
         }
+        let forked = field(&fork, "task").and_then(|task| task.parse().ok());
+        let tasks = task_calls::inherited(&attempt, original.call.unwrap_or_default(), forked);
+        attempt.retain(|entry| entry.envelope.call < original.call);
         Ok(Some(Self {
+            tasks: Arc::new(tasks),
             fork,
             attempt,
             was_done,
@@ -92,10 +111,7 @@ impl ForkRecords {
             calls: records.collect(),
             ..AttemptRecord::started(start)
         };
-        let answer = fork.body.as_deref().and_then(|body| {
-            let body = Item::decode(body).ok()?;
-            serde_json::from_str(body.get("answer")?.as_text()?).ok()
-        });
+        let answer = field(&fork, "answer").and_then(|answer| serde_json::from_str(&answer).ok());
         let number = fork.envelope.call.unwrap_or_default();
         Ok(ForkedCalls {
             origin: fork.envelope.origin.unwrap_or_default(),

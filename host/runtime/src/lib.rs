@@ -9,6 +9,7 @@ pub mod attempt_record;
 mod behavior;
 pub mod compaction;
 pub mod exported_flow;
+pub mod fork_plan;
 mod forked;
 pub mod grants;
 pub mod host;
@@ -28,6 +29,8 @@ pub mod replay;
 pub mod retention;
 pub mod router;
 pub mod schedules;
+mod task_calls;
+mod undoing;
 pub mod workers;
 
 pub use manes_manifest::{self as manifest, did_you_mean};

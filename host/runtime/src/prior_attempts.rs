@@ -1,6 +1,7 @@
 //! What a new attempt learns from the records of the earlier attempts of its activation.
 
 use crate::attempt_record::AttemptRecord;
+use crate::undoing;
 use manes_engine::bodies::CallBody;
 use manes_engine::deploy::Deployment;
 use manes_engine::prior_calls::{HAS_WRITTEN, PriorAttempt, PriorCalls};
@@ -9,7 +10,8 @@ use manes_format::ids::ActivationId;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::Effect;
-use std::collections::{BTreeMap, BTreeSet};
+use manes_policy::cursor::RecordedOutcome;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The most interrupted attempts that do not count, in case the agent itself is the reason why its hosts stop.
 const UNCOUNTED_MAX: usize = 50;
@@ -43,6 +45,8 @@ pub(crate) fn calls(
             _ => {}
         }
     }
+    let undone = records.iter().find(|entry| undoing::is_marked(entry));
+    let undone = undone.and_then(|end| end.envelope.attempt);
     let mut attempts = Vec::new();
     for (number, calls) in by_attempt {
         let Some(first) = calls.first().cloned() else {
@@ -57,7 +61,7 @@ pub(crate) fn calls(
                 .filter(|_| is_write && entry.envelope.parent.is_none());
             body.is_some_and(|body| CallBody::has_note(body, HAS_WRITTEN))
         };
-        let have_written = calls
+        let mut have_written: HashSet<u64> = calls
             .iter()
             .filter(has_note)
             .filter_map(|entry| entry.envelope.call)
@@ -72,6 +76,16 @@ pub(crate) fn calls(
             // Without its arguments, the call differs from every other call.
             let _is_readable = call.expand(&history);
             call.add_to(&mut history);
+        }
+        if Some(number) <= undone {
+            // Undoing must not try a step again that has failed, or that was cut off.
+            have_written.clear();
+            calls.retain(|call| {
+                matches!(
+                    call.outcome,
+                    RecordedOutcome::Returned(_) | RecordedOutcome::Denied(_)
+                )
+            });
         }
         attempts.push(PriorAttempt {
             number,

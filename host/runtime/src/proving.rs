@@ -3,19 +3,17 @@
 //! The leader asks a worker to replay the attempts of a task from the worker's own copy, and to sign the result.
 //! If no worker can confirm it, the leader replays the task itself.
 
-use crate::attempt_record::AttemptRecord;
+use crate::attempt_record::attempts_of;
 use crate::proof::{self, ProofError, ProvenTasks, SignedProof, TaskProver};
 use crate::query;
 use crate::replay::{ReplayError, Replayer};
 use manes_engine::engine::WasmEngine;
-use manes_format::ids::EventKey;
 use manes_format::keys;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, LedgerReader};
 use manes_system::System;
 use manes_system::disk::RealDisk;
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,23 +36,6 @@ impl From<ReplayError> for ProofError {
     fn from(error: ReplayError) -> Self {
         Self::Impossible(error.to_string())
     }
-}
-
-/// The attempts of tasks, with those of the tasks that they have started.
-fn attempts_of(attempts: Vec<AttemptRecord>, tasks: &[EventKey]) -> Vec<AttemptRecord> {
-    let mut tasks: BTreeSet<EventKey> = tasks.iter().copied().collect();
-    let mut found = Vec::new();
-    // An attempt comes after the attempt that has started its task.
-    for attempt in attempts {
-        let event = attempt.event.as_ref();
-        let task = event.and_then(|event| event.envelope.task);
-        if task.is_some_and(|task| tasks.contains(&task)) {
-            let started = attempt.tasks.iter();
-            tasks.extend(started.filter_map(|first| first.envelope.event));
-            found.push(attempt);
-        }
-    }
-    found
 }
 
 /// Runs tasks again from their records, one at a time. It keeps the compiled components.

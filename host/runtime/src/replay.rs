@@ -12,6 +12,7 @@ mod decisions;
 pub use manes_api::{FuelComparison, ReplayReport};
 
 use crate::attempt_record::{AttemptRecord, MissingRecord, root_event};
+use crate::undoing;
 use compare::{compare, is_imposed};
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt;
@@ -173,7 +174,10 @@ impl Replayer {
         let observer = Arc::new(CallObserver::default());
         let recorded_fuel = end.envelope.fuel.unwrap_or_default();
         let imposed = is_imposed(recorded, expected);
-        let mut limits = recorded_deployment.limits.clone();
+        let mut limits = match undoing::is_marked(&recorded.start) {
+            true => recorded_deployment.limits.for_undoing(),
+            false => recorded_deployment.limits.clone(),
+        };
         if imposed && comparable && recorded_fuel > 0 {
             // All recorded calls happened before this point.
             limits.fuel = limits

@@ -34,7 +34,9 @@ class Forked extends LitElement {
     if (!this.original) return html`<p class="lead">Loading the original flow…</p>`;
     const { fork } = this.flow;
     const before = ownCalls(this.original, fork.activation);
-    const after = ownCalls(this.flow, this.flow.activations[0]?.activation);
+    // A workflow that continues around the forked agent begins first.
+    const agent = this.original.activations.find(({ activation }) => activation === fork.activation)?.agent;
+    const after = ownCalls(this.flow, this.flow.activations.find((one) => one.agent === agent)?.activation);
     const numbers = [...new Set([...before.keys(), ...after.keys()])].sort((one, other) => one - other);
     const side = (step) => {
       if (!step) return html`<td></td>`;

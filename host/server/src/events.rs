@@ -202,11 +202,7 @@ pub(crate) async fn fork(
     Json(request): Json<ForkRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
     let activation = activation(&state, id).await?;
-    let answer = request.answer.as_ref();
-    let forked = state
-        .host
-        .fork(activation, request.call, answer, &principal);
-    let receipt = forked.await?;
+    let receipt = state.host.fork(activation, &request, &principal).await?;
     finish(&state, &receipt, request.wait_ms).await
 }
 

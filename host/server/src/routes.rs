@@ -163,7 +163,7 @@ fn work_routes() -> Vec<Route<HostState>> {
                     Any other activation gives `wrong-state`."),
         post("/v1/dead-letters/{activation}/dismiss", Operate, events::dismiss).about("Gives up a dead letter."),
         post("/v1/forks/{activation}", Operate, events::fork).about("Runs an attempt again from one of its calls, in a new flow. \
-                    The error is `refused` if the attempt has no such call, or its agent is not in the manifest."),
+                    The error is `refused` if the attempt has no such call, the answer does not fit the call, or the agent is not in the manifest."),
         get("/v1/usage", Read, usage::show).about("Cost, flows, failures and waiting times over time, by agent and by user."),
         get("/v1/baselines", Read, quality::behaviors).about("Compares the last attempts of each agent with its baseline."),
         post("/v1/baselines/{agent}", Operate, quality::set_baseline).about("Makes the last attempts of an agent its baseline. \

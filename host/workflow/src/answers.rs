@@ -15,17 +15,19 @@ pub(crate) struct Part {
     /// The agent that was chosen for it.
     pub(crate) to: Option<String>,
     pub(crate) input: Json,
+    /// The number of its votes.
+    pub(crate) weight: usize,
     pub(crate) task: Option<String>,
     pub(crate) outcome: Outcome,
 }
 
 impl Part {
-    /// The outcome. The field `by` of an answer has the name of the agent, if the step has chosen it.
-    pub(crate) fn signed(mut self) -> Outcome {
+    /// The outcome and its weight. The field `by` of an answer has the name of the agent, if the step has chosen it.
+    pub(crate) fn signed(mut self) -> (Outcome, usize) {
         if let (Some(to), Outcome::Done(Json::Object(fields))) = (self.to, &mut self.outcome) {
             fields.insert("by".to_owned(), Json::String(to));
         }
-        self.outcome
+        (self.outcome, self.weight)
     }
 }
 
@@ -102,8 +104,9 @@ impl Answers<'_> {
         let mut parts = Vec::new();
         for input in self.inputs(step, place)? {
             for (target, choice) in &mut choices {
-                let part = |to| Part {
+                let part = |to: Option<String>| Part {
                     target: target.clone(),
+                    weight: step.weight(target, to.as_deref()),
                     to,
                     input: input.clone(),
                     task: None,

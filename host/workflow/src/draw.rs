@@ -2,7 +2,6 @@
 
 use crate::recipient::Recipient;
 use crate::step::{Names, Step, TIMES, Target, Workflow};
-use crate::take::Take;
 use serde::Serialize;
 use std::fmt::Write as _;
 
@@ -30,12 +29,13 @@ pub fn arrange(workflow: &Workflow) -> Vec<DrawnStep<'_>> {
         let before = workflow.before(place).into_iter();
         let rows = before.filter_map(|place| Some(drawn.get(place)?.row + 1));
         let row = rows.max().unwrap_or_default();
+        let weights = step.weights.values().map(|weight| weight.get().into());
         drawn.push(DrawnStep {
             name: step.name(),
             row,
             targets: step.targets.iter().collect(),
             rules: rules(workflow, place, step),
-            enough: step.take.as_ref().and_then(Take::enough),
+            enough: step.take.as_ref().and_then(|take| take.enough(weights)),
             otherwise: step.otherwise.as_deref(),
         });
     }
@@ -95,6 +95,9 @@ fn rules(workflow: &Workflow, place: usize, step: &Step) -> Vec<String> {
     }
     if let Some(take) = &step.take {
         rules.push(format!("takes {take}"));
+    }
+    for (name, weight) in &step.weights {
+        rules.push(format!("the vote of {name} has the weight {weight}"));
     }
     if let Some(plan) = &step.plan {
         rules.push(format!("plans steps with {}", list(plan)));

@@ -31,6 +31,7 @@ mod recipient;
 mod run;
 mod shape;
 mod step;
+mod stop;
 mod take;
 #[cfg(test)]
 mod tests;
@@ -42,4 +43,5 @@ pub use recipient::{Peer, Recipient};
 pub use run::run;
 pub use shape::{AnswerShape, SimpleShape};
 pub use step::{Names, Period, Step, Target, Workflow};
+pub use stop::Stop;
 pub use take::{Outcome, Take};

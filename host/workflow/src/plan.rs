@@ -47,7 +47,7 @@ impl Workflow {
         };
         let workflow = Self {
             steps: (1..).zip(steps).map(step).collect(),
-            answer: None,
+            ..Self::default()
         };
         let targets = workflow.steps.iter();
         let mut targets = targets.flat_map(|step| step.targets.iter().chain(&step.undo));

@@ -5,6 +5,7 @@
 use crate::answers::{Answers, Part, Work};
 use crate::performer::{Performer, TaskEvent};
 use crate::step::{EVENT, Names, Step, TIMES, Target, Workflow};
+use crate::stop::Stopping;
 use crate::take::{Outcome, Take};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
@@ -25,9 +26,9 @@ enum Phase {
     Ended,
 }
 
-struct Run<'a, P> {
+struct Run<'a, 'p, P> {
     workflow: &'a Workflow,
-    performer: &'a mut P,
+    performer: &'a mut Stopping<'p, P>,
     answers: Answers<'a>,
     phases: Vec<Phase>,
     /// How often each step was done.
@@ -50,15 +51,17 @@ pub fn run(
     event: Json,
     performer: &mut impl Performer,
 ) -> Result<Json, String> {
-    let mut run = Run::new(workflow, event, performer);
-    match run.steps() {
-        Ok(()) => Ok(run.answer()),
-        Err(why) => Err(run.reverse(why)),
+    let mut performer = Stopping::new(performer, workflow.stop.as_ref());
+    let mut run = Run::new(workflow, event, &mut performer);
+    match (run.steps(), &workflow.stop) {
+        (_, Some(stop)) => Err(run.reverse(stop.why.clone())),
+        (Ok(()), None) => Ok(run.answer()),
+        (Err(why), None) => Err(run.reverse(why)),
     }
 }
 
-impl<'a, P: Performer> Run<'a, P> {
-    fn new(workflow: &'a Workflow, event: Json, performer: &'a mut P) -> Self {
+impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
+    fn new(workflow: &'a Workflow, event: Json, performer: &'a mut Stopping<'p, P>) -> Self {
         let steps = workflow.steps.len();
         Self {
             workflow,
@@ -222,31 +225,23 @@ impl<'a, P: Performer> Run<'a, P> {
 
     /// Waits until at least one step has ended, and continues after it.
     fn end_some(&mut self) -> Result<(), String> {
-        let missing = |running: &Running| {
-            let outcomes: Vec<Outcome> = running
-                .parts
-                .iter()
-                .map(|part| part.outcome.clone())
-                .collect();
-            self.take(running.by).missing(&outcomes)
-        };
-        let need = self.running.iter().map(missing).min().unwrap_or_default();
-        if need > 0 {
+        let need = self.running.iter().map(|running| self.missing(running));
+        if let Some(need @ 1..) = need.min() {
             self.wait(need)?;
         }
-        let is_over = |running: &Running| {
-            let outcomes: Vec<Outcome> = running
-                .parts
-                .iter()
-                .map(|part| part.outcome.clone())
-                .collect();
-            self.take(running.by).missing(&outcomes) == 0
-        };
+        let is_over = |running: &Running| self.missing(running) == 0;
         let Some(first) = self.running.iter().position(is_over) else {
             return Ok(());
         };
         let running = self.running.remove(first);
         self.end(running)
+    }
+
+    /// The number of tasks that still have to end before the answer of a step can be known.
+    fn missing(&self, running: &Running) -> usize {
+        let outcome = |part: &Part| (part.outcome.clone(), part.weight);
+        let outcomes: Vec<_> = running.parts.iter().map(outcome).collect();
+        self.take(running.by).missing(&outcomes)
     }
 
     fn take(&self, place: usize) -> &Take {
@@ -331,7 +326,7 @@ impl<'a, P: Performer> Run<'a, P> {
             .filter(is_done)
             .filter_map(|part| part.task.clone());
         let tasks: Vec<String> = done.collect();
-        let outcomes: Vec<Outcome> = parts.into_iter().map(Part::signed).collect();
+        let outcomes: Vec<_> = parts.into_iter().map(Part::signed).collect();
         let answer = self.take(by).answer(&outcomes).map(|answer| match answer {
             Json::Array(mut answers) if !step.has_several() => answers.pop().unwrap_or_default(),
             answer => answer,
@@ -452,6 +447,7 @@ impl<'a, P: Performer> Run<'a, P> {
         }
         let mut reason = why;
         let mut undone_by = Vec::new();
+        self.performer.is_undoing = true;
         while let Some((target, input)) = self.undo.pop() {
             let undone = match Target::of(&target) {
                 Target::Tool(tool) => self.performer.call(tool, &input).map(drop),
@@ -463,6 +459,7 @@ impl<'a, P: Performer> Run<'a, P> {
                 Err(why) => reason += &format!("; {target} could not undo a step: {why}"),
             }
         }
+        self.performer.is_undoing = false;
         match undone_by.is_empty() {
             true => reason,
             false => format!("{reason}; undone by {}", undone_by.join(", ")),

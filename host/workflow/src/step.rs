@@ -2,11 +2,13 @@
 
 use crate::condition::Test;
 use crate::recipient::Recipient;
+use crate::stop::Stop;
 use crate::take::Take;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::num::NonZeroU16;
 use std::str::FromStr;
 
 /// The name under which steps find the event of the workflow.
@@ -25,6 +27,9 @@ pub struct Workflow {
     /// The step whose answer is the result. Without it, the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<String>,
+    /// Present if the host has ended an earlier attempt, whose steps this run has to undo.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<Stop>,
 }
 
 /// One step.
@@ -96,6 +101,10 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(extend("default" = "all")))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["2 of ok = true", "min price"])))]
     pub take: Option<Take>,
+    /// The number of votes of an agent or target in `N of CONDITION` and `most PATH`. The others have one vote.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(extend("examples" = [{ "auditor": 2 }])))]
+    pub weights: BTreeMap<String, NonZeroU16>,
     /// The answer of the step is a list of steps, which are done next. They may only use these targets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = [["search", "shop/buy"]])))]
@@ -218,6 +227,7 @@ impl Step {
             each: None,
             to: None,
             take: None,
+            weights: BTreeMap::new(),
             plan: None,
             within: None,
             otherwise: None,
@@ -233,6 +243,43 @@ impl Step {
             _ => first.rsplit(['/', '.']).next().unwrap_or(first),
         };
         self.name.as_deref().unwrap_or(last_word)
+    }
+
+    /// The number of votes of a target, or of the agent that was chosen for it.
+    pub(crate) fn weight(&self, target: &str, agent: Option<&str>) -> usize {
+        let mut names = agent.into_iter().chain([target]);
+        let weight = names.find_map(|name| self.weights.get(name));
+        weight.map_or(1, |weight| weight.get().into())
+    }
+
+    /// Checks that `take` and `weights` fit the targets.
+    fn check_vote(&self) -> Result<(), String> {
+        let is_vote = matches!(self.take, Some(Take::Agree(..) | Take::Most(_)));
+        if !self.weights.is_empty() && !is_vote {
+            return Err(
+                "`weights` needs a vote: take = \"N of CONDITION\" or \"most PATH\"".to_owned(),
+            );
+        }
+        let is_target = |name: &&String| self.targets.iter().any(|target| target == *name);
+        let stranger = self.weights.keys().find(|name| !is_target(name));
+        if let (Some(name), None) = (stranger, &self.to) {
+            return Err(format!("`weights` names {name:?}, which is not in `do`"));
+        }
+        let Some(Take::First(wanted) | Take::Agree(wanted, _)) = self.take else {
+            return Ok(());
+        };
+        let weight = |target: &String| self.weight(target, None);
+        let votes: usize = self.targets.iter().map(weight).sum();
+        let is_known = self.each.is_none() && self.to != Some(Recipient::All) && stranger.is_none();
+        match (is_known && wanted > votes, self.weights.is_empty()) {
+            (true, true) => Err(format!(
+                "`take` needs {wanted} answers, and `do` has {votes} targets"
+            )),
+            (true, false) => Err(format!(
+                "`take` needs {wanted} votes, and the targets have {votes}"
+            )),
+            (false, _) => Ok(()),
+        }
     }
 
     /// True if the step has a list of answers.
@@ -257,6 +304,13 @@ impl Workflow {
             step.targets.iter().chain(&step.undo).chain(planned)
         });
         texts.map(|text| Target::of(text))
+    }
+
+    /// True if a step can have something to undo.
+    #[must_use]
+    pub fn can_undo(&self) -> bool {
+        let mut steps = self.steps.iter();
+        steps.any(|step| step.undo.is_some() || step.plan.is_some())
     }
 
     /// True if the step is done only in the place of another one.
@@ -360,17 +414,7 @@ impl Workflow {
                     ));
                 }
             }
-            let parts = step.targets.iter().count();
-            let wanted = match &step.take {
-                Some(Take::First(count) | Take::Agree(count, _)) => *count,
-                _ => 0,
-            };
-            let is_for_all = step.to == Some(Recipient::All);
-            if step.each.is_none() && !is_for_all && wanted > parts {
-                return wrong(format!(
-                    "`take` needs {wanted} answers, and `do` has {parts} targets"
-                ));
-            }
+            step.check_vote().or_else(wrong)?;
             if step.input.is_some() && step.with.is_some() {
                 return wrong("`input` replaces `with`; remove one of them".to_owned());
             }

@@ -108,40 +108,60 @@ fn as_json(number: f64) -> Json {
     }
 }
 
+/// The fewest of these weights that add up to `votes`. After them, each further vote counts as one.
+fn fewest(weights: impl IntoIterator<Item = usize>, mut votes: usize) -> usize {
+    let mut weights: Vec<usize> = weights.into_iter().collect();
+    weights.sort_unstable();
+    let mut count = 0;
+    while let (1.., Some(weight)) = (votes, weights.pop()) {
+        votes = votes.saturating_sub(weight);
+        count += 1;
+    }
+    count + votes
+}
+
+/// The sum of the weights of the answers that pass a test.
+fn votes(outcomes: &[(Outcome, usize)], counts: impl Fn(&Json) -> bool) -> usize {
+    let weight = |(outcome, weight): &(Outcome, usize)| match outcome {
+        Outcome::Done(answer) if counts(answer) => *weight,
+        _ => 0,
+    };
+    outcomes.iter().map(weight).sum()
+}
+
 impl Take {
-    /// The number of tasks that still have to end before the answer can be known. 0: it is known.
-    pub(crate) fn missing(&self, outcomes: &[Outcome]) -> usize {
+    /// The number of tasks that still have to end before the answer can be known. 0: it is known. Each outcome has its weight.
+    pub(crate) fn missing(&self, outcomes: &[(Outcome, usize)]) -> usize {
         let open = outcomes
             .iter()
-            .filter(|outcome| matches!(outcome, Outcome::Open));
-        let open = open.count();
-        let (wanted, have) = match self {
-            Self::First(count) => (*count, answers(outcomes).count()),
+            .filter(|(outcome, _)| *outcome == Outcome::Open);
+        let open: Vec<usize> = open.map(|(_, weight)| *weight).collect();
+        let lacking = match self {
+            Self::First(count) => count.saturating_sub(answers(outcomes).count()),
             Self::Agree(count, test) => {
-                let agreeing = answers(outcomes).filter(|answer| test.holds(answer));
-                (*count, agreeing.count())
+                count.saturating_sub(votes(outcomes, |answer| test.holds(answer)))
             }
-            _ => return open,
+            _ => return open.len(),
         };
-        match have >= wanted || have + open < wanted {
+        match open.iter().sum::<usize>() < lacking {
             true => 0,
-            false => wanted - have,
+            false => fewest(open, lacking),
         }
     }
 
-    /// The number of answers with which a step can succeed. `None` if it needs all of them.
-    pub(crate) const fn enough(&self) -> Option<usize> {
+    /// The fewest answers with which a step can succeed, if some of them have these weights. `None` if it needs all of them.
+    pub(crate) fn enough(&self, weights: impl IntoIterator<Item = usize>) -> Option<usize> {
         match self {
             Self::All => None,
-            Self::First(count) | Self::Agree(count, _) => Some(*count),
+            Self::First(count) | Self::Agree(count, _) => Some(fewest(weights, *count)),
             Self::Most(_) | Self::Least(_) | Self::Greatest(_) => Some(1),
             Self::Sum(_) | Self::Merge => Some(0),
         }
     }
 
     /// The answer of a step, when no task is missing.
-    pub(crate) fn answer(&self, outcomes: &[Outcome]) -> Result<Json, String> {
-        let failure = outcomes.iter().find_map(|outcome| match outcome {
+    pub(crate) fn answer(&self, outcomes: &[(Outcome, usize)]) -> Result<Json, String> {
+        let failure = outcomes.iter().find_map(|(outcome, _)| match outcome {
             Outcome::Failed(why) => Some(why.clone()),
             _ => None,
         });
@@ -161,7 +181,7 @@ impl Take {
             }
             Self::First(count) => Err(format!("{} of {count} answers: {}", all.len(), nothing())),
             Self::Agree(count, test) => {
-                let agreeing = all.iter().filter(|answer| test.holds(answer)).count();
+                let agreeing = votes(outcomes, |answer| test.holds(answer));
                 match agreeing >= *count {
                     true => Ok(all.into_iter().cloned().collect()),
                     false => Err(format!(
@@ -176,8 +196,7 @@ impl Take {
                     return Err(format!("no answer has {path:?}"));
                 }
                 for answer in &all {
-                    let equal = all.iter().filter(|other| value(other) == value(answer));
-                    let count = equal.count();
+                    let count = votes(outcomes, |other| value(other) == value(answer));
                     if best.is_none_or(|(most, _)| count > most) {
                         best = Some((count, answer));
                     }
@@ -215,8 +234,8 @@ impl Take {
     }
 }
 
-fn answers(outcomes: &[Outcome]) -> impl Iterator<Item = &Json> {
-    outcomes.iter().filter_map(|outcome| match outcome {
+fn answers(outcomes: &[(Outcome, usize)]) -> impl Iterator<Item = &Json> {
+    outcomes.iter().filter_map(|(outcome, _)| match outcome {
         Outcome::Done(answer) => Some(answer),
         _ => None,
     })

@@ -1,6 +1,7 @@
 //! Goal: the steps run in the declared order, and a failure undoes them. Method: performers that answer from a table.
 
 mod choices;
+mod votes;
 
 use crate::{Outcome, Peer, Performer, TaskEvent, Workflow, run};
 use serde_json::{Value as Json, json};
@@ -389,6 +390,22 @@ fn mistakes_are_found_before_the_first_event() {
         (
             json!([{ "name": "v", "do": ["a", "b"], "take": "3" }]),
             "has 2 targets",
+        ),
+        (
+            json!([{ "name": "v", "do": ["a", "b"], "take": "4 of ok = true", "weights": { "a": 2 } }]),
+            "the targets have 3",
+        ),
+        (
+            json!([{ "name": "v", "do": ["a", "b"], "take": "most ok", "weights": { "c": 2 } }]),
+            "not in `do`",
+        ),
+        (
+            json!([{ "name": "v", "do": ["a", "b"], "take": "1", "weights": { "a": 2 } }]),
+            "needs a vote",
+        ),
+        (
+            json!([{ "name": "v", "do": ["a", "b"], "take": "most ok", "weights": { "a": 0 } }]),
+            "nonzero",
         ),
     ] {
         let found = mistake(steps);

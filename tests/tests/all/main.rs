@@ -46,3 +46,4 @@ mod users;
 mod verifiers;
 mod waiting;
 mod workers;
+mod workflows;

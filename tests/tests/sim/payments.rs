@@ -229,7 +229,13 @@ async fn fork(host: &Host) -> Result<()> {
             let record = query::gather(host.ledger(), first.flow)?;
             let view = query::view(first.flow, &record);
             let attempt = view.activations.last().context("an attempt")?;
-            host.fork(attempt.activation, PAYMENT, None, "client/test")
+            let request = manes_api::ForkRequest {
+                call: PAYMENT,
+                answer: None,
+                with_workflow: false,
+                wait_ms: None,
+            };
+            host.fork(attempt.activation, &request, "client/test")
                 .await?
         }
         [_, fork] => SubmissionReceipt {

@@ -30,6 +30,9 @@ pub(crate) struct ForkArgs {
     /// The answer that the agent gets from this call; without it, the call is repeated
     #[arg(long, value_name = "JSON")]
     pub(crate) answer: Option<String>,
+    /// Run only this agent, and do not continue the workflow that has asked it
+    #[arg(long)]
+    pub(crate) alone: bool,
     /// Do not ask before writes are repeated
     #[arg(long)]
     pub(crate) yes: bool,

@@ -9,7 +9,8 @@ use crate::{context, render};
 use manes_api::{ActivationView, CallView, FlowView, ForkRequest};
 use manes_ledger::LedgerReader;
 use manes_policy::classifier::MODELS;
-use manes_runtime::query::{self, NamedId};
+use manes_runtime::fork_plan::ForkPlan;
+use manes_runtime::query::{self, FlowRecord, NamedId};
 use std::io::{BufRead as _, IsTerminal as _};
 
 /// Runs an attempt again from one of its calls, and prints the results of the new flow.
@@ -20,27 +21,84 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
             "--answer is not JSON: {error}; a text needs quotes, as in --answer '\"Oslo\"'"
         ))
     })?;
-    let attempt = find(&context::reader(global)?, &args)?;
-    let from = args.call + u64::from(answer.is_some());
-    let writes: Vec<&CallView> = writes(&attempt).filter(|call| call.call >= from).collect();
-    if !writes.is_empty() && !args.yes {
-        let what = "the original flow has made these writes, and the fork may repeat them:";
-        confirm(what, &writes)?;
-    }
+    let (activation, with_workflow) = {
+        let reader = context::reader(global)?;
+        let attempt = find(&reader, &args)?;
+        let record = query::gather_around(&reader, attempt.activation)?;
+        let plan = ForkPlan::new(&record, attempt.activation, args.call, answer.is_some());
+        let plan = plan.filter(|_| !args.alone).map(ForkPlan::with_workflows);
+        let plan = plan.filter(|plan| !plan.workflows.is_empty());
+        let from = args.call + u64::from(answer.is_some());
+        let own = writes(&attempt).filter(|call| call.call >= from);
+        if !args.yes {
+            confirm_effects(own, plan.as_ref().map(|plan| (plan, &record)))?;
+        }
+        (attempt.activation, plan.is_some())
+    };
     let request = ForkRequest {
         call: args.call,
         answer,
+        with_workflow,
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     };
     let host = HostClient::open(global).await?;
     let waiting = Progress::begin("waiting for the flow to end");
-    let reply = host.fork(attempt.activation, &request).await;
+    let reply = host.fork(activation, &request).await;
     drop(waiting);
     host.close().await?;
     let reply = reply?;
     let outcome = super::run::outcome(&reply)?;
     super::run::print(global, reply.new, outcome)?;
     Ok(super::run::exit(outcome))
+}
+
+/// Asks before a fork that can change something twice: the agent's `own` later writes, or those of its workflow.
+fn confirm_effects<'a>(
+    own: impl Iterator<Item = &'a CallView>,
+    continued: Option<(&ForkPlan<'_>, &FlowRecord)>,
+) -> anyhow::Result<()> {
+    let mut repeated: Vec<CallView> = own.cloned().collect();
+    let mut warnings = Vec::new();
+    if let Some((plan, record)) = continued {
+        let flow = plan.chosen.attempt.start.envelope.flow.unwrap_or_default();
+        let views = query::view(flow, record).activations;
+        for (attempt, from) in plan.repeated() {
+            let view = views
+                .iter()
+                .filter(|view| view.record == attempt.start.index);
+            repeated.extend(
+                view.flat_map(writes)
+                    .filter(|call| call.call >= from)
+                    .cloned(),
+            );
+        }
+        for attempt in plan.workflows.iter().map(|point| point.attempt) {
+            let name = attempt.agent();
+            if attempt.end.is_none() {
+                warnings.push(format!(
+                    "the workflow {name} has not ended, so both flows may do its later steps"
+                ));
+            }
+            if attempt
+                .workflow()
+                .is_some_and(|workflow| workflow.steps.iter().any(|step| step.undo.is_some()))
+            {
+                warnings.push(format!("if the workflow {name} fails in the fork, it also undoes its steps before the fork"));
+            }
+        }
+    }
+    if repeated.is_empty() && warnings.is_empty() {
+        return Ok(());
+    }
+    if continued.is_some() {
+        print_note!("the fork continues a workflow; with --alone, only the agent runs");
+    }
+    warnings.iter().for_each(|warning| print_note!("{warning}"));
+    let what = "the original flow has made these writes, and the fork may repeat them:";
+    match repeated.is_empty() {
+        true => ask_to_continue(),
+        false => confirm(what, &repeated.iter().collect::<Vec<_>>()),
+    }
 }
 
 /// Finds the last attempt that has made the call.

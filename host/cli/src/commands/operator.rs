@@ -10,14 +10,11 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, render};
 use manes_api::{ActivationView, CallView, ForkRequest, RequeueRequest, SubmitReply};
-use manes_engine::deploy::DeploymentBody;
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::EndStatus;
 use manes_ledger::Entry;
 use manes_runtime::attempt_record::AttemptRecord;
-use manes_runtime::manifest::WORKFLOW_SETTING;
 use manes_runtime::query;
-use manes_workflow::Workflow;
 use std::time::Duration;
 
 /// The interfaces for files.
@@ -175,6 +172,7 @@ async fn unfinished_workflows(
         let request = ForkRequest {
             call: parked.call,
             answer: Some(answer),
+            with_workflow: false,
             wait_ms: Some(UNDO_MS_MAX),
         };
         is_left.then_some((attempt.start.envelope.activation?, request))
@@ -184,10 +182,9 @@ async fn unfinished_workflows(
 
 /// True if the attempt executes a workflow with steps that can be undone.
 fn can_undo(attempt: &AttemptRecord) -> bool {
-    let deployment = attempt.deployment.as_ref().and_then(DeploymentBody::of);
-    let workflow = deployment.and_then(|body| body.config.get(WORKFLOW_SETTING).cloned());
-    let workflow = workflow.and_then(|steps| serde_json::from_str::<Workflow>(&steps).ok());
-    workflow.is_some_and(|workflow| workflow.steps.iter().any(|step| step.undo.is_some()))
+    attempt
+        .workflow()
+        .is_some_and(|workflow| workflow.can_undo())
 }
 
 /// Pauses or resumes an agent.

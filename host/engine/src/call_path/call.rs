@@ -360,16 +360,7 @@ impl CallPath {
             // Equal writes after this one get the same keys in each attempt.
             self.key(&call, args);
         }
-        let shape = function.signature.result.as_ref();
-        let value = shape
-            .map(|shape| Value::from_json(shape, answer))
-            .transpose();
-        let value = value.map_err(|error| {
-            AbortReason::Guest(format!(
-                "the answer does not have the type of {}: {error}",
-                function.id
-            ))
-        })?;
+        let value = function.chosen(answer).map_err(AbortReason::Guest)?;
         call.notes = Some(json!({ "chosen": "a person has chosen this answer" }));
         self.journal.chosen(&call, value.as_ref())?;
         Ok(value)

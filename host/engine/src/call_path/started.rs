@@ -10,7 +10,7 @@ use super::open::{CallState, LostCall, OpenCall};
 use super::perform::Begun;
 use super::pieces::Pieces;
 use crate::abort::AbortReason;
-use crate::interface::{CallForm, InterfaceFunction};
+use crate::interface::{CallForm, InterfaceFunction, has_no_answer};
 use crate::journal::{CallEnd, CallRecord, JournalAnswer, StartedMark};
 use crate::limits::LimitKey;
 use crate::prior_calls::is_effect;
@@ -357,10 +357,9 @@ impl CallPath {
             JournalAnswer::Recorded(recorded) => {
                 self.journal.copy(&incoming.call, &recorded.outcome)
             }
-            JournalAnswer::Chosen(_) => Err(AbortReason::Guest(format!(
-                "{} has no answer of its own; choose the answer of the call that was started",
-                incoming.call.function
-            ))),
+            JournalAnswer::Chosen(_) => {
+                Err(AbortReason::Guest(has_no_answer(&incoming.call.function)))
+            }
             _ => self
                 .journal
                 .outcome(&incoming.call, None, &CallEnd::Returned(outcome)),

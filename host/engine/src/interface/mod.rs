@@ -8,7 +8,7 @@ pub(crate) use started::{CallForm, add_started};
 pub use wit::{WitError, parse_wit};
 
 use manes_format::ids::{Digest, hash};
-use manes_format::value::{FunctionType, Shape};
+use manes_format::value::{FunctionType, Shape, Value};
 use manes_policy::function::{FunctionId, compatible};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -73,6 +73,28 @@ pub fn find_function(
             .or_else(|| tools_function(&id.name).filter(|function| function.id == *id))
             .cloned(),
     }
+}
+
+impl InterfaceFunction {
+    /// Reads the answer that a person has chosen for a call of this function, in a fork.
+    ///
+    /// # Errors
+    /// The answer has another type, or the function only handles a started call.
+    pub fn chosen(&self, answer: &serde_json::Value) -> Result<Option<Value>, String> {
+        if !matches!(CallForm::of(&self.id), CallForm::Blocking) {
+            return Err(has_no_answer(&self.id));
+        }
+        let shape = self.signature.result.as_ref();
+        let value = shape.map(|shape| Value::from_json(shape, answer));
+        value
+            .transpose()
+            .map_err(|error| format!("the answer does not have the type of {}: {error}", self.id))
+    }
+}
+
+/// Says that nobody can choose the answer of a function that handles a started call.
+pub(crate) fn has_no_answer(function: &FunctionId) -> String {
+    format!("{function} has no answer of its own; choose the answer of the call that was started")
 }
 
 /// The function that is recorded when the guest drops a resource.

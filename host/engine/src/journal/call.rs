@@ -5,6 +5,7 @@ use crate::abort::AbortReason;
 use crate::background::Background;
 use crate::event::Audience;
 use crate::flow_events::FlowEvents;
+use crate::inherited_tasks::InheritedTasks;
 use crate::kept::Kept;
 use crate::leader::Leader;
 use crate::scope::CallScope;
@@ -23,6 +24,9 @@ use serde_json::Value as Json;
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
+
+/// The `rule` in the start of an attempt that undoes the steps of a workflow, and in the end that leads to it.
+pub const UNDO: &str = "undo";
 
 /// The event that started a flow.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,6 +97,10 @@ pub struct AttemptContext {
     pub shared: SharedState,
     /// In a fork, the number of the first call that it makes itself. The calls before it come from another flow.
     pub copied_before: u64,
+    /// In a fork, the tasks that those calls have started.
+    pub inherited: Arc<InheritedTasks>,
+    /// True if the attempt undoes the steps of a workflow that the host has ended.
+    pub is_undoing: bool,
     /// The changes of this attempt in the memory.
     pub memory: MemoryChanges,
     /// What later requests to models need from earlier calls.

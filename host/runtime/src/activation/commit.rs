@@ -2,12 +2,13 @@
 
 use super::{AttemptTask, HostContext, emitted_event, next_step};
 use crate::prior_attempts::UncountedAttempts;
+use crate::undoing;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
 use manes_engine::bodies::MemoryBody;
 use manes_engine::deploy::Deployment;
 use manes_engine::event::Event;
-use manes_engine::journal::{AttemptContext, Journal, Merge};
+use manes_engine::journal::{AttemptContext, Journal, Merge, UNDO};
 use manes_engine::memory_keys;
 use manes_engine::provider::Capabilities;
 use manes_format::ids::Digest;
@@ -34,6 +35,8 @@ pub(crate) struct EndRules {
     has_waited: bool,
     /// Present in a fork, and true if the original attempt was successful.
     original_was_done: Option<bool>,
+    /// True if another attempt can undo the steps of this one. A fork shares its steps with its original.
+    can_undo: bool,
 }
 
 impl EndRules {
@@ -55,6 +58,7 @@ impl EndRules {
             uncounted: UncountedAttempts::of(&task.earlier, task.attempt),
             has_waited,
             original_was_done: task.fork.as_ref().map(|fork| fork.was_done),
+            can_undo: task.fork.is_none() && !task.is_undoing() && undoing::can_undo(deployment),
         }
     }
 }
@@ -255,7 +259,15 @@ impl Commit<'_> {
                 rules.attempts,
             ),
         };
+        let is_undone =
+            next_step == NextStep::DeadLetter && rules.can_undo && undoing::is_needed(run.status);
+        let next_step = if is_undone {
+            NextStep::Retry
+        } else {
+            next_step
+        };
         let wait_ns = match run.after_ms {
+            _ if is_undone => 0,
             Some(ms) => ms * 1_000_000,
             None if run.is_outdated => self.pause_ns(subject.attempt),
             None => backoff_ns(run.status, subject.attempt),
@@ -269,6 +281,7 @@ impl Commit<'_> {
             not_before_ns: (next_step == NextStep::Retry)
                 .then(|| end.time_ns.saturating_add(wait_ns)),
             earlier: open_question(run),
+            rule: is_undone.then(|| UNDO.to_owned()),
             ..end
         }
     }

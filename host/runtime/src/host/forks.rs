@@ -2,103 +2,107 @@
 
 use super::{Host, HostError, SubmissionReceipt};
 use crate::attempt_record::AttemptRecord;
+use crate::fork_plan::{ForkPlan, ForkPoint};
 use crate::forked;
 use crate::query;
-use manes_format::ids::{ActivationId, EventKey};
+use manes_api::ForkRequest;
+use manes_engine::inherited_tasks::key_in_fork;
+use manes_engine::interface::{InterfaceFunction, find_function};
+use manes_format::ids::{ActivationId, EventKey, FlowId};
 use manes_format::record::{Envelope, Record, RecordKind};
-use manes_ledger::Entry;
-use serde_json::Value as Json;
+use manes_ledger::{Entry, LedgerError};
+use manes_policy::classifier::TASKS;
+use manes_policy::function::{FunctionId, unversioned};
 
 impl Host {
-    /// Runs an attempt again up to its call number `call`, with the recorded answers. This call gets `answer`, or
+    /// Runs an attempt again up to a call, with the recorded answers. This call gets the answer of the request, or
     /// is repeated. After it, the attempt continues live. It belongs to a new flow.
     ///
     /// # Errors
-    /// The activation has no such call, or its agent is not in the manifest any more.
+    /// The activation has no such call, the answer does not fit it, or an agent is not in the manifest any more.
     pub async fn fork(
         &self,
         activation: ActivationId,
-        call: u64,
-        answer: Option<&Json>,
+        request: &ForkRequest,
         principal: &str,
     ) -> Result<SubmissionReceipt, HostError> {
         let ledger = &self.context.ledger;
-        let record = query::gather_activation(ledger, activation)?;
+        let record = query::gather_around(ledger, activation)?;
         let cannot = |why: String| HostError::Fork { activation, why };
-        let own_calls = |calls: &[Entry]| {
-            let own = calls.iter().filter(|entry| entry.envelope.parent.is_none());
-            own.filter_map(|entry| entry.envelope.call).max()
-        };
-        let mut attempts = record.attempts.iter().rev();
-        // An attempt that was cancelled while it waited has no answer for its last call.
-        let waits_at = |attempt: &AttemptRecord| attempt.parked.map(|parked| parked.call);
-        let has_call = |attempt: &&AttemptRecord| {
-            own_calls(&attempt.calls) >= Some(call.max(1))
-                || (answer.is_some() && waits_at(attempt) == Some(call))
-        };
-        let Some(attempt) = attempts.find(has_call).filter(|_| call > 0) else {
-            return Err(cannot(format!("it has made no call {call}")));
-        };
-        let erased = || cannot("the data of its event was erased".to_owned());
-        let event = attempt.event.as_ref().ok_or_else(erased)?;
-        let root = record.events.first().ok_or_else(erased)?;
-        let agent = attempt.agent().to_owned();
-        if !self.agents().await?.iter().any(|known| known.name == agent) {
-            return Err(cannot(format!("the manifest has no agent {agent}")));
+        let (call, answer) = (request.call, request.answer.as_ref());
+        let plan = ForkPlan::new(&record, activation, call, answer.is_some());
+        let mut plan = plan.ok_or_else(|| cannot(format!("it has made no call {call}")))?;
+        if request.with_workflow {
+            plan = plan.with_workflows();
         }
+        let points = || plan.workflows.iter().chain([&plan.chosen]);
+        let agents = self.agents().await?;
+        for agent in points().map(|point| point.attempt.agent()) {
+            if !agents.iter().any(|known| known.name == agent) {
+                return Err(cannot(format!("the manifest has no agent {agent}")));
+            }
+        }
+        if let Some(answer) = answer
+            && let Some(function) = self.function_of(plan.chosen.attempt, call).await?
+        {
+            function.chosen(answer).map_err(cannot)?;
+        }
+        let erased = || cannot("the data of its event was erased".to_owned());
+        let root = record.events.first().ok_or_else(erased)?;
 
         let _one = self.decisions.lock().await;
         if let Some(user) = root.envelope.user {
             self.check_user(user).await?;
         }
-        let now = self.context.system.clock.now_ns();
-        let key = self.random_key();
+        let mut key = self.random_key();
         let flow = key.flow();
-        let copy = |entry: &Entry, key: EventKey, agent: Option<String>| {
-            let original = &entry.envelope;
+        let mut records = Vec::new();
+        if points()
+            .next()
+            .and_then(|point| point.attempt.start.envelope.cause)
+            != Some(root.leaf)
+        {
+            // Rules can refer to the event that started the flow.
+            records.push(
+                self.copy(root, (flow, key), None, None)
+                    .ok_or_else(erased)?,
+            );
+            key = self.random_key();
+        }
+        let (handled, place) = (key, records.len() as u64);
+        let mut owner = None;
+        for &ForkPoint {
+            attempt,
+            call,
+            task,
+        } in points()
+        {
+            let agent = attempt.agent();
+            let event = attempt.event.as_ref();
+            let event = event.and_then(|event| self.copy(event, (flow, key), Some(agent), owner));
+            records.push(event.ok_or_else(erased)?);
             let envelope = Envelope {
+                cause: Some(attempt.start.leaf),
                 flow: Some(flow),
                 event: Some(key),
-                origin: original.origin.or(original.flow),
-                earlier: Some(entry.leaf),
-                // The new flow must not change the task of the old one.
-                task: original.task.map(|_| key),
-                user: original.user,
-                thread: original.thread,
-                agent,
-                topic: original.topic.clone(),
-                principal: original.principal.clone(),
-                hops: original.hops,
-                // Like a delayed event, it does not wait in the queue of the topic.
-                not_before_ns: Some(now),
-                ..Envelope::new(RecordKind::Event, now)
+                agent: Some(agent.to_owned()),
+                activation: attempt.start.envelope.activation,
+                attempt: attempt.start.envelope.attempt,
+                call: Some(call),
+                origin: attempt.start.envelope.flow,
+                ..self.command_envelope(RecordKind::Fork, principal)
             };
-            let body = entry.body.as_ref()?;
-            let body = (self.context.system.salt(), body.to_vec());
-            Some(Record::new(envelope, Some(body), true))
-        };
-        let mut records = Vec::new();
-        let mut handled = key;
-        if root.leaf != event.leaf {
-            // Rules can refer to the event that started the flow.
-            records.push(copy(root, key, None).ok_or_else(erased)?);
-            handled = self.random_key();
+            let body = forked::body(answer.filter(|_| task.is_none()), task);
+            records.push(Record::new(
+                envelope,
+                Some((self.context.system.salt(), body)),
+                true,
+            ));
+            if let Some(task) = task {
+                let workflow = ActivationId::new(&ledger.id(), agent, &key, 0);
+                (owner, key) = (Some(workflow), key_in_fork(&workflow, &task));
+            }
         }
-        let place = records.len() as u64;
-        records.push(copy(event, handled, Some(agent.clone())).ok_or_else(erased)?);
-        let envelope = Envelope {
-            cause: Some(attempt.start.leaf),
-            flow: Some(flow),
-            event: Some(handled),
-            agent: Some(agent),
-            activation: Some(activation),
-            attempt: attempt.start.envelope.attempt,
-            call: Some(call),
-            origin: attempt.start.envelope.flow,
-            ..self.command_envelope(RecordKind::Fork, principal)
-        };
-        let body = (self.context.system.salt(), forked::body(answer));
-        records.push(Record::new(envelope, Some(body), true));
         let appended = ledger.append(records).await?;
         Ok(SubmissionReceipt {
             key: handled,
@@ -106,6 +110,84 @@ impl Host {
             index: appended.first + place,
             new: true,
         })
+    }
+
+    /// The copy of an event in a new flow, which only `agent` handles. It begins a task of `owner`, if there is one. `None` if the
+    /// event was erased.
+    fn copy(
+        &self,
+        event: &Entry,
+        (flow, key): (FlowId, EventKey),
+        agent: Option<&str>,
+        owner: Option<ActivationId>,
+    ) -> Option<Record> {
+        let original = &event.envelope;
+        let now = self.context.system.clock.now_ns();
+        let envelope = Envelope {
+            cause: owner.and(original.cause),
+            flow: Some(flow),
+            event: Some(key),
+            origin: original.origin.or(original.flow),
+            earlier: Some(event.leaf),
+            // The new flow must not change the task of the old one.
+            task: original.task.map(|_| key),
+            activation: owner,
+            user: original.user,
+            thread: original.thread,
+            agent: agent.map(str::to_owned),
+            topic: original.topic.clone(),
+            principal: original.principal.clone(),
+            hops: original.hops,
+            // Like a delayed event, it does not wait in the queue of the topic.
+            not_before_ns: Some(now),
+            ..Envelope::new(RecordKind::Event, now)
+        };
+        let body = (self.context.system.salt(), event.body.as_ref()?.to_vec());
+        Some(Record::new(envelope, Some(body), true))
+    }
+
+    /// The function of a call, with the types that the agent's current component has. `None` if the component lacks it.
+    async fn function_of(
+        &self,
+        attempt: &AttemptRecord,
+        call: u64,
+    ) -> Result<Option<InterfaceFunction>, LedgerError> {
+        let parked = attempt
+            .parked
+            .map(|parked| self.context.ledger.read(parked.index, 1));
+        let parked = parked.transpose()?.unwrap_or_default();
+        let mut envelopes = attempt
+            .calls
+            .iter()
+            .chain(&parked)
+            .map(|entry| &entry.envelope);
+        let envelope =
+            envelopes.find(|envelope| envelope.call == Some(call) && envelope.parent.is_none());
+        let component = self
+            .registry
+            .lock()
+            .await
+            .components
+            .agents
+            .get(attempt.agent())
+            .cloned();
+        Ok(envelope.zip(component).and_then(|(envelope, component)| {
+            let imports = &component.imports;
+            match &envelope.function {
+                Some(function) => find_function(imports, &FunctionId::parse(function)?),
+                // A wait names no function. It has a rule if it waits for a budget, and not for tasks.
+                None => {
+                    let (_, tasks) = imports
+                        .iter()
+                        .find(|(name, _)| unversioned(name) == TASKS)?;
+                    tasks
+                        .functions
+                        .get("wait")
+                        .filter(|_| envelope.rule.is_none())
+                        .cloned()
+                }
+            }
+        }))
     }
 
     fn random_key(&self) -> EventKey {

@@ -1,6 +1,6 @@
 //! Answers the calls of `manes:flow/proofs`: ended tasks run again from their records.
 
-use super::tasks::{interface, own_tasks};
+use super::tasks::{interface, own_key, own_tasks};
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use crate::proving::TaskReplayer;
 use crate::router::RouterCommand;
@@ -106,7 +106,9 @@ impl ProofInstance {
     /// Checks that the tasks have ended and were not proven before.
     fn check(&mut self, ids: &[Value]) -> Result<Vec<EventKey>, String> {
         let attempt = self.journal.subject();
-        let tasks = own_tasks(attempt, ids)?;
+        let tasks = own_tasks(attempt, ids)?.into_iter();
+        let tasks: Option<Vec<EventKey>> = tasks.map(|id| own_key(attempt, id)).collect();
+        let tasks = tasks.ok_or("a fork cannot prove a task that ran in the original flow")?;
         if tasks.is_empty() {
             return Err("there are no tasks to prove".to_owned());
         }

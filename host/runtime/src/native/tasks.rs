@@ -3,11 +3,15 @@
 //! A task needs no intent: its first event and the outcome of the call are in one append. Its id comes from the
 //! idempotency key of the call, so a later attempt finds the task again.
 
+mod inherited;
+
+use crate::task_calls::contract;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::Emitted;
 use manes_engine::bodies::EndBody;
 use manes_engine::event::{Event, EventContent, EventData, Payload};
-use manes_engine::interface::{WitError, parse_wit};
+use manes_engine::inherited_tasks::{InheritedTask, key_in_fork};
+use manes_engine::interface::WitError;
 use manes_engine::journal::{AttemptContext, Journal};
 use manes_engine::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX};
 use manes_engine::provider::{
@@ -24,8 +28,6 @@ use manes_policy::function::unversioned;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// The contract.
-const WIT: &str = include_str!("../../../../wit/flow/flow.wit");
 /// Number of results that are read at once.
 const RESULTS_AT_ONCE: usize = 16;
 /// The name of the provider in records.
@@ -38,7 +40,7 @@ const TASKS_MAX: usize = 1_000;
 /// # Errors
 /// The contract of Manes cannot be read.
 pub(super) fn interface(name: &str) -> Result<NativeInterfaces, WitError> {
-    let mut interfaces = parse_wit(WIT)?;
+    let mut interfaces = contract()?;
     interfaces.retain(|id, _| unversioned(id) == name);
     Ok(interfaces.into())
 }
@@ -61,7 +63,7 @@ struct TaskInstance {
     journal: Journal,
 }
 
-/// Reads the ids of tasks that an activation has started.
+/// Reads the ids of tasks that an activation has started or inherited.
 ///
 /// # Errors
 /// A task is unknown, or occurs twice.
@@ -72,7 +74,8 @@ pub(super) fn own_tasks(attempt: &AttemptContext, ids: &[Value]) -> Result<Vec<E
         let text = id.as_str().unwrap_or_default();
         let is_own = |task: &EventKey| {
             let shared = &attempt.shared.tasks;
-            shared.with(|tasks| tasks.are_of(&attempt.activation, &[*task]))
+            attempt.inherited.contains_key(task)
+                || shared.with(|tasks| tasks.are_of(&attempt.activation, &[*task]))
         };
         let task = text.parse::<EventKey>().ok().filter(is_own);
         let task = task.ok_or_else(|| {
@@ -84,6 +87,21 @@ pub(super) fn own_tasks(attempt: &AttemptContext, ids: &[Value]) -> Result<Vec<E
         tasks.push(task);
     }
     Ok(tasks)
+}
+
+/// The key of a task in the attempt's own flow. `None` if a fork has inherited the task, and it does not run in this flow.
+pub(super) fn own_key(attempt: &AttemptContext, id: EventKey) -> Option<EventKey> {
+    let Some(inherited) = attempt.inherited.get(&id) else {
+        return Some(id);
+    };
+    let key = key_in_fork(&attempt.activation, &id);
+    let has_started = || {
+        attempt
+            .shared
+            .tasks
+            .with(|tasks| tasks.are_of(&attempt.activation, &[key]))
+    };
+    (matches!(inherited, InheritedTask::Forked) || has_started()).then_some(key)
 }
 
 /// Why a call has no result.
@@ -156,7 +174,7 @@ impl TaskInstance {
             let now = self.now_ns();
             let events = ids.iter().zip(drafts);
             let records: Vec<Record> = events
-                .map(|(id, draft)| self.event(*id, draft, now))
+                .map(|(id, draft)| self.event(*id, draft, self.journal.start(), now))
                 .collect();
             if !Journal::fits(&[], &records) {
                 let why = "the events are too large for one call; start the tasks in several calls";
@@ -175,7 +193,7 @@ impl TaskInstance {
     }
 
     /// The record of the first event of a task.
-    fn event(&self, task: EventKey, draft: Emitted, now: u64) -> Record {
+    fn event(&self, task: EventKey, draft: Emitted, cause: Digest, now: u64) -> Record {
         let attempt = self.attempt();
         let event = Event {
             key: task,
@@ -196,7 +214,7 @@ impl TaskInstance {
         .with_audience(&attempt.audience);
         let envelope = Envelope {
             activation: Some(attempt.activation),
-            ..event.envelope(Some(self.journal.start()))
+            ..event.envelope(Some(cause))
         };
         let body = (self.journal.system().salt(), event.body());
         Record::new(envelope, Some(body), true)
@@ -206,7 +224,7 @@ impl TaskInstance {
         Ok(own_tasks(self.attempt(), ids)?)
     }
 
-    async fn wait(&self, call: &ProviderCall<'_>, wait: &TaskWait) -> Result<Value, Refusal> {
+    async fn wait(&self, call: &ProviderCall<'_>, wait: &TaskWait) -> Result<Vec<Value>, Refusal> {
         let now = self.now_ns();
         let shared = &self.attempt().shared.tasks;
         let (outcomes, until_ns) =
@@ -220,7 +238,7 @@ impl TaskInstance {
         let mut bytes = 0;
         let outcomes = outcomes.into_iter();
         let outcomes = outcomes.map(|outcome| self.outcome(outcome, &mut bytes));
-        Ok(Value::List(outcomes.collect::<Result<_, Refusal>>()?))
+        outcomes.collect()
     }
 
     /// The outcome of a task as a value. `bytes` is the size of all results so far. The results can be much larger than the
@@ -251,19 +269,20 @@ impl TaskInstance {
     }
 
     fn cancel(&self, tasks: &[EventKey]) -> Result<(), Refusal> {
-        let record = |task: &EventKey| {
+        let record = |task: EventKey| {
             let attempt = self.attempt();
             let envelope = Envelope {
                 cause: Some(self.journal.start()),
                 flow: Some(attempt.flow),
                 principal: Some(format!("agent/{}", attempt.agent)),
-                task: Some(*task),
+                task: Some(task),
                 critical: Some(true),
                 ..Envelope::new(RecordKind::Cancel, self.now_ns())
             };
             Record::new(envelope, None, true)
         };
-        let records = tasks.iter().map(record).collect();
+        let own = tasks.iter().filter_map(|id| own_key(self.attempt(), *id));
+        let records = own.map(record).collect();
         Ok(self.journal.add_to_outcome(records)?)
     }
 
@@ -281,7 +300,11 @@ impl TaskInstance {
                         need: *need as usize,
                         within_ns: milliseconds(within).map(|ms| ms.saturating_mul(1_000_000)),
                     };
-                    self.wait(&call, &wait).await.map(Some)
+                    let outcomes = match self.attempt().inherited.is_empty() {
+                        true => self.wait(&call, &wait).await,
+                        false => self.wait_in_fork(&call, &wait).await,
+                    };
+                    outcomes.map(|outcomes| Some(Value::List(outcomes)))
                 }
                 Err(refusal) => Err(refusal),
             },

@@ -89,6 +89,7 @@ fn parked(record: &Entry) -> Option<ParkedCall> {
     Some(ParkedCall {
         call: record.envelope.call?,
         is_question: record.envelope.kind() == RecordKind::Question,
+        index: record.index,
     })
 }
 
@@ -336,11 +337,11 @@ impl FlowBuilder {
         }
         let left = self.left;
         let untaken = self.untaken;
-        // A fork of an attempt inside a task has the results of this task.
+        // A fork of an attempt inside a task has the results of this task, unless a workflow waits for them.
         let copies = record
             .events
             .iter()
-            .filter(|event| event.envelope.origin.is_some());
+            .filter(|event| event.envelope.origin.is_some() && event.envelope.activation.is_none());
         let forked = copies.filter_map(|event| event.envelope.task).next();
         // This is decided at the end, because a later deployment may declare the results topic.
         let is_result = |event: &&Entry| {
@@ -370,6 +371,18 @@ pub fn gather_activation(
     records: &impl Records,
     id: ActivationId,
 ) -> Result<FlowRecord, LedgerError> {
+    let mut record = gather_around(records, id)?;
+    record
+        .attempts
+        .retain(|attempt| attempt.start.envelope.activation == Some(id));
+    Ok(record)
+}
+
+/// Collects the records of the flow to which an activation belongs.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn gather_around(records: &impl Records, id: ActivationId) -> Result<FlowRecord, LedgerError> {
     let mut flow = None;
     let Some(beginning) = IdPrefix::new(&id.to_string()) else {
         return Ok(FlowRecord::default());
@@ -379,12 +392,5 @@ pub fn gather_activation(
             flow = entry.envelope.flow;
         }
     })?;
-    let Some(flow) = flow else {
-        return Ok(FlowRecord::default());
-    };
-    let mut record = gather(records, flow)?;
-    record
-        .attempts
-        .retain(|attempt| attempt.start.envelope.activation == Some(id));
-    Ok(record)
+    flow.map_or_else(|| Ok(FlowRecord::default()), |flow| gather(records, flow))
 }

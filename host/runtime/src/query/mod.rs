@@ -21,7 +21,8 @@ pub use dead_letters::{
     dead, dead_letter, dead_letters_of, flows_with_letters, waiting_for_answer,
 };
 pub use gather::{
-    FlowRecord, NamedId, gather, gather_activation, gather_from, gather_without_bodies, resolve,
+    FlowRecord, NamedId, gather, gather_activation, gather_around, gather_from,
+    gather_without_bodies, resolve,
 };
 pub use manes_api::{
     ActivationView, AgentWithComponent, CallView, CapabilityWithComponent, DeadLetter,

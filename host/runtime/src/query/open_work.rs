@@ -23,7 +23,7 @@ pub(super) struct OpenWork {
     asking: HashMap<ActivationId, (Digest, String, FlowId)>,
     /// Events inside tasks. The agent that has started the task decides whether a failure matters.
     in_tasks: HashSet<Digest>,
-    /// Tasks whose attempt was forked. No agent waits for the fork, so its failures matter.
+    /// Tasks whose attempt was forked alone. No agent waits for the fork, so its failures matter.
     forked_tasks: HashSet<EventKey>,
     /// Events whose last attempt by an agent failed, with their flow. Without those inside tasks.
     failed: HashMap<(Digest, String), FlowId>,
@@ -87,7 +87,7 @@ impl OpenWork {
 
     fn event(&mut self, event: &Entry) {
         if let Some(task) = event.envelope.task {
-            if event.envelope.origin.is_some() {
+            if event.envelope.origin.is_some() && event.envelope.activation.is_none() {
                 self.forked_tasks.insert(task);
             } else if !self.forked_tasks.contains(&task) {
                 self.in_tasks.insert(event.leaf);

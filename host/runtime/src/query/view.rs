@@ -6,10 +6,8 @@ use super::open_work::OpenWork;
 use super::questions;
 use super::scores::scores;
 use crate::attempt_record::AttemptRecord;
-use crate::manifest::WORKFLOW_SETTING;
 use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView};
 use manes_engine::bodies::{CallBody, EndBody};
-use manes_engine::deploy::DeploymentBody;
 use manes_engine::event::{Event, EventData};
 use manes_engine::pictures::without_content;
 use manes_format::cbor::Item;
@@ -213,7 +211,8 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
         tokens,
         cost,
         workflow: record.attempts.first().and_then(workflow),
-        fork: record.notes.iter().find_map(fork),
+        fork: record.notes.iter().rev().find_map(fork),
+
         scores: scores(record),
         events,
         activations,
@@ -222,8 +221,7 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
 
 /// The steps that an attempt executes.
 fn workflow(attempt: &AttemptRecord) -> Option<Json> {
-    let deployment = DeploymentBody::of(attempt.deployment.as_ref()?)?;
-    let workflow = serde_json::from_str(deployment.config.get(WORKFLOW_SETTING)?).ok()?;
+    let workflow = attempt.workflow()?;
     Some(serde_json::json!({ "steps": manes_workflow::arrange(&workflow) }))
 }
 

@@ -76,8 +76,9 @@ impl TaskMessage {
             Some((fork, attempt)) => Some(ForkRecords {
                 fork: fork.entry()?,
                 attempt: entries(attempt)?,
-                // Only matters for the memory, which the leader changes.
+                // These only matter for the memory and for tasks, which the leader has.
                 was_done: false,
+                tasks: Arc::default(),
             }),
             None => None,
         };

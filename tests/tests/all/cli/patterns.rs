@@ -75,13 +75,25 @@ fn a_step_of_a_workflow_can_be_forked() {
     let critic = critic.and_then(|line| line.split_whitespace().next());
     let critic = critic.expect(&listed);
     let fork = |answer| team.manes(&["fork", critic, "--call", "8", "--answer", answer]);
-    fork("5").refuses(3, &["does not have the type", "… failed"]);
+    fork("5").refuses(2, &["does not have the type"]);
     let answer = serde_json::json!({ "ok": {
         "turn": { "text": r#"{"ok":true,"objections":[]}"#, "calls": [], "state": "" },
         "stop": "done", "model": "me", "usage": { "input": 0, "cached": 0, "output": 0, "cost": null },
     }});
     let answer = answer.to_string();
-    assert!(fork(&answer).ok().stdout.contains(r#""ok":true"#));
+    assert!(
+        fork(&answer)
+            .arg("--alone")
+            .ok()
+            .stdout
+            .contains(r#""ok":true"#)
+    );
+    // The critic now accepts the first text.
+    let accepted = fork(&answer).ok().stdout;
+    assert!(
+        accepted.contains("sea") && !accepted.contains("Rivers"),
+        "{accepted}"
+    );
 }
 
 #[test]

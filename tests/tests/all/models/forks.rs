@@ -145,7 +145,7 @@ fn an_impossible_fork_is_refused() {
     let (desk, flow) = paid();
     fork(&desk, &flow, &["--call", "99"]).refuses(2, &["no attempt makes call 99"]);
     fork(&desk, &flow, &["--call", "3", "--answer", "Oslo"]).refuses(2, &["a text needs quotes"]);
-    let wrong = fork(&desk, &flow, &["--call", PAYMENT, "--answer", "5"]).exits(3);
+    let wrong = fork(&desk, &flow, &["--call", PAYMENT, "--answer", "5"]).exits(2);
     let text = wrong.stderr;
     assert!(
         text.contains("the answer does not have the type of"),

@@ -2,6 +2,7 @@
 
 use super::RouterState;
 use crate::open_activations::{ActivationPhase, OpenActivation, QueuedEvent};
+use crate::undoing;
 use manes_engine::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
@@ -175,8 +176,11 @@ impl RouterState {
             .unwrap_or(NextStep::Finished);
         match (work, next_step) {
             (Some(mut work), NextStep::Retry) => {
-                // Later attempts read the end together with the calls.
-                work.calls.push(entry.index);
+                match undoing::is_marked(entry) {
+                    true => work.earlier.push(entry.index),
+                    // Later attempts read the end together with the calls.
+                    false => work.calls.push(entry.index),
+                }
                 work.next_attempt();
                 self.sweep |= self.is_cancelled(&work.flow, work.task);
                 self.wait_until(work, envelope.not_before_ns.unwrap_or_default());

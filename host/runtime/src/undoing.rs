@@ -1,0 +1,114 @@
+//! Undoes the steps of a workflow that the host has ended, for example at a limit.
+//!
+//! Instead of a dead letter, the end of such an attempt announces one more attempt. That attempt follows the record like
+//! every retry, so it repeats no effect. Its settings tell the workflow to stop after the last effect, and to undo its steps.
+//! Then the workflow rejects its event with the first reason.
+
+use manes_engine::bodies::EndBody;
+use manes_engine::deploy::Deployment;
+use manes_engine::journal::UNDO;
+use manes_engine::prior_calls::{PriorCalls, starts_tasks};
+use manes_format::record::{CallStatus, EndStatus, RecordKind};
+use manes_ledger::Entry;
+use manes_manifest::{WORKFLOW_SETTING, workflow_in};
+use manes_policy::classifier::{Effect, TOOLS};
+use manes_policy::function::FunctionId;
+use manes_workflow::{Stop, Workflow};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The workflow of a section `[workflow.NAME]`. Other components do not know how to stop.
+fn workflow(deployment: &Deployment) -> Option<Workflow> {
+    workflow_in(&deployment.config).filter(|_| deployment.section().starts_with("[workflow."))
+}
+
+/// True if the agent is a workflow that can have something to undo.
+pub(crate) fn can_undo(deployment: &Deployment) -> bool {
+    workflow(deployment).is_some_and(|workflow| workflow.can_undo())
+}
+
+/// True if the steps have to be undone when the last attempt ends with this status. A workflow that rejects its event has undone
+/// them itself. After a write with an unknown outcome, a person decides.
+pub(crate) const fn is_needed(status: EndStatus) -> bool {
+    !matches!(status, EndStatus::Rejected | EndStatus::Unknown)
+}
+
+/// True for the end that announces the undoing, and for the start of an attempt that does it.
+pub(crate) fn is_marked(entry: &Entry) -> bool {
+    matches!(entry.envelope.kind(), RecordKind::Start | RecordKind::End)
+        && entry.envelope.rule.as_deref() == Some(UNDO)
+}
+
+/// The deployment for an attempt that undoes steps. `earlier` has the records of the earlier attempts, and `prior` what the attempt
+/// follows of them.
+///
+/// # Errors
+/// The agent is no longer a workflow.
+pub(crate) fn deployment(
+    usual: &Deployment,
+    earlier: &[Entry],
+    prior: &PriorCalls,
+) -> Result<Deployment, String> {
+    let mut workflow = workflow(usual)
+        .ok_or("its steps cannot be undone, because the agent is no longer a workflow")?;
+    // A fork of such an attempt gets the setting from the record.
+    if let Some(end) = earlier.iter().find(|entry| is_marked(entry)) {
+        workflow.stop = Some(Stop {
+            after: calls_until(earlier, prior.last_effect().unwrap_or_default()),
+            why: reason(earlier, end),
+        });
+    }
+    let setting = serde_json::to_string(&workflow).map_err(|error| error.to_string())?;
+    let mut deployment = usual.clone();
+    Arc::make_mut(&mut deployment.config).insert(WORKFLOW_SETTING.to_owned(), setting);
+    deployment.limits = usual.limits.for_undoing();
+    Ok(deployment)
+}
+
+/// The records of the workflow's own calls in one attempt.
+fn own_calls(earlier: &[Entry], attempt: Option<u64>) -> impl Iterator<Item = &Entry> {
+    earlier.iter().filter(move |Entry { envelope, .. }| {
+        envelope.attempt == attempt
+            && envelope.parent.is_none()
+            && matches!(envelope.kind(), RecordKind::Intent | RecordKind::Outcome)
+    })
+}
+
+/// The number of calls that start tasks or use a tool, up to the call `last` of an attempt.
+fn calls_until(earlier: &[Entry], (attempt, last): (u64, u64)) -> usize {
+    let counted = |entry: &Entry| {
+        let function = FunctionId::parse(entry.envelope.function.as_deref()?)?;
+        let is_tool = function.unversioned() == TOOLS && function.name == "call";
+        let call = entry.envelope.call.filter(|call| *call <= last);
+        call.filter(|_| is_tool || starts_tasks(&function))
+    };
+    let calls: BTreeSet<u64> = own_calls(earlier, Some(attempt))
+        .filter_map(counted)
+        .collect();
+    calls.len()
+}
+
+/// Why the host has ended the workflow. It also names a write that was under way, because that write is not undone.
+fn reason(earlier: &[Entry], end: &Entry) -> String {
+    let why = EndBody::decode(end.body.as_deref()).message;
+    let is_write = |entry: &&Entry| entry.envelope.effect == Some(Effect::Write.as_u64());
+    let writes: Vec<&Entry> = own_calls(earlier, end.envelope.attempt)
+        .filter(is_write)
+        .collect();
+    let Some(last) = writes.last().map(|entry| &entry.envelope) else {
+        return why;
+    };
+    let was_begun = |entry: &&Entry| {
+        entry.envelope.kind() == RecordKind::Intent && entry.envelope.call == last.call
+    };
+    let status = last.status.and_then(CallStatus::from_number);
+    match (status, last.call) {
+        (None | Some(CallStatus::Unknown | CallStatus::Ended), Some(call))
+            if writes.iter().any(was_begun) =>
+        {
+            let target = last.target.as_deref().unwrap_or("a tool");
+            format!("{why}; call {call} ({target}) may have taken effect, and is not undone")
+        }
+        _ => why,
+    }
+}

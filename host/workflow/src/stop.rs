@@ -1,0 +1,85 @@
+//! Stops a run at the point where the host has ended an earlier attempt, so that its steps can be undone.
+//!
+//! The run makes the same calls as that attempt, and the host answers them from the records. So the run learns what it has to
+//! undo, and nothing is done twice.
+
+use crate::performer::{Performer, TaskEvent};
+use crate::recipient::Peer;
+use crate::take::Outcome;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+/// Where and why a run stops.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stop {
+    /// The number of calls of [`Performer::start`] and [`Performer::call`] up to the last one that had an effect.
+    pub after: usize,
+    /// Why the host has ended the earlier attempt.
+    pub why: String,
+}
+
+/// A performer that refuses everything after the stop, except for undoing.
+pub(crate) struct Stopping<'p, P> {
+    performer: &'p mut P,
+    /// The number of calls until the stop, if there is one.
+    left: Option<usize>,
+    pub(crate) is_undoing: bool,
+}
+
+impl<'p, P> Stopping<'p, P> {
+    pub(crate) fn new(performer: &'p mut P, stop: Option<&Stop>) -> Self {
+        Self {
+            performer,
+            left: stop.map(|stop| stop.after),
+            is_undoing: false,
+        }
+    }
+
+    /// The performer, for so many calls that count for the stop.
+    fn spend(&mut self, calls: usize) -> Result<&mut P, String> {
+        if self.left == Some(0) && !self.is_undoing {
+            return Err("the workflow was stopped".to_owned());
+        }
+        self.left = self.left.map(|left| left.saturating_sub(calls));
+        Ok(self.performer)
+    }
+}
+
+impl<P: Performer> Performer for Stopping<'_, P> {
+    fn start(&mut self, events: &[TaskEvent<'_>]) -> Result<Vec<String>, String> {
+        self.spend(1)?.start(events)
+    }
+
+    fn call(&mut self, tool: &str, input: &Json) -> Result<Json, String> {
+        self.spend(1)?.call(tool, input)
+    }
+
+    fn wait(
+        &mut self,
+        tasks: &[String],
+        need: usize,
+        within_ms: Option<u64>,
+    ) -> Result<Vec<Outcome>, String> {
+        self.spend(0)?.wait(tasks, need, within_ms)
+    }
+
+    fn prove(&mut self, tasks: &[String]) -> Result<(), String> {
+        self.spend(0)?.prove(tasks)
+    }
+
+    fn peers(&mut self, topic: &str) -> Result<Vec<Peer>, String> {
+        self.spend(0)?.peers(topic)
+    }
+
+    fn flow_number(&mut self) -> u64 {
+        self.performer.flow_number()
+    }
+
+    fn cancel(&mut self, tasks: &[String]) {
+        self.performer.cancel(tasks);
+    }
+
+    fn now_ms(&mut self) -> u64 {
+        self.performer.now_ms()
+    }
+}

@@ -1,0 +1,202 @@
+//! Forks of the agents in a workflow.
+
+use super::{Team, attempts};
+use crate::cli::cmd::{Cmd, until};
+use serde_json::{Value, json};
+
+impl Team {
+    /// Forks an agent at its first call of a function.
+    fn fork_at(&self, flow: &Value, agent: &str, function: &str) -> Cmd {
+        let attempt = attempts(flow, agent)[0];
+        let mut calls = attempt["calls"].as_array().expect("calls").iter();
+        let call = calls.find(|call| {
+            call["function"]
+                .as_str()
+                .is_some_and(|name| name.ends_with(function))
+        });
+        let call = call.expect("a call")["call"].to_string();
+        self.manes(&[
+            "fork",
+            attempt["activation"].as_str().expect("an id"),
+            "--call",
+            &call,
+        ])
+    }
+
+    /// Forks a role, whose model now answers with `ok`.
+    fn fork(&self, flow: &Value, role: &str, ok: bool) -> Cmd {
+        let answer = json!({ "ok": {
+            "turn": { "text": json!({ "ok": ok }).to_string(), "calls": [], "state": "" },
+            "stop": "done", "model": "me", "usage": { "input": 0, "cached": 0, "output": 0, "cost": null },
+        }});
+        self.fork_at(flow, role, "#complete")
+            .args(["--answer", &answer.to_string()])
+    }
+}
+
+/// The data of the only result of a flow.
+#[track_caller]
+fn result(flow: &Value) -> Value {
+    let events = flow["events"].as_array().expect("events").iter();
+    let results: Vec<_> = events.filter(|event| event["result"] == true).collect();
+    assert_eq!(
+        (results.len(), &flow["status"]),
+        (1, &json!("done")),
+        "{flow}"
+    );
+    serde_json::from_str(results[0]["data"].as_str().expect("data")).expect("JSON")
+}
+
+const REVIEW: &str = r#"
+[workflow.work]
+steps = [
+  { do = "shop/book", with = ["event.order"] },
+  { do = "ada" },
+  { do = "shop/pay", with = ["event.order"], if = "ada.ok = true" },
+]
+answer = "ada"
+"#;
+
+#[test]
+fn the_workflow_continues_with_the_new_answer_and_repeats_no_earlier_step() {
+    let team = Team::new(REVIEW);
+    let original = team.run();
+    assert_eq!(team.bookings(), ["book", "pay"]);
+
+    team.fork(&original, "ada", false)
+        .refuses(2, &["shop/pay", "--alone", "add --yes"]);
+    let refused = team.flow_of(team.fork(&original, "ada", false).arg("--yes"));
+    assert_eq!(result(&refused), json!({ "ok": false }));
+    assert_eq!(
+        refused["fork"]["activation"],
+        attempts(&original, "ada")[0]["activation"]
+    );
+    assert_eq!(team.bookings(), ["book", "pay"]);
+    team.check(&refused);
+
+    // The fork has not paid, so its own fork repeats nothing.
+    let agreed = team.flow_of(team.fork(&refused, "ada", true));
+    assert_eq!(result(&agreed), json!({ "ok": true }));
+    assert_eq!(team.bookings(), ["book", "pay", "pay"]);
+    team.check(&agreed);
+
+    let alone = team.flow_of(team.fork(&original, "ada", true).arg("--alone"));
+    assert_eq!(result(&alone), json!({ "ok": true }));
+    assert!(attempts(&alone, "work").is_empty(), "{alone}");
+    assert_eq!(
+        team.manes(&["flows"]).json().as_array().map(Vec::len),
+        Some(4)
+    );
+}
+
+#[test]
+fn a_lost_vote_is_won_without_asking_the_other_voters_again() {
+    let team = Team::new(
+        r#"[workflow.work]
+steps = [{ name = "vote", do = ["ada", "eve"], take = "2 of ok = true" }]"#,
+    );
+    let lost = team.run();
+    assert_eq!(lost["status"], "failed");
+    let won = team.flow_of(team.fork(&lost, "eve", true));
+    assert_eq!(result(&won), json!([{ "ok": true }, { "ok": true }]));
+    assert!(attempts(&won, "ada").is_empty(), "{won}");
+    team.check(&won);
+}
+
+#[test]
+fn a_cancelled_voter_is_asked_only_if_the_fork_needs_its_vote() {
+    let team = Team::new(
+        r#"[workflow.work]
+steps = [{ name = "vote", do = ["ada", "ben"], take = "1 of ok = true" }]"#,
+    );
+    team.run();
+    team.manes(&["pause", "ben"]).ok();
+    let original = team.run();
+    let same = team.flow_of(team.fork(&original, "ada", true));
+    assert_eq!(result(&same), json!([{ "ok": true }]));
+    assert!(attempts(&same, "ben").is_empty(), "{same}");
+
+    // The fork now waits for Ben, also through a crash.
+    let up = team.desk.up();
+    let waiting = team.flow_of(team.fork(&original, "ada", false).args(["--timeout", "0"]));
+    let flow = || {
+        team.manes(&["flow", waiting["flow"].as_str().expect("an id")])
+            .json()
+    };
+    let events_for_ben = |flow: &Value| {
+        let events = flow["events"].as_array().expect("events").iter();
+        events.filter(|event| event["topic"] == "ben").count()
+    };
+    until("the event for Ben", || {
+        (events_for_ben(&flow()) > 0).then_some(())
+    });
+    up.kill();
+    let up = team.desk.up();
+    team.manes(&["resume", "ben"]).ok();
+    let ended = until("the end", || {
+        Some(flow()).filter(|flow| flow["status"] != "open")
+    });
+    up.terminate();
+    assert_eq!(result(&ended), json!([{ "ok": false }, { "ok": true }]));
+    assert_eq!(events_for_ben(&ended), 1);
+    team.check(&ended);
+}
+
+#[test]
+fn the_workflow_around_a_workflow_continues_too() {
+    let team = Team::new(
+        r#"
+[workflow.work]
+steps = [{ do = "inner" }, { do = "ben" }, { do = "shop/close", if = "inner.ok = true", with = ["event.order"] }]
+answer = "inner"
+[workflow.inner]
+steps = [{ do = "eve" }, { do = "proof/eve" }]
+"#,
+    );
+    let original = team.run();
+    assert_eq!(
+        (result(&original), team.bookings().len()),
+        (json!({ "ok": false }), 0)
+    );
+    let forked = team.flow_of(team.fork(&original, "eve", true));
+    assert_eq!(result(&forked), json!({ "ok": true }));
+    assert_eq!(team.bookings(), ["close"]);
+    team.check(&forked);
+}
+
+#[test]
+fn a_workflow_that_is_forked_while_it_waits_gets_the_original_answers() {
+    let team = Team::new(REVIEW);
+    let original = team.run();
+    let forked = team.flow_of(team.fork_at(&original, "work", "#wait").arg("--yes"));
+    assert_eq!(result(&forked), json!({ "ok": true }));
+    assert!(attempts(&forked, "ada").is_empty(), "{forked}");
+}
+
+#[test]
+fn a_fork_asks_before_it_can_undo_a_step_of_the_original() {
+    let team = Team::new(
+        r#"[workflow.work]
+steps = [{ do = "shop/book", undo = "shop/unbook" }, { do = "ada", until = "ok = true", times = 1 }]"#,
+    );
+    let original = team.run();
+    team.fork(&original, "ada", false)
+        .refuses(2, &["also undoes its steps", "add --yes"]);
+    assert_eq!(team.bookings(), ["book"]);
+}
+
+#[test]
+fn an_answer_of_another_type_starts_nothing() {
+    let team = Team::new(REVIEW);
+    let original = team.run();
+    for (agent, function) in [("ada", "#complete"), ("work", "#wait")] {
+        let wrong = team
+            .fork_at(&original, agent, function)
+            .args(["--answer", "5", "--yes"]);
+        wrong.refuses(2, &["the answer does not have the type of", function]);
+    }
+    assert_eq!(
+        team.manes(&["flows"]).json().as_array().map(Vec::len),
+        Some(1)
+    );
+}
