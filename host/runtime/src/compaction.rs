@@ -8,6 +8,7 @@
 
 pub use manes_api::{CompactionPosition, CompactionStep};
 
+use crate::forked;
 use crate::query::flows_with_letters;
 use crate::router::RouterSnapshot;
 use manes_format::ids::FlowId;
@@ -91,6 +92,10 @@ pub async fn compact(
 fn kept(ledger: &Arc<dyn Ledger>) -> Result<HashSet<FlowId>, LedgerError> {
     let mut kept = flows_with_letters(ledger)?;
     kept.extend(RouterSnapshot::read(ledger)?.into_state().open_flows());
+    // A fork reads its first calls from its original each time that it continues.
+    for flow in kept.clone() {
+        kept.extend(forked::original_of(&**ledger, flow)?);
+    }
     Ok(kept)
 }
 

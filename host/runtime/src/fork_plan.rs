@@ -8,6 +8,7 @@ use crate::task_calls::known;
 use crate::undoing;
 use manes_engine::inherited_tasks::key_in_fork;
 use manes_format::ids::{ActivationId, EventKey};
+use manes_format::record::EndStatus;
 
 /// An attempt, and the call from which it continues.
 #[derive(Debug, Clone, Copy)]
@@ -23,6 +24,8 @@ pub struct ForkPoint<'a> {
 pub struct ForkPlan<'a> {
     flow: &'a FlowRecord,
     pub chosen: ForkPoint<'a>,
+    /// True if the chosen call gets an answer, and is not made again.
+    has_answer: bool,
     /// The workflows around the chosen attempt, the outermost first.
     pub workflows: Vec<ForkPoint<'a>>,
 }
@@ -37,7 +40,8 @@ fn keys(attempt: &AttemptRecord, id: EventKey) -> [EventKey; 2] {
 
 impl<'a> ForkPlan<'a> {
     /// Plans the fork of the last attempt of `activation` that has made the call. An attempt that waits in a call, or was cancelled
-    /// there, has not made it, but can get an answer for it.
+    /// there, has not made it, but can get an answer for it. An attempt that has undone a workflow counts only if it has not
+    /// reached its end, because its fork would undo the steps again.
     #[must_use]
     pub fn new(
         flow: &'a FlowRecord,
@@ -50,7 +54,12 @@ impl<'a> ForkPlan<'a> {
                 .calls
                 .iter()
                 .filter(|entry| entry.envelope.parent.is_none());
+            let is_unfinished = matches!(
+                attempt.status(),
+                None | Some(EndStatus::Unknown | EndStatus::Cancelled)
+            );
             attempt.start.envelope.activation == Some(activation)
+                && (is_unfinished || !undoing::is_marked(&attempt.start))
                 && (own.any(|entry| entry.envelope.call >= Some(call))
                     || (has_answer && attempt.parked.is_some_and(|parked| parked.call == call)))
         };
@@ -62,6 +71,7 @@ impl<'a> ForkPlan<'a> {
                 call,
                 task: None,
             },
+            has_answer,
             workflows: Vec::new(),
         })
     }
@@ -111,45 +121,73 @@ impl<'a> ForkPlan<'a> {
             })
     }
 
-    /// The attempts of the original flow whose work the workflows may do again, each with its first such call.
+    /// The points of the fork, the outermost first.
+    pub fn points(&self) -> impl Iterator<Item = &ForkPoint<'a>> {
+        self.workflows.iter().chain([&self.chosen])
+    }
+
+    /// The attempts of the original flow whose work the fork may do again, each with its first such call.
     #[must_use]
     pub fn repeated(&self) -> Vec<(&'a AttemptRecord, u64)> {
-        let mut repeated = Vec::new();
-        let inner = self.workflows.iter().skip(1).chain([&self.chosen]);
-        for (point, inner) in self.workflows.iter().zip(inner) {
-            let mut again = Vec::new();
-            for (id, task) in known(point.attempt) {
-                if task.started >= point.call
-                    || (task.is_unfinished(point.call) && Some(id) != point.task)
-                {
-                    again.extend(keys(point.attempt, id));
+        let (mut repeated, mut again) = (Vec::new(), Vec::new());
+        for (depth, point) in self.points().enumerate() {
+            let ForkPoint { attempt, call, .. } = *point;
+            let from = call + u64::from(self.has_answer && point.task.is_none());
+            repeated.push((attempt, from));
+            for (id, task) in known(attempt) {
+                if task.started >= from || (task.is_unfinished(call) && Some(id) != point.task) {
+                    again.extend(keys(attempt, id));
                 }
             }
+            // Within the task of a workflow, agents handle the events of the attempt again.
             let task = |attempt: &AttemptRecord| {
                 attempt.event.as_ref().and_then(|event| event.envelope.task)
             };
-            // The events of the inner attempt are handled again, and they belong to its task.
-            let follows = |attempt: &&AttemptRecord| {
-                task(attempt) == task(inner.attempt)
-                    && inner
-                        .attempt
-                        .emitted
-                        .first()
-                        .is_some_and(|event| event.index < attempt.start.index)
-            };
-            let following: Vec<_> = self.flow.attempts.iter().filter(follows).collect();
-            again.extend(
-                following
-                    .iter()
-                    .flat_map(|attempt| &attempt.tasks)
-                    .filter_map(|first| first.envelope.event),
-            );
-            repeated.push((point.attempt, point.call));
-            let whole = following
-                .into_iter()
-                .chain(attempts_of(&self.flow.attempts, &again));
-            repeated.extend(whole.map(|attempt| (attempt, 1)));
+            let emitted = attempt.emitted.first().filter(|_| depth > 0);
+            for later in &self.flow.attempts {
+                if task(later) == task(attempt)
+                    && emitted.is_some_and(|event| event.index < later.start.index)
+                {
+                    repeated.push((later, 1));
+                    again.extend(later.tasks.iter().filter_map(|first| first.envelope.event));
+                }
+            }
         }
+        let whole = attempts_of(&self.flow.attempts, &again);
+        repeated.extend(whole.into_iter().map(|attempt| (attempt, 1)));
         repeated
+    }
+
+    /// The effects of the fork that the writes of [`Self::repeated`] do not show.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for &ForkPoint { attempt, task, .. } in self.points() {
+            let name = attempt.agent();
+            let can_undo = attempt
+                .workflow()
+                .is_some_and(|workflow| workflow.can_undo());
+            let has_undone = |later: &AttemptRecord| {
+                later.start.envelope.activation == attempt.start.envelope.activation
+                    && later.start.index > attempt.start.index
+                    && undoing::is_marked(&later.start)
+            };
+            let has_failed =
+                task.is_some() && can_undo && attempt.status() == Some(EndStatus::Rejected);
+            if has_failed || self.flow.attempts.iter().any(has_undone) {
+                warnings.push(format!(
+                    "the workflow {name} has undone its steps, and the fork does not restore them"
+                ));
+            }
+            if task.is_some() && can_undo {
+                warnings.push(format!("if the workflow {name} fails in the fork, it also undoes its steps before the fork"));
+            }
+            if task.is_some() && attempt.end.is_none() {
+                warnings.push(format!(
+                    "the workflow {name} has not ended, so both flows may do its later steps"
+                ));
+            }
+        }
+        warnings
     }
 }

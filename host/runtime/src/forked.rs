@@ -9,7 +9,7 @@ use crate::task_calls;
 use manes_engine::inherited_tasks::InheritedTasks;
 use manes_engine::journal::ForkedCalls;
 use manes_format::cbor::Item;
-use manes_format::ids::EventKey;
+use manes_format::ids::{EventKey, FlowId};
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use serde_json::Value as Json;
@@ -31,6 +31,20 @@ pub(crate) fn body(answer: Option<&Json>, task: Option<EventKey>) -> Vec<u8> {
 fn field(fork: &Entry, name: &str) -> Option<String> {
     let body = Item::decode(fork.body.as_deref()?).ok()?;
     Some(body.get(name)?.as_text()?.to_owned())
+}
+
+/// The flow that a flow needs the records of, if it is a fork.
+pub(crate) fn original_of(
+    ledger: &dyn Ledger,
+    flow: FlowId,
+) -> Result<Option<FlowId>, LedgerError> {
+    // One or two events come before the first fork record.
+    let mut positions = ledger.positions(&RecordQuery::Flow(flow))?;
+    positions.truncate(3);
+    let mut first = ledger.read_each(&positions)?.into_iter();
+    Ok(first
+        .find(|entry| entry.envelope.kind() == RecordKind::Fork)
+        .and_then(|fork| fork.envelope.origin))
 }
 
 /// The records of a fork.
@@ -97,6 +111,11 @@ impl ForkRecords {
             attempt,
             was_done,
         }))
+    }
+
+    /// True if the fork is a workflow that continues around another fork.
+    pub(crate) fn is_around_another(&self) -> bool {
+        field(&self.fork, "task").is_some()
     }
 
     /// The calls with which the new attempt begins.

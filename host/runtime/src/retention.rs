@@ -38,10 +38,14 @@ pub async fn run(host: Arc<Host>, folder: PathBuf) {
             |retain: &Duration| has_failed || last.elapsed() >= longest.min(*retain / COMPACTIONS);
         if let Some(retain) = host.manifest().retain.filter(is_due) {
             let folder = folder.clone();
+            // An earlier host may have stopped between the two parts of a compaction.
+            let may_be_unfinished = has_failed || longest == SOON;
             has_failed = !succeeds(&host, async move |ledger, memory| {
                 let bodies = erase_older(&ledger, retain).await?;
-                if bodies > 0 || has_failed {
+                if bodies > 0 || may_be_unfinished {
                     finish(&*ledger, &memory, &folder).await?;
+                }
+                if bodies > 0 {
                     tracing::info!(bodies, "erased the content of old flows");
                 }
                 Ok(())

@@ -4,10 +4,11 @@
 //! every retry, so it repeats no effect. Its settings tell the workflow to stop after the last effect, and to undo its steps.
 //! Then the workflow rejects its event with the first reason.
 
-use manes_engine::bodies::EndBody;
+use manes_engine::bodies::{CallBody, EndBody};
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::UNDO;
 use manes_engine::prior_calls::{PriorCalls, starts_tasks};
+use manes_format::cbor::Item;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_manifest::{WORKFLOW_SETTING, workflow_in};
@@ -53,8 +54,11 @@ pub(crate) fn deployment(
         .ok_or("its steps cannot be undone, because the agent is no longer a workflow")?;
     // A fork of such an attempt gets the setting from the record.
     if let Some(end) = earlier.iter().find(|entry| is_marked(entry)) {
+        let last_effect = prior.last_effect().unwrap_or_default();
+        // The manifest may have changed since the run began.
+        workflow = recorded_workflow(earlier, last_effect.0).unwrap_or(workflow);
         workflow.stop = Some(Stop {
-            after: calls_until(earlier, prior.last_effect().unwrap_or_default()),
+            after: calls_until(earlier, last_effect),
             why: reason(earlier, end),
         });
     }
@@ -72,6 +76,26 @@ fn own_calls(earlier: &[Entry], attempt: Option<u64>) -> impl Iterator<Item = &E
             && envelope.parent.is_none()
             && matches!(envelope.kind(), RecordKind::Intent | RecordKind::Outcome)
     })
+}
+
+/// The steps that an attempt got as its setting.
+fn recorded_workflow(earlier: &[Entry], attempt: u64) -> Option<Workflow> {
+    let is_setting = |entry: &&Entry| {
+        entry
+            .envelope
+            .function
+            .as_deref()
+            .is_some_and(|name| name.ends_with("#config"))
+    };
+    own_calls(earlier, Some(attempt))
+        .filter(is_setting)
+        .find_map(|entry| {
+            let outcome = CallBody::decode(entry.body.as_deref()?).ok()?.outcome?;
+            let Item::Array(setting) = Item::decode(&outcome).ok()? else {
+                return None;
+            };
+            serde_json::from_str(setting.first()?.as_text()?).ok()
+        })
 }
 
 /// The number of calls that start tasks or use a tool, up to the call `last` of an attempt.

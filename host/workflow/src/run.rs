@@ -54,9 +54,12 @@ pub fn run(
     let mut performer = Stopping::new(performer, workflow.stop.as_ref());
     let mut run = Run::new(workflow, event, &mut performer);
     match (run.steps(), &workflow.stop) {
-        (_, Some(stop)) => Err(run.reverse(stop.why.clone())),
+        (_, Some(stop)) => {
+            run.reverse();
+            Err(stop.why.clone() + &performer.undone)
+        }
         (Ok(()), None) => Ok(run.answer()),
-        (Err(why), None) => Err(run.reverse(why)),
+        (Err(why), None) => Err(why + &run.reverse()),
     }
 }
 
@@ -366,7 +369,7 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
                 self.undo.extend(undo);
                 Ok(answer)
             }
-            Err(why) => Err(run.reverse(why)),
+            Err(why) => Err(why + &run.reverse()),
         }
     }
 
@@ -437,15 +440,15 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
         false
     }
 
-    /// Undoes the steps that have begun, the last one first. Returns the reason, with the steps that could not be undone.
-    fn reverse(&mut self, why: String) -> String {
+    /// Undoes the steps that have begun, the last one first. Returns what became of them, as an addition to the reason.
+    fn reverse(&mut self) -> String {
         let running = self.running.iter().flat_map(|running| &running.parts);
         let open = running.filter(|part| part.outcome == Outcome::Open);
         let open: Vec<String> = open.filter_map(|part| part.task.clone()).collect();
         if !open.is_empty() {
             self.performer.cancel(&open);
         }
-        let mut reason = why;
+        let mut report = String::new();
         let mut undone_by = Vec::new();
         self.performer.is_undoing = true;
         while let Some((target, input)) = self.undo.pop() {
@@ -456,14 +459,15 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             };
             match undone {
                 Ok(()) => undone_by.push(target),
-                Err(why) => reason += &format!("; {target} could not undo a step: {why}"),
+                Err(why) => report += &format!("; {target} could not undo a step: {why}"),
             }
         }
         self.performer.is_undoing = false;
-        match undone_by.is_empty() {
-            true => reason,
-            false => format!("{reason}; undone by {}", undone_by.join(", ")),
+        if !undone_by.is_empty() {
+            report += &format!("; undone by {}", undone_by.join(", "));
         }
+        self.performer.undone += &report;
+        report
     }
 
     fn emit(&mut self, topic: &str, input: Json) -> Result<(), String> {

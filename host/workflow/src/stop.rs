@@ -24,6 +24,8 @@ pub(crate) struct Stopping<'p, P> {
     /// The number of calls until the stop, if there is one.
     left: Option<usize>,
     pub(crate) is_undoing: bool,
+    /// What became of the undone steps, including those of plans.
+    pub(crate) undone: String,
 }
 
 impl<'p, P> Stopping<'p, P> {
@@ -32,6 +34,7 @@ impl<'p, P> Stopping<'p, P> {
             performer,
             left: stop.map(|stop| stop.after),
             is_undoing: false,
+            undone: String::new(),
         }
     }
 

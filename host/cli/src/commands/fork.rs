@@ -23,17 +23,23 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
     })?;
     let (activation, with_workflow) = {
         let reader = context::reader(global)?;
-        let attempt = find(&reader, &args)?;
-        let record = query::gather_around(&reader, attempt.activation)?;
-        let plan = ForkPlan::new(&record, attempt.activation, args.call, answer.is_some());
-        let plan = plan.filter(|_| !args.alone).map(ForkPlan::with_workflows);
-        let plan = plan.filter(|plan| !plan.workflows.is_empty());
-        let from = args.call + u64::from(answer.is_some());
-        let own = writes(&attempt).filter(|call| call.call >= from);
-        if !args.yes {
-            confirm_effects(own, plan.as_ref().map(|plan| (plan, &record)))?;
+        let activation = find(&reader, &args)?.activation;
+        let record = query::gather_around(&reader, activation)?;
+        let plan = ForkPlan::new(&record, activation, args.call, answer.is_some());
+        let plan = plan.map(|plan| {
+            if args.alone {
+                plan
+            } else {
+                plan.with_workflows()
+            }
+        });
+        if let (Some(plan), false) = (&plan, args.yes) {
+            confirm_effects(plan, &record)?;
         }
-        (attempt.activation, plan.is_some())
+        (
+            activation,
+            plan.is_some_and(|plan| !plan.workflows.is_empty()),
+        )
     };
     let request = ForkRequest {
         call: args.call,
@@ -52,52 +58,31 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
     Ok(super::run::exit(outcome))
 }
 
-/// Asks before a fork that can change something twice: the agent's `own` later writes, or those of its workflow.
-fn confirm_effects<'a>(
-    own: impl Iterator<Item = &'a CallView>,
-    continued: Option<(&ForkPlan<'_>, &FlowRecord)>,
-) -> anyhow::Result<()> {
-    let mut repeated: Vec<CallView> = own.cloned().collect();
-    let mut warnings = Vec::new();
-    if let Some((plan, record)) = continued {
-        let flow = plan.chosen.attempt.start.envelope.flow.unwrap_or_default();
-        let views = query::view(flow, record).activations;
-        for (attempt, from) in plan.repeated() {
-            let view = views
-                .iter()
-                .filter(|view| view.record == attempt.start.index);
-            repeated.extend(
-                view.flat_map(writes)
-                    .filter(|call| call.call >= from)
-                    .cloned(),
-            );
-        }
-        for attempt in plan.workflows.iter().map(|point| point.attempt) {
-            let name = attempt.agent();
-            if attempt.end.is_none() {
-                warnings.push(format!(
-                    "the workflow {name} has not ended, so both flows may do its later steps"
-                ));
-            }
-            if attempt
-                .workflow()
-                .is_some_and(|workflow| workflow.steps.iter().any(|step| step.undo.is_some()))
-            {
-                warnings.push(format!("if the workflow {name} fails in the fork, it also undoes its steps before the fork"));
-            }
-        }
+/// Asks before a fork that can change something twice.
+fn confirm_effects(plan: &ForkPlan<'_>, record: &FlowRecord) -> anyhow::Result<()> {
+    let flow = plan.chosen.attempt.start.envelope.flow.unwrap_or_default();
+    let views = query::view(flow, record).activations;
+    let mut repeated = Vec::new();
+    for (attempt, from) in plan.repeated() {
+        let view = views
+            .iter()
+            .filter(|view| view.record == attempt.start.index);
+        repeated.extend(view.flat_map(writes).filter(|call| call.call >= from));
     }
+    let warnings = plan.warnings();
     if repeated.is_empty() && warnings.is_empty() {
         return Ok(());
     }
-    if continued.is_some() {
+    if !plan.workflows.is_empty() {
         print_note!("the fork continues a workflow; with --alone, only the agent runs");
     }
-    warnings.iter().for_each(|warning| print_note!("{warning}"));
+    for warning in warnings {
+        print_note!("{warning}");
+    }
     let what = "the original flow has made these writes, and the fork may repeat them:";
     match repeated.is_empty() {
         true => ask_to_continue(),
-        false => confirm(what, &repeated.iter().collect::<Vec<_>>()),
+        false => confirm(what, &repeated),
     }
 }
 

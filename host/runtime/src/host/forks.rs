@@ -35,9 +35,8 @@ impl Host {
         if request.with_workflow {
             plan = plan.with_workflows();
         }
-        let points = || plan.workflows.iter().chain([&plan.chosen]);
         let agents = self.agents().await?;
-        for agent in points().map(|point| point.attempt.agent()) {
+        for agent in plan.points().map(|point| point.attempt.agent()) {
             if !agents.iter().any(|known| known.name == agent) {
                 return Err(cannot(format!("the manifest has no agent {agent}")));
             }
@@ -57,7 +56,8 @@ impl Host {
         let mut key = self.random_key();
         let flow = key.flow();
         let mut records = Vec::new();
-        if points()
+        if plan
+            .points()
             .next()
             .and_then(|point| point.attempt.start.envelope.cause)
             != Some(root.leaf)
@@ -75,7 +75,7 @@ impl Host {
             attempt,
             call,
             task,
-        } in points()
+        } in plan.points()
         {
             let agent = attempt.agent();
             let event = attempt.event.as_ref();

@@ -2,6 +2,7 @@
 //! The router acts on the record.
 
 use super::{Host, HostError, SubmissionReceipt};
+use crate::forked::ForkRecords;
 use crate::open_activations::ActivationPhase;
 use crate::query::{self, DeadLetter};
 use crate::router::RouterCommand;
@@ -99,6 +100,13 @@ impl Host {
         let attempt = query::gather_activation(ledger, activation)?.attempts.pop();
         let attempt = attempt.ok_or_else(|| not_dead("its attempts are not in the ledger"))?;
         let event = attempt.event;
+        if let Some(event) = &event
+            && ForkRecords::read(&**ledger, event)?.is_some_and(|fork| fork.is_around_another())
+        {
+            return Err(not_dead(
+                "it has continued a workflow after a fork; run `manes fork` again",
+            ));
+        }
         if let Some(user) = event.as_ref().and_then(|event| event.envelope.user) {
             self.check_user(user).await?;
         }

@@ -212,7 +212,6 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
         cost,
         workflow: record.attempts.first().and_then(workflow),
         fork: record.notes.iter().rev().find_map(fork),
-
         scores: scores(record),
         events,
         activations,

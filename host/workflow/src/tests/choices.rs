@@ -1,7 +1,7 @@
 //! Steps that choose agents, prove their work, or follow a plan.
 
 use super::{Table, workflow};
-use crate::{Outcome, Peer, Workflow, run};
+use crate::{Outcome, Peer, Stop, Workflow, run};
 use serde_json::{Value as Json, json};
 
 fn peer(name: &str, queued: u32) -> Peer {
@@ -182,4 +182,26 @@ fn a_planned_step_may_only_use_the_allowed_targets() {
         let failed = failed.unwrap_err();
         assert!(failed.contains(why) && done.len() == 1, "{failed}");
     }
+}
+
+#[test]
+fn a_run_that_stops_in_a_plan_reports_each_undone_step() {
+    let mut steps = workflow(&json!([
+        { "do": "t/book", "undo": "t/unbook" },
+        { "do": "planner", "plan": ["t/pay", "t/unpay", "t/ship"] },
+    ]));
+    steps.stop = Some(Stop {
+        after: 3,
+        why: "a limit".to_owned(),
+    });
+    let plan = json!([{ "do": "t/pay", "undo": "t/unpay" }, "t/ship"]);
+    let mut table = Table::default()
+        .with("planner", move |_| Outcome::Done(plan.clone()))
+        .with("t/unpay", |_| Outcome::Failed("closed".to_owned()));
+    let why = run(&steps, json!(0), &mut table).unwrap_err();
+    assert_eq!(
+        why,
+        "a limit; t/unpay could not undo a step: closed; undone by t/unbook"
+    );
+    assert!(!table.done.concat().contains("t/ship"));
 }

@@ -264,7 +264,13 @@ fn a_host_works_before_its_copy_is_complete_and_leads_only_afterwards() {
     }
     manes(&shop.desks[0], &shop.ledger).arg("apply").ok();
     shop.await_worker("later");
-    assert!(shop.manes("hosts").ok().stdout.contains("behind"));
+    until("the worker's backlog", || {
+        shop.manes("hosts")
+            .ok()
+            .stdout
+            .contains("behind")
+            .then_some(())
+    });
     leader.kill();
     assert!(worker.errors().contains("joining") && !worker.errors().contains("is complete"));
 
@@ -282,11 +288,36 @@ fn a_host_works_before_its_copy_is_complete_and_leads_only_afterwards() {
 }
 
 #[test]
+fn a_standby_names_the_missing_credential_of_an_agent_that_stays_on_the_leader() {
+    let (server, model) = (NatsServer::start(""), Mock::new(|_| Reply::say("")));
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, "");
+    leader.terminate();
+    let model = model.section("key = 'secret:model'\n[secret.model]\nenv = 'MODEL_KEY'");
+    for desk in [&first, &second] {
+        desk.write_manifest(&format!(
+            "[role.clerk]\nprompt = 'Help.'\nhosts = 'leader'\n{model}"
+        ));
+    }
+    let _leader = Up::ready(manes(&first, &ledger).arg("up").env("MODEL_KEY", "key"));
+    for (variable, reason) in [("OTHER", "MODEL_KEY is not set"), ("MODEL_KEY", "hosts = ")] {
+        let standby = manes(&second, &ledger)
+            .arg("up")
+            .env(variable, "key")
+            .start();
+        let errors = until("its refusal", || {
+            Some(standby.errors()).filter(|errors| errors.contains("does not run clerk"))
+        });
+        assert!(errors.contains(reason), "{errors}");
+    }
+}
+
+#[test]
 fn a_successor_without_a_credential_leaves_the_lead_to_another_host() {
     let (shop, leader) = Shop::open();
     let worker = shop.start_worker(&shop.ledger);
     let third = Desk::new(&std::fs::read_to_string(shop.desks[0].manifest()).unwrap());
-    let keyless = manes(&third, &shop.ledger).arg("up").start();
+    let mut keyless = manes(&third, &shop.ledger).arg("up").start();
     let key = until("its key", || {
         Some(
             keyless
@@ -319,6 +350,7 @@ fn a_successor_without_a_credential_leaves_the_lead_to_another_host() {
     }
     leader.terminate();
     until("the next leader", || {
+        keyless.must_run();
         (keyless.errors().matches("leads this ledger").count() > 1).then_some(())
     });
     assert_eq!(

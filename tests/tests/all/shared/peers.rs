@@ -102,7 +102,10 @@ fn a_host_works_only_while_its_key_is_enrolled() {
     manes(&first, &ledger).args(["key", "add", key]).ok();
     let _standby = standby.ready();
     shows("does not run a: ");
-    let listed = &manes(&first, &ledger).arg("hosts").json()[1];
+    // The list leaves out a host that answers late.
+    let listed = until("the standby", || {
+        manes(&first, &ledger).arg("hosts").json().get(1).cloned()
+    });
     assert!(
         listed["obstacle"].is_null()
             && listed["refusals"][0]["reason"]
@@ -131,6 +134,7 @@ fn a_standby_passes_requests_on_unreadably_and_within_the_limits_of_their_token(
     manes(&first, &ledger).args(["key", "rotate"]).ok();
     let mut reader = server.client();
     reader.subscribe("manes.orders.door.>");
+    reader.await_server();
     let standby = Standby::start(&second, &ledger, &usual).ready();
     for text in ["canary".to_owned(), "canary".repeat(20_000)] {
         assert!(last_text(standby.door.post("/v1/runs", &turn(&text))) == text);
@@ -157,6 +161,7 @@ fn a_standby_passes_requests_on_unreadably_and_within_the_limits_of_their_token(
 
     let mut reader = server.client();
     reader.subscribe("manes.orders.notices");
+    reader.await_server();
     assert_eq!(leader.terminate().code, Some(0));
     assert!(reader.next().1["successor"].is_string());
     assert_eq!(

@@ -277,6 +277,13 @@ impl NatsClient {
         self.send(&format!("SUB {subject} 1"));
     }
 
+    /// Waits until the server has handled all lines so far. Messages that arrive meanwhile are lost.
+    pub(crate) fn await_server(&mut self) {
+        self.send("PING");
+        let mut lines = (&mut self.0).split(b'\n');
+        assert!(lines.any(|line| line.expect("the server answers") == b"PONG\r"));
+    }
+
     /// Sends a request and waits for its answer. The client must not have other subscriptions.
     pub(crate) fn request(&mut self, subject: &str, payload: &Value) -> Value {
         let payload = payload.to_string();

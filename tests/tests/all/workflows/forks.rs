@@ -200,3 +200,64 @@ fn an_answer_of_another_type_starts_nothing() {
         Some(1)
     );
 }
+
+#[test]
+fn a_continued_workflow_that_has_failed_is_not_requeued() {
+    let team =
+        Team::new("[workflow.work]\nsteps = [{ do = 'ada', until = 'ok = true', times = 1 }]");
+    let failed = team.flow_of(team.fork(&team.run(), "ada", false));
+    let letter = attempts(&failed, "work")[0]["activation"]
+        .as_str()
+        .expect("an id");
+    let refused = team.manes(&["requeue", letter, "--yes"]).run();
+    assert!(
+        refused.stderr.contains("run `manes fork` again"),
+        "{}",
+        refused.stderr
+    );
+}
+
+#[test]
+fn a_fork_asks_before_it_starts_an_unfinished_task_with_writes_again() {
+    let team = Team::new(
+        r#"
+[workflow.work]
+steps = [{ do = "inner" }]
+[workflow.inner]
+steps = [{ do = "shop/pay" }, { do = "people/boss" }]
+[people.boss]
+"#,
+    );
+    let waiting = team.run();
+    team.manes(&["cancel", waiting["flow"].as_str().expect("an id")])
+        .ok();
+    team.fork_at(&waiting, "work", "#start")
+        .refuses(2, &["shop/pay", "add --yes"]);
+    assert_eq!(team.bookings(), ["pay"]);
+}
+
+#[test]
+fn a_fork_of_a_workflow_that_the_host_has_undone_goes_forward() {
+    let steps = "[workflow.work]\nsteps = [{ do = 'shop/book', undo = 'shop/unbook' }, { do = 'ada' }, { do = 'shop/pay' }]\n";
+    let team = Team::new(&format!("{steps}limits = {{ calls_max = 3 }}"));
+    let ended = team.run();
+    team.edit("calls_max = 3", "calls_max = 30");
+    let fork = || team.fork_at(&ended, "work", "#start");
+    fork().refuses(2, &["has undone its steps", "add --yes"]);
+    fork().arg("--yes").ok();
+    assert_eq!(team.bookings(), ["book", "unbook", "pay"]);
+}
+
+#[test]
+fn a_fork_that_waits_outlasts_a_compaction() {
+    let team = Team::new(
+        "[workflow.work]\nsteps = [{ do = 'eve' }, { do = 'people/boss', if = 'eve.ok = true' }]\n[people.boss]",
+    );
+    let waiting = team.flow_of(team.fork(&team.run(), "eve", true));
+    team.manes(&["compact", "--older-than", "0s"]).ok();
+    team.approve();
+    let ended = team
+        .manes(&["flow", waiting["flow"].as_str().expect("an id")])
+        .json();
+    assert_eq!(ended["status"], "done", "{ended}");
+}

@@ -69,6 +69,19 @@ impl Team {
         self.flow_of(self.manes(&["run", "work", r#"{"order":"A7"}"#]))
     }
 
+    fn edit(&self, old: &str, new: &str) {
+        let manifest = std::fs::read_to_string(self.desk.manifest()).expect("a manifest");
+        assert!(manifest.contains(old), "{manifest}");
+        self.desk.write_manifest(&manifest.replace(old, new));
+    }
+
+    /// Approves the only question, and waits for the end of its flow.
+    fn approve(&self) {
+        let questions = self.manes(&["answer"]).json();
+        self.manes(&["answer", questions[0]["id"].as_str().expect("an id"), "yes"])
+            .run();
+    }
+
     /// The names of the tools that the shop has run.
     fn bookings(&self) -> Vec<String> {
         let name = |call: &String| call.split(' ').next().unwrap_or_default().to_owned();

@@ -149,3 +149,26 @@ fn a_write_whose_answer_was_lost_is_named_and_not_repeated() {
         ],
     );
 }
+
+#[test]
+fn a_run_is_undone_by_the_steps_with_which_it_began() {
+    let team = Team::new(
+        r#"
+[workflow.work]
+limits = { calls_max = 2 }
+steps = [{ do = "shop/book", undo = "shop/unbook" }, { do = "people/boss" }, { do = "shop/close" }]
+[people.boss]
+"#,
+    );
+    let waiting = team.run();
+    team.edit(
+        "steps = [",
+        "steps = [{ do = 'shop/pay', undo = 'shop/unpay' }, ",
+    );
+    team.approve();
+    assert_eq!(team.bookings(), ["book", "unbook"]);
+    let ended = team
+        .manes(&["flow", waiting["flow"].as_str().expect("an id")])
+        .json();
+    check_dead(&team, &ended, &["undone by shop/unbook"]);
+}

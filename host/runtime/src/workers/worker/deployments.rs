@@ -73,16 +73,13 @@ impl DeploymentFactory {
             manifest: None,
             secrets: BTreeSet::new(),
         };
-        let (component, capabilities) = plan.parts(agent).await?;
-        let (names, secrets) = (
-            std::mem::take(&mut plan.secrets),
-            SendableSecrets::default(),
-        );
-        if !names.is_empty() {
-            secrets.replace(plan.manifest()?.read_sendable(&names, false)?);
+        let parts = plan.parts(agent).await;
+        if let Err(Refusal::Pinned(_)) = parts {
+            plan.check_as_leader().await?;
         }
+        let (component, capabilities) = parts?;
         let providers = Arc::new(HostProviders {
-            secrets,
+            secrets: plan.read_secrets()?,
             ..HostProviders::clone(&self.providers)
         });
         Ok(Deployment {
@@ -123,15 +120,48 @@ impl Plan<'_> {
         })
     }
 
+    fn read_secrets(&mut self) -> Result<SendableSecrets, String> {
+        let (names, secrets) = (
+            std::mem::take(&mut self.secrets),
+            SendableSecrets::default(),
+        );
+        if !names.is_empty() {
+            secrets.replace(self.manifest()?.read_sendable(&names, false)?);
+        }
+        Ok(secrets)
+    }
+
+    /// Checks that this host has the credentials of an agent that it would run only after a takeover.
+    async fn check_as_leader(&mut self) -> Result<(), Refusal> {
+        let (agent, message) = (self.agent, self.message);
+        self.read_secrets()?;
+        let own = agent
+            .providers
+            .iter()
+            .filter(|(interface, _)| unversioned(interface) != TOOLS);
+        let servers = message.servers.iter().map(|server| &server.version);
+        for &version in own.map(|(_, version)| version).chain(servers) {
+            let native = message.natives.get(&version);
+            if let Some(native) =
+                native.filter(|native| !native.is_on_leader && native.name != snippet::SERVER)
+                && let Err(lacking @ Refusal::Lacking(_)) =
+                    self.service(&native.name, version).await
+            {
+                return Err(lacking);
+            }
+        }
+        Ok(())
+    }
+
     /// The code and the capabilities of the agent, or of one of its capabilities.
     fn parts<'a>(
         &'a mut self,
         body: &'a DeploymentBody,
     ) -> BoxFuture<'a, Result<(Arc<CompiledComponent>, Capabilities), Refusal>> {
         Box::pin(async move {
+            self.secrets.extend(body.grants.secrets.iter().cloned());
             check_place(&body.grants, self.agent.hosts)
                 .map_err(|why| Refusal::Pinned(format!("{} {why}", body.name)))?;
-            self.secrets.extend(body.grants.secrets.iter().cloned());
             let component = self
                 .factory
                 .recorded
@@ -253,7 +283,7 @@ impl Plan<'_> {
                 .mcp
                 .get(name)
                 .is_some_and(|server| server.url.is_none());
-        if is_local && agent.hosts.is_none() {
+        if is_local && agent.hosts != Some(AgentHosts::All) {
             return Err(Refusal::Pinned(format!(
                 "{name} is a folder or a program on the leader's machine; {IF_EVERYWHERE}"
             )));
