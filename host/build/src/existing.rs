@@ -207,7 +207,8 @@ impl ProgramText {
                 line("uses", &uses)
             );
         }
-        text += "\n# The host reads the usual variable of the provider, such as OPENAI_API_KEY. The program never sees the key.";
+        text += "\n# The host reads the usual variable of the provider, such as OPENAI_API_KEY. The program never sees the key.\n\
+                 # A model with a `url` gets no such variable: give it key = \"secret:NAME\", and name the variable in [secret.NAME].";
         text.extend(
             names
                 .iter()

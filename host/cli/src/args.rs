@@ -46,7 +46,7 @@ pub(crate) struct Global {
         hide_env_values = true
     )]
     pub(crate) ledger: Option<PathBuf>,
-    /// The manifest file
+    /// The manifest file; by default the nearest one, in this folder or above it
     #[arg(long, global = true, value_name = "FILE", default_value = "manes.toml")]
     pub(crate) manifest: PathBuf,
     /// Print JSON in a stable format

@@ -21,16 +21,45 @@ pub(crate) fn sources(manifest: &Manifest) -> Sources {
 pub(crate) async fn refresh(manifest: &Manifest) -> anyhow::Result<()> {
     let home = paths::home()?;
     install_missing(manifest, &sources::outdated(manifest, &home), &home).await?;
-    let built = builder::refresh(manifest, &home, |line| print_note!("{line}")).await;
-    built.map_err(failed)
+    with_compilers(&home, || {
+        builder::refresh(manifest, &home, |line| print_note!("{line}"))
+    })
+    .await
 }
 
 /// Builds components, also if they are up to date.
 pub(crate) async fn build(manifest: &Manifest, targets: Vec<BuildTarget>) -> anyhow::Result<()> {
     let home = paths::home()?;
     install_missing(manifest, &targets, &home).await?;
-    let built = builder::build(manifest, &home, targets, |line| print_note!("{line}")).await;
-    built.map_err(failed)
+    with_compilers(&home, || {
+        builder::build(manifest, &home, targets.clone(), |line| {
+            print_note!("{line}")
+        })
+    })
+    .await
+}
+
+/// Runs a build. Only the build finds out whether Python's extensions need further compilers. It then names the command that
+/// installs one, and runs again if the user agrees to that.
+async fn with_compilers<F: Future<Output = anyhow::Result<()>>>(
+    home: &Path,
+    build: impl Fn() -> F,
+) -> anyhow::Result<()> {
+    let mut unasked = vec![
+        (Toolchain::Zig, "`manes setup zig`"),
+        (Toolchain::Rust, "`manes setup rust`"),
+    ];
+    while let Err(error) = build().await {
+        let why = render::error(&error);
+        match unasked
+            .iter()
+            .position(|(_, command)| can_ask() && why.contains(command))
+        {
+            Some(place) => offer(unasked.remove(place).0, why, home).await?,
+            None => return Err(coded(CommandExit::Failed, why)),
+        }
+    }
+    Ok(())
 }
 
 /// Builds the interpreters and the MCP servers that have no file yet. Users do not think of these as components.
@@ -45,8 +74,8 @@ pub(crate) async fn complete(manifest: &Manifest) -> anyhow::Result<()> {
     }
 }
 
-fn failed(error: anyhow::Error) -> anyhow::Error {
-    coded(CommandExit::Failed, render::error(&error))
+fn can_ask() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
 /// Installs the tools that the builds need, if the user agrees. Without a terminal it does nothing, and the
@@ -70,25 +99,29 @@ async fn install_missing(
             missing.push((toolchain, error.to_string()));
         }
     }
-    let can_ask = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
-    if !missing.is_empty() && !can_ask {
+    if !missing.is_empty() && !can_ask() {
         let all: Vec<String> = missing.into_iter().map(|(_, error)| error).collect();
         return Err(coded(CommandExit::Failed, all.join("\n")));
     }
     for (toolchain, error) in missing {
-        print_note!(
-            "the tools for {} are not installed. Install them now ({})? [Y/n]",
-            toolchain.languages(),
-            toolchain.download()
-        );
-        let mut answer = String::new();
-        std::io::stdin().lock().read_line(&mut answer)?;
-        if !matches!(answer.trim().to_lowercase().as_str(), "" | "y" | "yes") {
-            return Err(coded(CommandExit::Failed, error));
-        }
-        install(toolchain, home).await?;
+        offer(toolchain, error, home).await?;
     }
     Ok(())
+}
+
+/// Installs tools if the user agrees. Otherwise it fails with `error`.
+async fn offer(toolchain: Toolchain, error: String, home: &Path) -> anyhow::Result<()> {
+    print_note!(
+        "the tools for {} are not installed. Install them now ({})? [Y/n]",
+        toolchain.languages(),
+        toolchain.download()
+    );
+    let mut answer = String::new();
+    std::io::stdin().lock().read_line(&mut answer)?;
+    if !matches!(answer.trim().to_lowercase().as_str(), "" | "y" | "yes") {
+        return Err(coded(CommandExit::Failed, error));
+    }
+    install(toolchain, home).await.map(drop)
 }
 
 /// Installs tools.

@@ -48,8 +48,8 @@ pub struct Limits {
     pub memory_mib: u64,
     /// Fuel of one attempt. About 3,500,000,000 units are one second of computing.
     pub fuel: u64,
-    /// Wall-clock time of one attempt in ms, including waiting. Time in which the ledger cannot write, for example
-    /// because the disk is full, does not count.
+    /// Wall-clock time of one attempt in ms, including waiting for files, requests and timers. Waiting for models, MCP
+    /// servers, people, tasks or a full disk does not count.
     pub deadline_ms: u64,
     /// Number of resource handles that are open at the same time.
     pub handles_max: u64,

@@ -78,11 +78,11 @@ fn explained(error: &ValidationError<'_>) -> String {
         _ => None,
     };
     let closest = closest.map(|why| format!("; {}", explained(why)));
-    format!(
-        "{}: {error}{}",
-        error.instance_path(),
-        closest.unwrap_or_default()
-    )
+    let why = format!("{error}{}", closest.unwrap_or_default());
+    match error.instance_path().to_string() {
+        path if path.is_empty() => why,
+        path => format!("{path}: {why}"),
+    }
 }
 
 /// Building a validator takes much longer than using it, so the validators of small schemas are kept.

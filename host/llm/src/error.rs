@@ -175,7 +175,7 @@ impl EndpointError {
     pub(crate) fn with_advice(&self) -> String {
         let advice = match self.status {
             _ if self.may_pass => return self.reason.clone(),
-            Some(401 | 403) => "the credential of the model",
+            Some(401 | 403) => "the credential of the model; with a `url`, only its `key` is sent",
             Some(407) => "`proxy` in the section of the model",
             Some(402 | 429) => "the account at the provider",
             Some(300..=399 | 404 | 405) => "`uses` and `url` in the section of the model",

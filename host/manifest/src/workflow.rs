@@ -57,7 +57,7 @@ impl WorkflowSection {
         Workflow {
             steps: self.steps.clone(),
             answer: self.answer.clone(),
-            stop: None,
+            ..Workflow::default()
         }
     }
 

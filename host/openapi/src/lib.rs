@@ -18,6 +18,7 @@ mod request;
 mod routes;
 mod schema;
 mod spec;
+mod yaml;
 
 pub use factory::OpenApiFactory;
 pub use operation::Operation;

@@ -59,9 +59,7 @@ fn parse(bytes: &[u8]) -> Result<Json, Box<dyn std::error::Error>> {
     let root: Json = if text.trim_start().starts_with('{') {
         serde_json::from_str(text)?
     } else {
-        let mut yaml: serde_norway::Value = serde_norway::from_str(text)?;
-        yaml.apply_merge()?;
-        serde_json::to_value(yaml)?
+        crate::yaml::parse(text)?
     };
     match root.get("openapi") {
         // YAML reads 3.1 as a number.

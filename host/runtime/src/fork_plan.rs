@@ -179,9 +179,6 @@ impl<'a> ForkPlan<'a> {
                     "the workflow {name} has undone its steps, and the fork does not restore them"
                 ));
             }
-            if task.is_some() && can_undo {
-                warnings.push(format!("if the workflow {name} fails in the fork, it also undoes its steps before the fork"));
-            }
             if task.is_some() && attempt.end.is_none() {
                 warnings.push(format!(
                     "the workflow {name} has not ended, so both flows may do its later steps"

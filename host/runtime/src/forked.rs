@@ -5,7 +5,7 @@
 //! them again as reused, so a fork can be replayed without the original.
 
 use crate::attempt_record::AttemptRecord;
-use crate::task_calls;
+use crate::{task_calls, undoing};
 use manes_engine::inherited_tasks::InheritedTasks;
 use manes_engine::journal::ForkedCalls;
 use manes_format::cbor::Item;
@@ -123,6 +123,7 @@ impl ForkRecords {
     /// # Errors
     /// The original attempt is missing, or a part of it was erased.
     pub fn calls(self) -> Result<ForkedCalls, String> {
+        let is_around_another = self.is_around_another();
         let Self { fork, attempt, .. } = self;
         let mut records = attempt.into_iter();
         let start = records.next().ok_or("the original attempt is missing")?;
@@ -132,9 +133,13 @@ impl ForkRecords {
         };
         let answer = field(&fork, "answer").and_then(|answer| serde_json::from_str(&answer).ok());
         let number = fork.envelope.call.unwrap_or_default();
+        let mut calls = attempt.stored_calls().map_err(|why| why.to_string())?;
+        if is_around_another {
+            undoing::leave_to_original(&mut calls);
+        }
         Ok(ForkedCalls {
             origin: fork.envelope.origin.unwrap_or_default(),
-            calls: attempt.stored_calls().map_err(|why| why.to_string())?,
+            calls,
             answer: answer.map(|answer| (number, answer)),
         })
     }

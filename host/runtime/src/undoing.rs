@@ -13,7 +13,9 @@ use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_manifest::{WORKFLOW_SETTING, workflow_in};
 use manes_policy::classifier::{Effect, TOOLS};
+use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::function::FunctionId;
+use manes_policy::host_package::HostPackage;
 use manes_workflow::{Stop, Workflow};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -78,38 +80,60 @@ fn own_calls(earlier: &[Entry], attempt: Option<u64>) -> impl Iterator<Item = &E
     })
 }
 
-/// The steps that an attempt got as its setting.
-fn recorded_workflow(earlier: &[Entry], attempt: u64) -> Option<Workflow> {
-    let is_setting = |entry: &&Entry| {
-        entry
-            .envelope
-            .function
-            .as_deref()
-            .is_some_and(|name| name.ends_with("#config"))
+/// The workflow in the outcome of a call that reads a setting.
+fn workflow_read(function: &FunctionId, outcome: &[u8]) -> Option<Workflow> {
+    let is_setting = HostPackage::of(&function.interface) == Some(HostPackage::Agent)
+        && function.name == "config";
+    let Item::Array(setting) = is_setting.then(|| Item::decode(outcome).ok())?? else {
+        return None;
     };
-    own_calls(earlier, Some(attempt))
-        .filter(is_setting)
-        .find_map(|entry| {
-            let outcome = CallBody::decode(entry.body.as_deref()?).ok()?.outcome?;
-            let Item::Array(setting) = Item::decode(&outcome).ok()? else {
-                return None;
-            };
-            serde_json::from_str(setting.first()?.as_text()?).ok()
-        })
+    serde_json::from_str(setting.first()?.as_text()?).ok()
 }
 
-/// The number of calls that start tasks or use a tool, up to the call `last` of an attempt.
+fn function(entry: &Entry) -> Option<FunctionId> {
+    FunctionId::parse(entry.envelope.function.as_deref()?)
+}
+
+/// The steps that an attempt got as its setting.
+fn recorded_workflow(earlier: &[Entry], attempt: u64) -> Option<Workflow> {
+    own_calls(earlier, Some(attempt)).find_map(|entry| {
+        let outcome = CallBody::decode(entry.body.as_deref()?).ok()?.outcome?;
+        workflow_read(&function(entry)?, &outcome)
+    })
+}
+
+/// True for the calls that a workflow counts: they start tasks or use a tool.
+fn is_counted(function: &FunctionId) -> bool {
+    starts_tasks(function) || (function.unversioned() == TOOLS && function.name == "call")
+}
+
+/// The number of counted calls up to the call `last` of an attempt.
 fn calls_until(earlier: &[Entry], (attempt, last): (u64, u64)) -> usize {
-    let counted = |entry: &Entry| {
-        let function = FunctionId::parse(entry.envelope.function.as_deref()?)?;
-        let is_tool = function.unversioned() == TOOLS && function.name == "call";
-        let call = entry.envelope.call.filter(|call| *call <= last);
-        call.filter(|_| is_tool || starts_tasks(&function))
-    };
-    let calls: BTreeSet<u64> = own_calls(earlier, Some(attempt))
-        .filter_map(counted)
-        .collect();
-    calls.len()
+    let counted = own_calls(earlier, Some(attempt))
+        .filter(|entry| function(entry).is_some_and(|function| is_counted(&function)));
+    let numbers: BTreeSet<u64> = counted.filter_map(|entry| entry.envelope.call).collect();
+    numbers.range(..=last).count()
+}
+
+/// Changes the setting among the copied calls of a forked workflow, so that it never undoes their steps. These belong to the
+/// original flow, which may have undone them already, or may still need them.
+pub(crate) fn leave_to_original(copied: &mut [RecordedCall]) {
+    let count = copied
+        .iter()
+        .filter(|call| is_counted(&call.function))
+        .count();
+    for call in copied {
+        if let RecordedOutcome::Returned(outcome) = &mut call.outcome
+            && let Some(workflow) =
+                workflow_read(&call.function, outcome).filter(Workflow::can_undo)
+            && let Ok(setting) = serde_json::to_string(&Workflow {
+                inherited: Some(count),
+                ..workflow
+            })
+        {
+            *outcome = Item::Array(vec![Item::Text(setting)]).to_bytes();
+        }
+    }
 }
 
 /// Why the host has ended the workflow. It also names a write that was under way, because that write is not undone.

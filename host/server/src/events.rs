@@ -290,11 +290,12 @@ async fn outcome(
     end: WaitEnd,
 ) -> Result<FlowOutcome, RouteError> {
     let SubmissionReceipt { flow, index, .. } = *receipt;
-    let read = move |ledger: &_| -> Result<FlowRecord, RouteError> {
+    let read = move |ledger: &_| -> Result<(FlowRecord, [u64; 2]), RouteError> {
         let mut record = match known {
             Some(known) => query::gather_from(ledger, flow, index, known)?,
             None => query::gather(ledger, flow)?,
         };
+        let used = query::used(&record);
         for attempt in &mut record.attempts {
             let calls = attempt.calls.iter();
             let denied = calls
@@ -308,10 +309,11 @@ async fn outcome(
                 .cloned()
                 .collect();
         }
-        Ok(record)
+        Ok((record, used))
     };
-    let record = ledger.run(read).await?;
+    let (record, used) = ledger.run(read).await?;
     let mut flow = query::view(flow, &record);
+    [flow.tokens, flow.cost] = used;
     for attempt in &mut flow.activations {
         for call in &mut attempt.calls {
             call.args = None;

@@ -42,6 +42,5 @@ pub use performer::{Performer, TaskEvent};
 pub use recipient::{Peer, Recipient};
 pub use run::run;
 pub use shape::{AnswerShape, SimpleShape};
-pub use step::{Names, Period, Step, Target, Workflow};
-pub use stop::Stop;
+pub use step::{Names, Period, Step, Stop, Target, Workflow};
 pub use take::{Outcome, Take};

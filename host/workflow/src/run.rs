@@ -51,7 +51,7 @@ pub fn run(
     event: Json,
     performer: &mut impl Performer,
 ) -> Result<Json, String> {
-    let mut performer = Stopping::new(performer, workflow.stop.as_ref());
+    let mut performer = Stopping::new(performer, workflow);
     let mut run = Run::new(workflow, event, &mut performer);
     match (run.steps(), &workflow.stop) {
         (_, Some(stop)) => {
@@ -181,7 +181,11 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             }
             // A tool that failed has changed nothing. An agent may have done a part of its work.
             let may_have_effect = part.task.is_some() || matches!(part.outcome, Outcome::Done(_));
-            if let Some(undo) = step.undo.as_ref().filter(|_| may_have_effect) {
+            if let Some(undo) = step
+                .undo
+                .as_ref()
+                .filter(|_| may_have_effect && self.performer.made_last_call())
+            {
                 self.undo.push((undo.clone(), part.input.clone()));
             }
         }

@@ -2,7 +2,6 @@
 
 use crate::condition::Test;
 use crate::recipient::Recipient;
-use crate::stop::Stop;
 use crate::take::Take;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -30,6 +29,18 @@ pub struct Workflow {
     /// Present if the host has ended an earlier attempt, whose steps this run has to undo.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<Stop>,
+    /// In a fork, the number of calls whose steps belong to the original flow, and are never undone. They count as in [`Stop::after`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited: Option<usize>,
+}
+
+/// Where and why a run stops.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stop {
+    /// The number of calls of `start` and `call` of the [performer](crate::Performer), up to the last one that had an effect.
+    pub after: usize,
+    /// Why the host has ended the earlier attempt.
+    pub why: String,
 }
 
 /// One step.

@@ -5,45 +5,43 @@
 
 use crate::performer::{Performer, TaskEvent};
 use crate::recipient::Peer;
+use crate::step::Workflow;
 use crate::take::Outcome;
-use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-/// Where and why a run stops.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stop {
-    /// The number of calls of [`Performer::start`] and [`Performer::call`] up to the last one that had an effect.
-    pub after: usize,
-    /// Why the host has ended the earlier attempt.
-    pub why: String,
-}
-
-/// A performer that refuses everything after the stop, except for undoing.
+/// A performer that counts its calls, and refuses everything after the stop, except for undoing.
 pub(crate) struct Stopping<'p, P> {
     performer: &'p mut P,
-    /// The number of calls until the stop, if there is one.
-    left: Option<usize>,
+    workflow: &'p Workflow,
+    calls: usize,
     pub(crate) is_undoing: bool,
     /// What became of the undone steps, including those of plans.
     pub(crate) undone: String,
 }
 
 impl<'p, P> Stopping<'p, P> {
-    pub(crate) fn new(performer: &'p mut P, stop: Option<&Stop>) -> Self {
+    pub(crate) const fn new(performer: &'p mut P, workflow: &'p Workflow) -> Self {
         Self {
             performer,
-            left: stop.map(|stop| stop.after),
+            workflow,
+            calls: 0,
             is_undoing: false,
             undone: String::new(),
         }
     }
 
+    /// False while a fork repeats the calls of its original flow.
+    pub(crate) fn made_last_call(&self) -> bool {
+        Some(self.calls) > self.workflow.inherited
+    }
+
     /// The performer, for so many calls that count for the stop.
     fn spend(&mut self, calls: usize) -> Result<&mut P, String> {
-        if self.left == Some(0) && !self.is_undoing {
+        let stop = self.workflow.stop.as_ref();
+        if stop.is_some_and(|stop| self.calls >= stop.after) && !self.is_undoing {
             return Err("the workflow was stopped".to_owned());
         }
-        self.left = self.left.map(|left| left.saturating_sub(calls));
+        self.calls += calls;
         Ok(self.performer)
     }
 }

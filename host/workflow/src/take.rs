@@ -184,9 +184,27 @@ impl Take {
                 let agreeing = votes(outcomes, |answer| test.holds(answer));
                 match agreeing >= *count {
                     true => Ok(all.into_iter().cloned().collect()),
-                    false => Err(format!(
-                        "too few answers meet `{test}`: {agreeing} instead of {count}"
-                    )),
+                    false => {
+                        let mut why =
+                            format!("too few answers meet `{test}`: {agreeing} instead of {count}");
+                        if outcomes
+                            .iter()
+                            .any(|(outcome, _)| *outcome == Outcome::Open)
+                        {
+                            why += ", and the open votes could not change that";
+                        }
+                        let is_absent =
+                            |path: &String| all.iter().all(|answer| at(answer, path).is_none());
+                        if let Some(path) = test
+                            .needed_paths()
+                            .into_iter()
+                            .find(is_absent)
+                            .filter(|_| !all.is_empty())
+                        {
+                            why += &format!("; no answer has {path:?}");
+                        }
+                        Err(why)
+                    }
                 }
             }
             Self::Most(path) => {

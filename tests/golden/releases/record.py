@@ -47,7 +47,7 @@ memory    = ["agent/notes/*"]
 """
 
 
-def record(program, components, folder, has_teams):
+def record(program, components, folder, has_teams, has_users):
     def manes(*arguments, code=0):
         ran = subprocess.run([program, "--json", *arguments], stdout=subprocess.PIPE, text=True)
         assert ran.returncode == code, (arguments, ran)
@@ -68,6 +68,10 @@ def record(program, components, folder, has_teams):
     calls = [["wall"], ["random", 8], ["everything", 1], ["report", "script.done"]]
     flows["done"] = manes("run", "script.do", json.dumps(calls))
     flows["dead"] = manes("run", "hello.asked", '{"name":" "}', code=3)
+    if has_users:
+        for user in ["ada", "bob"]:
+            flows[user] = manes("run", "hello.asked", json.dumps({"name": user}), "--user", user, "--thread", "chat")
+        manes("forget", "bob", "--yes")
     manes("key", "rotate")
     with subprocess.Popen([program, "--json", "up"], stdout=subprocess.PIPE) as host:
         try:
@@ -97,7 +101,7 @@ def main():
     program, components = (Path(argument).resolve() for argument in sys.argv[1:])
     version = subprocess.check_output([program, "--version"], text=True).split()[1]
     with tempfile.TemporaryDirectory() as folder:
-        record(program, components, folder, has_teams=version != "0.1.0")
+        record(program, components, folder, has_teams=version != "0.1.0", has_users=version not in ("0.1.0", "0.2.0"))
         shutil.copytree(folder, HERE / version, ignore=shutil.ignore_patterns("cache", "control", ".manes"))
 
 

@@ -144,13 +144,28 @@ fn a_ledger_of_0_1_continues() {
     continues("0.1.0", |_| {});
 }
 
+fn has_its_memory_and_its_workflow(release: &Release) {
+    let found = release.manes(&["run", "notes.find", "\"tea\""]).ok().stdout;
+    assert!(found.contains("Ada likes green"), "{found}");
+    release.manes(&["resume", "sender"]).ok();
+    let workflow = release.finish("workflow").to_string();
+    assert!(workflow.contains("The letter is on its way."), "{workflow}");
+}
+
 #[test]
 fn a_ledger_of_0_2_continues_with_its_memory_and_its_workflow() {
-    continues("0.2.0", |release| {
-        let found = release.manes(&["run", "notes.find", "\"tea\""]).ok().stdout;
-        assert!(found.contains("Ada likes green"), "{found}");
-        release.manes(&["resume", "sender"]).ok();
-        let workflow = release.finish("workflow").to_string();
-        assert!(workflow.contains("The letter is on its way."), "{workflow}");
+    continues("0.2.0", has_its_memory_and_its_workflow);
+}
+
+#[test]
+fn a_ledger_of_0_3_continues_with_its_users() {
+    continues("0.3.0", |release| {
+        has_its_memory_and_its_workflow(release);
+        let flows = release
+            .manes(&["flows", "--user", "ada", "--thread", "chat"])
+            .json();
+        assert_eq!(flows[0]["flow"], release.id("ada"), "{flows}");
+        assert!(release.finish("ada").to_string().contains("Hello, ada"));
+        assert!(!release.flow("bob").to_string().contains("Hello, bob"));
     });
 }

@@ -13,6 +13,7 @@ use crate::render;
 use anyhow::Context as _;
 use manes_api::{FlowOutcome, RecordsQuery, SubmitReply, SubmitRequest};
 use manes_engine::bodies::REFUSED;
+use manes_engine::journal::UNDO;
 use manes_format::ids::FlowId;
 use manes_policy::toml::quoted;
 use std::collections::BTreeSet;
@@ -139,8 +140,12 @@ async fn show_retries(
                     .as_ref()
                     .and_then(|body| body.get("message")?.as_str());
                 let agent = end.agent.as_deref().unwrap_or_default();
+                let next = match end.rule.as_deref() {
+                    Some(UNDO) => "will undo its steps",
+                    _ => "will try again",
+                };
                 let line = format!(
-                    "{agent} will try again: {}",
+                    "{agent} {next}: {}",
                     render::plain(message.unwrap_or_default())
                 );
                 if shown.insert(line.clone()) {

@@ -30,7 +30,12 @@ fn a_vote_ends_as_soon_as_its_weights_decide_it() {
     let won = vote("3 of ok = true", &weights, json!([null, null, true]));
     assert_eq!(won, Ok(json!([{ "ok": true, "who": "c" }])));
     let lost = vote("3 of ok = true", &weights, json!([true, null, false]));
-    assert!(lost.unwrap_err().contains("1 instead of 3"));
+    assert!(
+        lost.unwrap_err()
+            .contains("1 instead of 3, and the open votes")
+    );
+    let misspelt = vote("3 of okay = true", &weights, json!([true, true, true]));
+    assert!(misspelt.unwrap_err().contains("no answer has \"okay\""));
 
     let steps = json!([{ "name": "v", "do": ["a", "b", "c"], "take": "4 of ok = true", "weights": weights }]);
     assert_eq!(json!(arrange(&workflow(&steps)))[0]["enough"], 2);

@@ -305,3 +305,15 @@ fn a_client_resumes_its_run_while_the_queue_is_full() {
         );
     }
 }
+
+#[test]
+fn the_reply_to_an_event_has_the_tokens_of_its_flow() {
+    let model = Mock::new(|_| Reply::say("hello"));
+    let desk = clerk(&[&model.section("")]);
+    let (_up, app) = start(&desk);
+    let event = json!({ "topic": "clerk", "data": "hi", "wait_ms": 60_000 });
+    let reply = app.post("/v1/events", &event).json(200);
+    let flow = manes(&desk, &format!("flow {}", reply["flow"].as_str().unwrap())).json();
+    assert_ne!(flow["tokens"], 0);
+    assert_eq!(reply["outcome"]["flow"]["tokens"], flow["tokens"]);
+}

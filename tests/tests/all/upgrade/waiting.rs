@@ -1,6 +1,6 @@
 //! Work that waited when a release stopped: for a person, for a task, and for a time.
 //!
-//! `tests/golden/releases/record_waiting.py` describes the project. Its records are from another version of wasmtime.
+//! `tests/golden/releases/record_waiting.py` describes the project.
 
 use super::{Release, golden};
 use crate::cli::cmd::{Cmd, binary, until};
@@ -25,16 +25,21 @@ fn check_one_attempt(flow: &Value, agent: &str, model_calls: usize) {
     assert_eq!(asked.count(), model_calls, "{attempt}");
 }
 
-/// Checks that each attempt is identical, and that its fuel is not compared if it began under another engine.
+/// How a replay compares the fuel of an attempt that began under another engine.
+const OTHER_ENGINE: &[&str] = &["not-comparable"];
+/// The same for the newest release, whose engine is the current one until wasmtime changes.
+const ANY_ENGINE: &[&str] = &["not-comparable", "equal"];
+
+/// Checks that each attempt is identical, and how the fuel of those that began in the release is compared.
 #[track_caller]
-fn check_replay(reports: &Value, old_agents: &[&str]) {
+fn check_replay(reports: &Value, old_agents: &[&str], old_fuel: &[&str]) {
     let reports = reports.as_array().expect("reports");
     assert!(reports.len() >= old_agents.len(), "{reports:?}");
     for report in reports {
         let is_old = old_agents.iter().any(|agent| report["agent"] == *agent);
-        let fuel = if is_old { "not-comparable" } else { "equal" };
+        let fuel = if is_old { old_fuel } else { &["equal"] };
         assert!(
-            report["identical"] == true && report["fuel"] == fuel,
+            report["identical"] == true && fuel.iter().any(|fuel| report["fuel"] == *fuel),
             "{report}"
         );
     }
@@ -68,9 +73,13 @@ fn this_year() -> i16 {
     now.to_string()[..4].parse().expect("a year")
 }
 
-fn continues(release: &Release, checkpoint: &str) {
+fn continues(release: &Release, checkpoint: &str, old_fuel: &[&str]) {
     let replay = |name| release.manes(&["replay", release.id(name)]).json();
-    check_replay(&replay("exported"), &["order", "planner", "packer"]);
+    check_replay(
+        &replay("exported"),
+        &["order", "planner", "packer"],
+        old_fuel,
+    );
     assert_eq!(release.bookings(), ["charge E1", "refund A1", "charge T1"]);
 
     // The second start finds the deployments of the first one in the ledger.
@@ -86,7 +95,7 @@ fn continues(release: &Release, checkpoint: &str) {
     assert!(approved.to_string().contains("It is refunded and closed."));
     // Two calls of the model were before the question.
     check_one_attempt(&approved, "clerk", 3);
-    check_replay(&replay("approval"), &["clerk"]);
+    check_replay(&replay("approval"), &["clerk"], old_fuel);
 
     assert_eq!(release.flow("task")["status"], "open");
     release.manes(&["resume", "packer"]).ok();
@@ -95,7 +104,7 @@ fn continues(release: &Release, checkpoint: &str) {
     for (agent, model_calls) in [("order", 0), ("planner", 1), ("packer", 1)] {
         check_one_attempt(&packed, agent, model_calls);
     }
-    check_replay(&replay("task"), &["order", "planner"]);
+    check_replay(&replay("task"), &["order", "planner"], old_fuel);
     let bookings = ["charge E1", "refund A1", "charge T1", "close A1"];
     assert_eq!(release.bookings(), bookings);
 
@@ -113,13 +122,13 @@ fn continues(release: &Release, checkpoint: &str) {
 #[test]
 fn waiting_work_of_0_2_continues_and_repeats_nothing() {
     let release = Release::copy("0.2.0-waiting");
-    continues(&release, &release.checkpoint());
+    continues(&release, &release.checkpoint(), OTHER_ENGINE);
 }
 
 #[test]
 fn a_shared_ledger_of_0_2_continues() {
     let release = Release::copy("0.2.0-shared");
-    continues(&release, &release.checkpoint());
+    continues(&release, &release.checkpoint(), OTHER_ENGINE);
 }
 
 #[test]
@@ -129,7 +138,7 @@ fn a_shared_ledger_of_0_2_continues_from_the_server_alone() {
     for folder in ["copies", "derived"] {
         fs::remove_dir_all(release.desk.home().join(folder)).expect("removed");
     }
-    continues(&release, &checkpoint);
+    continues(&release, &checkpoint, OTHER_ENGINE);
 }
 
 #[test]
@@ -154,5 +163,13 @@ fn a_flow_that_0_2_has_exported_verifies_and_replays() {
     Cmd::bare(&desk).arg("verify").arg(&file).ok();
     Cmd::program(binary("manes-verify")).arg(&file).ok();
     let reports = Cmd::bare(&desk).arg("replay").arg(&file).json();
-    check_replay(&reports, &["order", "planner", "packer"]);
+    check_replay(&reports, &["order", "planner", "packer"], OTHER_ENGINE);
+}
+
+#[test]
+fn waiting_work_of_0_3_continues_in_a_folder_and_on_a_server() {
+    for name in ["0.3.0-waiting", "0.3.0-shared"] {
+        let release = Release::copy(name);
+        continues(&release, &release.checkpoint(), ANY_ENGINE);
+    }
 }

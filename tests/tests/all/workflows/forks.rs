@@ -174,15 +174,25 @@ fn a_workflow_that_is_forked_while_it_waits_gets_the_original_answers() {
 }
 
 #[test]
-fn a_fork_asks_before_it_can_undo_a_step_of_the_original() {
+fn a_fork_undoes_only_its_own_steps() {
     let team = Team::new(
-        r#"[workflow.work]
-steps = [{ do = "shop/book", undo = "shop/unbook" }, { do = "ada", until = "ok = true", times = 1 }]"#,
+        r#"
+[workflow.work]
+steps = [
+  { do = "shop/book", undo = "shop/unbook" },
+  { do = "eve" },
+  { do = "shop/pay", undo = "shop/unpay", if = "eve.ok = true" },
+  { do = "ada", until = "ok = false", times = 1 },
+]
+"#,
     );
     let original = team.run();
-    team.fork(&original, "ada", false)
-        .refuses(2, &["also undoes its steps", "add --yes"]);
-    assert_eq!(team.bookings(), ["book"]);
+    assert_eq!(team.bookings(), ["book", "unbook"]);
+    team.fork(&original, "eve", true)
+        .refuses(2, &["has undone its steps", "add --yes"]);
+    let failed = team.flow_of(team.fork(&original, "eve", true).arg("--yes"));
+    assert_eq!(team.bookings(), ["book", "unbook", "pay", "unpay"]);
+    team.check(&failed);
 }
 
 #[test]
