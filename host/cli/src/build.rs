@@ -39,21 +39,21 @@ pub(crate) async fn build(manifest: &Manifest, targets: Vec<BuildTarget>) -> any
     .await
 }
 
-/// Runs a build. Only the build finds out whether Python's extensions need further compilers. It then names the command that
-/// installs one, and runs again if the user agrees to that.
+/// Runs a build. Only the build finds out whether Python's extensions need further compilers. Its error then names one,
+/// and it runs again if the user agrees to install that compiler.
 async fn with_compilers<F: Future<Output = anyhow::Result<()>>>(
     home: &Path,
     build: impl Fn() -> F,
 ) -> anyhow::Result<()> {
     let mut unasked = vec![
         (Toolchain::Zig, "`manes setup zig`"),
-        (Toolchain::Rust, "`manes setup rust`"),
+        (Toolchain::Rust, "Rust lacks the target"),
     ];
     while let Err(error) = build().await {
         let why = render::error(&error);
         match unasked
             .iter()
-            .position(|(_, command)| can_ask() && why.contains(command))
+            .position(|(_, words)| can_ask() && why.contains(words))
         {
             Some(place) => offer(unasked.remove(place).0, why, home).await?,
             None => return Err(coded(CommandExit::Failed, why)),

@@ -69,7 +69,8 @@ impl<'de> Visitor<'de> for LenientVisitor {
         let mut mapping = serde_norway::Mapping::new();
         while let Some((Lenient(key), Lenient(value))) = fields.next_entry()? {
             if mapping.contains_key(&key) {
-                return Err(Error::custom(format!("the key {key:?} occurs twice")));
+                let key = serde_json::to_string(&key).map_err(Error::custom)?;
+                return Err(Error::custom(format!("the key {key} occurs twice")));
             }
             mapping.insert(key, value);
         }

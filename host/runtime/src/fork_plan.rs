@@ -176,7 +176,7 @@ impl<'a> ForkPlan<'a> {
                 task.is_some() && can_undo && attempt.status() == Some(EndStatus::Rejected);
             if has_failed || self.flow.attempts.iter().any(has_undone) {
                 warnings.push(format!(
-                    "the workflow {name} has undone its steps, and the fork does not restore them"
+                    "the workflow {name} may have undone its steps, and the fork does not restore them"
                 ));
             }
             if task.is_some() && attempt.end.is_none() {

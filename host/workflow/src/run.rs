@@ -34,8 +34,8 @@ struct Run<'a, 'p, P> {
     /// How often each step was done.
     times: Vec<u32>,
     running: Vec<Running>,
-    /// The undo targets of the steps that have run, with their inputs.
-    undo: Vec<(String, Json)>,
+    /// The undo targets of the steps that have run, with their inputs. A step that a fork has inherited has no input.
+    undo: Vec<(String, Option<Json>)>,
     /// The steps that are left out because another one failed, each with the failed step.
     skipped: Vec<(usize, usize)>,
     /// True if a step has a time limit. The host counts from the latest start, so each start is noted then.
@@ -181,12 +181,9 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             }
             // A tool that failed has changed nothing. An agent may have done a part of its work.
             let may_have_effect = part.task.is_some() || matches!(part.outcome, Outcome::Done(_));
-            if let Some(undo) = step
-                .undo
-                .as_ref()
-                .filter(|_| may_have_effect && self.performer.made_last_call())
-            {
-                self.undo.push((undo.clone(), part.input.clone()));
+            if let Some(undo) = step.undo.as_ref().filter(|_| may_have_effect) {
+                let input = self.performer.made_last_call().then(|| part.input.clone());
+                self.undo.push((undo.clone(), input));
             }
         }
         self.running.push(Running {
@@ -456,6 +453,12 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
         let mut undone_by = Vec::new();
         self.performer.is_undoing = true;
         while let Some((target, input)) = self.undo.pop() {
+            let Some(input) = input else {
+                report += &format!(
+                    "; {target} was not called, because its step began in the original flow"
+                );
+                continue;
+            };
             let undone = match Target::of(&target) {
                 Target::Tool(tool) => self.performer.call(tool, &input).map(drop),
                 Target::Topic(topic) => self.emit(topic, input),

@@ -189,9 +189,11 @@ steps = [
     let original = team.run();
     assert_eq!(team.bookings(), ["book", "unbook"]);
     team.fork(&original, "eve", true)
-        .refuses(2, &["has undone its steps", "add --yes"]);
+        .refuses(2, &["undone its steps", "add --yes"]);
     let failed = team.flow_of(team.fork(&original, "eve", true).arg("--yes"));
     assert_eq!(team.bookings(), ["book", "unbook", "pay", "unpay"]);
+    let reason = attempts(&failed, "work")[0]["message"].to_string();
+    assert!(reason.contains("shop/unbook was not called"), "{reason}");
     team.check(&failed);
 }
 
@@ -253,7 +255,7 @@ fn a_fork_of_a_workflow_that_the_host_has_undone_goes_forward() {
     let ended = team.run();
     team.edit("calls_max = 3", "calls_max = 30");
     let fork = || team.fork_at(&ended, "work", "#start");
-    fork().refuses(2, &["has undone its steps", "add --yes"]);
+    fork().refuses(2, &["undone its steps", "add --yes"]);
     fork().arg("--yes").ok();
     assert_eq!(team.bookings(), ["book", "unbook", "pay"]);
 }

@@ -284,6 +284,15 @@ impl Plan<'_> {
                 .get(name)
                 .is_some_and(|server| server.url.is_none());
         if is_local && agent.hosts != Some(AgentHosts::All) {
+            // As the leader, this host would start the program.
+            for value in manifest
+                .mcp
+                .get(name)
+                .iter()
+                .flat_map(|server| server.env.values())
+            {
+                manifest.variable(value, &mut Vec::new())?;
+            }
             return Err(Refusal::Pinned(format!(
                 "{name} is a folder or a program on the leader's machine; {IF_EVERYWHERE}"
             )));
