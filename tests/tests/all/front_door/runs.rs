@@ -312,7 +312,7 @@ fn the_reply_to_an_event_has_the_tokens_of_its_flow() {
     let desk = clerk(&[&model.section("")]);
     let (_up, app) = start(&desk);
     let event = json!({ "topic": "clerk", "data": "hi", "wait_ms": 60_000 });
-    let reply = app.post("/v1/events", &event).json(200);
+    let reply = app.post("/v1/events", &event).json(201);
     let flow = manes(&desk, &format!("flow {}", reply["flow"].as_str().unwrap())).json();
     assert_ne!(flow["tokens"], 0);
     assert_eq!(reply["outcome"]["flow"]["tokens"], flow["tokens"]);
