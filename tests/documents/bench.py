@@ -24,7 +24,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-DOCS = HERE.parents[1] / "docs"
+# The commit whose manual has the answers to the questions. Later versions have other sentences.
+MANUAL = "b02db29c"
 QUESTIONS = tomllib.loads((HERE / "questions.toml").read_text())
 Embed = Callable[[str], list[float]]
 
@@ -110,13 +111,15 @@ def measure(folder: Path, embed: Embed | None) -> str:
     )
 
 
-def main() -> None:
-    words = " ".join(page.read_text() for page in sorted(DOCS.glob("*.md"))).split()
+def main(manual: Path) -> None:
+    archive = subprocess.check_output(["git", "archive", f"{MANUAL}:docs"], cwd=HERE.parents[1])
+    subprocess.run(["tar", "--extract", "--directory", manual], input=archive, check=True)
+    words = " ".join(page.read_text() for page in sorted(manual.glob("*.md"))).split()
     if sys.argv[2] == "quality":
         lost = [answer for answer in QUESTIONS.values() if answer not in " ".join(words)]
-        assert not lost, f"docs/ no longer has these answers: {lost}"
+        assert not lost, f"the manual lacks these answers: {lost}"
         for embed in None, mini_lm():
-            print(measure(DOCS, embed), flush=True)
+            print(measure(manual, embed), flush=True)
         return
     random.seed(1)
     words = [word for word in words if word.isalpha()]
@@ -130,4 +133,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    with tempfile.TemporaryDirectory() as temporary:
+        main(Path(temporary))
