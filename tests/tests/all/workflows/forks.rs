@@ -133,9 +133,7 @@ steps = [{ name = "vote", do = ["ada", "ben"], take = "1 of ok = true" }]"#,
     up.kill();
     let up = team.desk.up();
     team.manes(&["resume", "ben"]).ok();
-    let ended = until("the end", || {
-        Some(flow()).filter(|flow| flow["status"] != "open")
-    });
+    let ended = team.await_end(&waiting);
     up.terminate();
     assert_eq!(result(&ended), json!([{ "ok": false }, { "ok": true }]));
     assert_eq!(events_for_ben(&ended), 1);
@@ -234,16 +232,23 @@ fn a_fork_asks_before_it_starts_an_unfinished_task_with_writes_again() {
     let team = Team::new(
         r#"
 [workflow.work]
-steps = [{ do = "inner" }]
+steps = [{ name = "first", do = ["inner", "ada"], take = "1" }]
 [workflow.inner]
 steps = [{ do = "shop/pay" }, { do = "people/boss" }]
 [people.boss]
 "#,
     );
-    let waiting = team.run();
-    team.manes(&["cancel", waiting["flow"].as_str().expect("an id")])
-        .ok();
-    team.fork_at(&waiting, "work", "#start")
+    let up = team.desk.up();
+    team.manes(&["pause", "ada"]).ok();
+    let emitted = team.manes(&["emit", "work", "{}"]).json();
+    until("the question", || {
+        team.manes(&["answer"]).json().get(0).cloned()
+    });
+    team.manes(&["resume", "ada"]).ok();
+    let ended = team.await_end(&emitted);
+    up.terminate();
+    // Both tasks began before this call, and the workflow never got the answer of `inner`.
+    team.fork_at(&ended, "work", "#wait")
         .refuses(2, &["shop/pay", "add --yes"]);
     assert_eq!(team.bookings(), ["pay"]);
 }

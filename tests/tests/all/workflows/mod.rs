@@ -5,7 +5,7 @@
 mod forks;
 mod undoing;
 
-use crate::cli::cmd::Cmd;
+use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::Desk;
 use crate::models::mock::Mock;
 use serde_json::Value;
@@ -67,6 +67,14 @@ impl Team {
     #[track_caller]
     fn run(&self) -> Value {
         self.flow_of(self.manes(&["run", "work", r#"{"order":"A7"}"#]))
+    }
+
+    /// Waits until a flow has ended, and returns its records.
+    fn await_end(&self, begun: &Value) -> Value {
+        let id = begun["flow"].as_str().expect("an id");
+        until("the end", || {
+            Some(self.manes(&["flow", id]).json()).filter(|flow| flow["status"] != "open")
+        })
     }
 
     fn edit(&self, old: &str, new: &str) {

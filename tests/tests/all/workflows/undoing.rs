@@ -117,9 +117,7 @@ steps = [{ do = "shop/book", undo = "shop/unbook" }, { do = "shop/pay", undo = "
     up.kill();
     let up = team.desk.up();
     team.manes(&["resume", "ben"]).ok();
-    let ended = until("the end", || {
-        Some(flow()).filter(|flow| flow["status"] != "open")
-    });
+    let ended = team.await_end(&emitted);
     up.terminate();
     assert_eq!(team.bookings(), ["book", "pay", "unbook"]);
     assert_eq!(attempts(&ended, "ben").len(), 1);
