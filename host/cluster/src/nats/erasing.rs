@@ -204,9 +204,10 @@ impl ErasingServer for NatsServer {
         }
         // These requests remove nothing. They only show whether the server allows them.
         for stream in [LOG, IN, OUT, ARCHIVE] {
-            persist(|| self.order("PURGE", stream, &json!({ "seq": 1 })))?;
+            persist(|| self.order("PURGE", stream, &purge_of_nothing(1)))?;
         }
-        persist(|| self.request("MSG.DELETE", OUT, &json!({ "seq": i64::MAX })))?;
+        // No message has the number 0. A number after the last message would make older clusters reset the stream.
+        persist(|| self.request("MSG.DELETE", OUT, &json!({ "seq": 0 })))?;
         persist(|| self.create_archive())?;
         persist(|| self.archived(&Digest::default(), 0))?;
         persist(|| self.add_filler_subject())
@@ -291,7 +292,7 @@ impl ErasingServer for NatsServer {
         self.delete_published(erased)?;
         if self.replicas() > 1 {
             // Other programs would receive messages in these streams. A purge of nothing reaches only the Raft log.
-            let nothing = json!({ "seq": 1, "filter": "x".repeat(PART_BYTES) });
+            let nothing = purge_of_nothing(PART_BYTES);
             for stream in [IN, OUT].repeat(FILLER_PARTS) {
                 persist(|| self.order("PURGE", stream, &nothing))?;
             }
@@ -300,11 +301,25 @@ impl ErasingServer for NatsServer {
     }
 
     fn purge(&self, before: u64) -> Result<(), ServerError> {
-        // The server takes 0 for all messages.
-        let purged = self.order("PURGE", LOG, &json!({ "seq": before.max(1) }))?;
+        let purged = self.order("PURGE", LOG, &purge_before(before))?;
         purged
             .map(drop)
             .ok_or_else(|| ServerError::new("the stream of the ledger does not exist"))
+    }
+}
+
+/// A purge that removes no message, for two independent reasons: its filter of `length` bytes matches no subject of a
+/// ledger, and it keeps more messages than a stream can hold.
+fn purge_of_nothing(length: usize) -> Value {
+    json!({ "filter": "x".repeat(length), "keep": i64::MAX })
+}
+
+/// A purge of the messages before a sequence number.
+fn purge_before(sequence: u64) -> Value {
+    match sequence {
+        // All servers take 0 for all messages. Older ones, such as 2.12.8 and 2.14.1, do the same with 1.
+        0 | 1 => purge_of_nothing(1),
+        _ => json!({ "seq": sequence }),
     }
 }
 

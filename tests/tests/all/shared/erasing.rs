@@ -1,6 +1,6 @@
 //! `manes forget`, `manes compact` and `retain` leave no content in the files of hosts and servers.
 
-use super::server::{NatsCluster, NatsServer};
+use super::server::{NatsCluster, NatsServer, NatsVersion};
 use super::{manes, manifest, run, two_machines};
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up, component, repository};
@@ -38,7 +38,16 @@ fn documented(page: &str, begin: &str) -> String {
 
 #[test]
 fn a_forgotten_user_is_in_no_file_of_three_servers_or_of_a_former_leader() {
-    let cluster = NatsCluster::start();
+    forget_on_three_servers(NatsVersion::Current);
+}
+
+#[test]
+fn three_of_the_oldest_servers_forget_a_user_and_keep_the_others() {
+    forget_on_three_servers(NatsVersion::Oldest);
+}
+
+fn forget_on_three_servers(version: NatsVersion) {
+    let cluster = NatsCluster::of_version(version);
     let ledger = cluster.ledger("orders");
     let remembering = format!(
         "[agent.b]\ncomponent = {:?}\nsubscribe = [\"do\"]\npublish = [\"memory.*\"]\nmemory = [\"*\"]\n\
@@ -99,6 +108,15 @@ fn a_forgotten_user_is_in_no_file_of_three_servers_or_of_a_former_leader() {
 
 #[test]
 fn erasing_needs_the_documented_permissions_and_changes_nothing_without_them() {
+    compact_with_and_without_permissions(NatsVersion::Current);
+}
+
+#[test]
+fn the_oldest_server_keeps_the_ledger_when_permissions_are_probed() {
+    compact_with_and_without_permissions(NatsVersion::Oldest);
+}
+
+fn compact_with_and_without_permissions(version: NatsVersion) {
     let basic = format!(
         "authorization{}",
         documented("cluster.md", "```conf\nauthorization")
@@ -106,7 +124,8 @@ fn erasing_needs_the_documented_permissions_and_changes_nothing_without_them() {
     let more = format!("publish: [{}", documented("retention.md", "```conf"));
     let steps = json!([["emit", "a.out", "canary42"]]);
     for may_erase in [false, true] {
-        let server = NatsServer::start(&basic.replacen("publish: [", &more, may_erase.into()));
+        let settings = basic.replacen("publish: [", &more, may_erase.into());
+        let server = NatsServer::of_version(version, &settings);
         let ledger = server.ledger("manes:change-me@", "orders");
         let desk = Desk::new(&manifest(""));
         let _up = Up::ready(manes(&desk, &ledger).arg("up"));

@@ -12,8 +12,17 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use tempfile::TempDir;
 
+/// A version of the server. `tests/nats` pins both.
+#[derive(Clone, Copy)]
+pub(crate) enum NatsVersion {
+    Current,
+    /// The oldest one that Manes accepts.
+    Oldest,
+}
+
 /// A running server on loopback. Dropping it kills the server.
 pub(crate) struct NatsServer {
+    version: NatsVersion,
     process: Child,
     folder: TempDir,
     settings: String,
@@ -23,19 +32,25 @@ pub(crate) struct NatsServer {
 impl NatsServer {
     /// Starts a server with JetStream and these further settings.
     pub(crate) fn start(settings: &str) -> Self {
-        Self::start_in(tempfile::tempdir().expect("a temporary folder"), settings)
+        Self::of_version(NatsVersion::Current, settings)
+    }
+
+    pub(crate) fn of_version(version: NatsVersion, settings: &str) -> Self {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        Self::start_in(version, folder, settings)
     }
 
     /// Starts a server with a copy of the messages in `store`.
     pub(crate) fn with_store(store: &Path) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         copy(store, &folder.path().join("jetstream"));
-        Self::start_in(folder, "")
+        Self::start_in(NatsVersion::Current, folder, "")
     }
 
-    fn start_in(folder: TempDir, settings: &str) -> Self {
-        let process = start(folder.path(), settings, 0);
+    fn start_in(version: NatsVersion, folder: TempDir, settings: &str) -> Self {
+        let process = start(version, folder.path(), settings, 0);
         let mut server = Self {
+            version,
             process,
             folder,
             settings: settings.to_owned(),
@@ -71,7 +86,7 @@ impl NatsServer {
 
     /// Starts the server again, with the same port and data.
     pub(crate) fn restart(&mut self) {
-        self.process = start(self.folder.path(), &self.settings, self.port);
+        self.process = start(self.version, self.folder.path(), &self.settings, self.port);
         self.port_for("nats");
     }
 
@@ -110,6 +125,10 @@ pub(crate) struct NatsCluster {
 
 impl NatsCluster {
     pub(crate) fn start() -> Self {
+        Self::of_version(NatsVersion::Current)
+    }
+
+    pub(crate) fn of_version(version: NatsVersion) -> Self {
         let links: Vec<Vec<Link>> = (0..3).map(|_| vec![Link::new(), Link::new()]).collect();
         let nodes = links.iter().enumerate().map(|(node, links)| {
             let routes = links
@@ -117,11 +136,14 @@ impl NatsCluster {
                 .map(|link| format!("nats://127.0.0.1:{}", link.port));
             // Servers tell each other about further servers. Port 1 refuses connections, so that they use
             // only the links.
-            NatsServer::start(&format!(
-                "server_name: node{node}\ncluster {{ name: manes, listen: \"127.0.0.1:-1\", \
+            NatsServer::of_version(
+                version,
+                &format!(
+                    "server_name: node{node}\ncluster {{ name: manes, listen: \"127.0.0.1:-1\", \
                  advertise: \"127.0.0.1:1\", routes: [{}] }}",
-                routes.collect::<Vec<String>>().join(", ")
-            ))
+                    routes.collect::<Vec<String>>().join(", ")
+                ),
+            )
         });
         let cluster = Self {
             nodes: nodes.collect(),
@@ -338,20 +360,28 @@ impl NatsClient {
 }
 
 /// The server program. It is installed if this machine has none.
-fn program() -> &'static PathBuf {
-    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    PROGRAM.get_or_init(|| {
+fn program(version: NatsVersion) -> &'static PathBuf {
+    static CURRENT: OnceLock<PathBuf> = OnceLock::new();
+    static OLDEST: OnceLock<PathBuf> = OnceLock::new();
+    let (program, options) = match version {
+        NatsVersion::Current => (&CURRENT, "--install"),
+        NatsVersion::Oldest => (&OLDEST, "--install --oldest"),
+    };
+    program.get_or_init(|| {
         // Tests in other processes must not install it at the same time.
         let lock = fs::File::create(repository().join("target/nats.lock")).expect("a file");
         lock.lock().expect("a lock");
         let script = repository().join("tests/nats/server.py");
-        let found = Cmd::program("python3").arg(script).arg("--install").ok();
+        let found = Cmd::program("python3")
+            .arg(script)
+            .args(options.split(' '))
+            .ok();
         found.stdout.trim().into()
     })
 }
 
 /// Starts a server. Port 0 stands for any free port.
-fn start(path: &Path, settings: &str, port: u16) -> Child {
+fn start(version: NatsVersion, path: &Path, settings: &str, port: u16) -> Child {
     let listen = if port == 0 { -1 } else { i32::from(port) };
     let config = format!(
         "listen: \"127.0.0.1:{listen}\"\nports_file_dir: {path:?}\njetstream {{ store_dir: {path:?} }}\n\
@@ -359,7 +389,7 @@ fn start(path: &Path, settings: &str, port: u16) -> Child {
     );
     fs::write(path.join("server.conf"), config).expect("the settings are written");
     let log = fs::File::create(path.join("server.log")).expect("a file for the log");
-    Command::new(program())
+    Command::new(program(version))
         .arg("--config")
         .arg(path.join("server.conf"))
         .stdout(Stdio::null())
