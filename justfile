@@ -31,9 +31,12 @@ test: test-guests test-verifier t
 
 # Run the tests of the host whose names contain a word: `./justw t routing::backlog`.
 [positional-arguments]
-t *FILTERS: fixtures
-    cargo build {{workspace}} {{programs}} --tests
+t *FILTERS: build-tests
     python3 tests/run.py "$@"
+
+# Build the host, its tests and their components, without running them.
+build-tests: fixtures
+    cargo build {{workspace}} {{programs}} --tests
 
 # Run clippy on the host.
 check:

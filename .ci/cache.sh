@@ -1,40 +1,67 @@
 #!/usr/bin/env bash
-# Keeps compiled libraries for the next run of `.ci/run` on this machine: `cache.sh save` or `cache.sh restore`.
-# The project's own crates are always compiled again, because the files of a new clone are newer than the cache.
+# Keeps results for the next run of `.ci/run` on this machine. A run without them only takes longer.
+#
+#   cache.sh restore           unpacks everything into a clone that was not built yet
+#   cache.sh save-libraries    keeps the libraries that cargo has compiled
+#   cache.sh save-tests        keeps the compiled components and the seeds of the tests
+#   cache.sh save-extensions   keeps Python's native extensions
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 folder=${XDG_CACHE_HOME:-$HOME/.cache}/manes-ci
-key=$({ rustc --version; cat Cargo.toml Cargo.lock guests/Cargo.lock justw; } | sha256sum | cut -c 1-16)
-archive=$folder/$key.tar
-# Python's native extensions depend on their versions and their recipes, and not on the libraries of the host.
-extensions_key=$(cat tests/frameworks/python/requirements.txt sdk-guest/python/manes_extensions/{*.py,include/*} | sha256sum | cut -c 1-16)
-extensions=$folder/python-extensions/$extensions_key.tar
+digest() { sha256sum | cut -c 1-16; }
 
-# Writes an archive of files, unless it exists. It replaces the other archives in its folder.
+# cargo decides which libraries still fit, so one changed dependency does not discard the others.
+libraries=$folder/$({ rustc --version; cat justw; } | digest).tar
+# Libraries of former dependencies accumulate. An archive above this size is ignored, so the next one starts afresh.
+libraries_max=8G
+# The host finds compiled code by the hash of the component and of its own settings.
+tests=$folder/tests/tests.tar
+# Native extensions depend on their versions and their recipes, and not on the libraries of the host.
+recipes=(tests/frameworks/python/requirements.txt sdk-guest/python/manes_extensions)
+extensions=$folder/python-extensions/$(git ls-files --stage "${recipes[@]}" | digest).tar
+
+# Writes an archive of those paths that exist, with conditions for `find` after `--`. It replaces the archives in its folder.
 keep() {
-    local file=$1 place=${1%/*}
+    local file=$1 place=${1%/*} paths=()
     shift
-    if ! [ -f "$file" ]; then
+    while [ "$1" != -- ]; do
+        if [ -e "$1" ]; then paths+=("$1"); fi
+        shift
+    done
+    shift
+    if [ ${#paths[@]} -gt 0 ]; then
         mkdir -p "$place"
+        find "${paths[@]}" "$@" -print0 | tar --create --file "$place/new" --no-recursion --null --files-from -
         rm -f "$place"/*.tar
-        tar --create --file "$place/new" --ignore-failed-read "$@"
         mv "$place/new" "$file"
+    fi
+}
+
+# Unpacks an archive unless a path exists. A damaged archive leaves nothing behind.
+unpack() {
+    local file=$1 path=$2
+    if [ -f "$file" ] && ! [ -e "$path" ] && ! tar --extract --file "$file"; then
+        rm -rf "$file" "${@:2}"
     fi
 }
 
 case $1 in
 restore)
-    if [ -f "$archive" ] && [ "$archive" -ot Cargo.toml ] && ! [ -e target ]; then
-        tar --extract --file "$archive"
+    # cargo compiles the project's own crates again only if the files of the clone are newer than the archive.
+    if [ "$libraries" -ot Cargo.toml ] && ! [ -e guests/target ] &&
+        [ -n "$(find "$libraries" -size "-$libraries_max" 2>/dev/null)" ]; then
+        unpack "$libraries" target guests/target
     fi
-    if [ -f "$extensions" ] && ! [ -e target/languages/python-extensions ]; then
-        tar --extract --file "$extensions"
-    fi
+    unpack "$tests" target/tests target/tmp
+    unpack "$extensions" target/languages/python-extensions
     ;;
-save)
-    keep "$archive" target/tools/bin/just \
-        {target/debug,target/fuzz/debug,guests/target/{debug,release,wasm32-wasip2/release}}/{.fingerprint,build,deps}
-    keep "$extensions" target/languages/python-extensions
+save-libraries)
+    # The crates of Manes and the test programs are large, and are never used again.
+    keep "$libraries" target/tools/bin/just \
+        {target/debug,target/fuzz/debug,guests/target/{debug,release,wasm32-wasip2/release}}/{.fingerprint,build,deps} \
+        -- ! -regex '.*/\(deps\|build\|\.fingerprint\)/\(lib\)?manes[-_].*' ! -regex '.*/deps/[^./]*'
     ;;
+save-tests) keep "$tests" target/tests/compiled* target/tmp/seeds -- ;;
+save-extensions) [ -f "$extensions" ] || keep "$extensions" target/languages/python-extensions -- ;;
 *) exit 2 ;;
 esac

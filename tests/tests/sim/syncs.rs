@@ -4,6 +4,8 @@
 
 use super::each;
 use manes_tests::sim::{CutPoint, DiskOperation, Interruption, OmittedSync, SimPlan, simulate};
+use std::fs;
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 /// Selects the syncs to test, by a part of their description. All are tested by default.
@@ -183,6 +185,19 @@ const MUTATIONS: [Mutation; 24] = [
     ),
 ];
 
+/// The first result of `run` for any seed. The seed is stored under `name`, and the next search begins with it.
+fn search<T>(name: &str, mut run: impl FnMut(u64) -> Option<T>) -> Option<(u64, T)> {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("seeds");
+    let stored = fs::read_to_string(folder.join(name)).unwrap_or_default();
+    let stored = stored.parse::<u64>().ok().filter(|seed| *seed < SEEDS);
+    let others = (0..SEEDS).filter(|seed| Some(*seed) != stored);
+    let mut seeds = stored.into_iter().chain(others);
+    let (seed, found) = seeds.find_map(|seed| Some((seed, run(seed)?)))?;
+    fs::create_dir_all(&folder).expect("a folder for seeds");
+    fs::write(folder.join(name), seed.to_string()).expect("the seed is stored");
+    Some((seed, found))
+}
+
 #[test]
 fn every_omitted_sync_is_noticed() {
     let missed = Mutex::new(Vec::new());
@@ -197,7 +212,7 @@ fn every_omitted_sync_is_noticed() {
             return;
         }
         let mut left_out = 0;
-        let noticed = (0..SEEDS).find_map(|seed| {
+        let noticed = search(what, |seed| {
             let ends: Vec<_> = ends
                 .iter()
                 .map(|(site, visits, cut)| (*site, seed % (visits + 1), *cut))
@@ -219,7 +234,7 @@ fn every_omitted_sync_is_noticed() {
                     None
                 }
                 // The missing sync must be the only reason: without the mutation the seed succeeds.
-                Err(error) => run(None).is_ok().then(|| (seed, format!("{error:#}"))),
+                Err(error) => run(None).is_ok().then(|| format!("{error:#}")),
             }
         });
         match noticed {
@@ -262,7 +277,7 @@ fn a_copy_keeps_a_component_that_its_killed_host_has_stored() {
         let error = error.map(|error| format!("{error:#}")).unwrap_or_default();
         error.starts_with("after life 2") && error.contains("the component of record")
     };
-    let seed = (0..SEEDS).find(is_lost);
-    let seed = seed.expect("a seed loses the component without the sync");
+    let seed = search("a copy", |seed| is_lost(&seed).then_some(()));
+    let (seed, ()) = seed.expect("a seed loses the component without the sync");
     run(seed, None).expect("the sync keeps the component");
 }
