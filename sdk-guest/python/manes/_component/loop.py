@@ -33,14 +33,17 @@ class Loop(asyncio.BaseEventLoop):
                 raise RuntimeError("all tasks wait, and no call or timer can wake them")
         elif timeout > 0:
             if not self._wake(math.ceil(timeout * 1000)):
-                # The time is over, also for a clock that does not say so, as in a what-if replay.
-                self._now += timeout
-                self._reading += timeout
+                self.skip(timeout)
         else:
             self._busy_rounds = (self._busy_rounds + 1) % BUSY_ROUNDS if self._ready else 0
             # Calls that have ended come before a timer that is overdue.
             while self._busy_rounds == 0 and _started.waiting and self._wake(0):
                 pass
+
+    def skip(self, seconds: float) -> None:
+        """This time is over, also for a clock that does not say so, as in a what-if replay."""
+        self._now += seconds
+        self._reading += seconds
 
     def _wake(self, within_ms: int | None) -> bool:
         """Wakes the task of the next call that ends. Returns False if there is none."""

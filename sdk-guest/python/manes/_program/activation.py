@@ -1,15 +1,34 @@
 """What the adapters of frameworks know about the running activation, which has its own instance."""
 
 import functools
+import sys
+from collections.abc import Callable, Container
+from types import FrameType
 
 from manes import log
 from manes._event import Event
 
 #: The event of a program. It is None during the build, and in an agent written for the SDK.
 event: Event | None = None
+#: The paths of the program's own files.
+own_files: Container[str] = ()
+#: True while the top level of the program runs, before its entry gets the event.
+is_starting = False
+#: True if the entry is a script, whose process would be one conversation.
+is_script = False
+#: Functions to call when the program has returned, the last one first.
+at_end: list[Callable[[], None]] = []
 
 
 @functools.cache
 def warn_once(message: str) -> None:
     """Writes a warning to the log, unless this activation has already written it."""
     log.warn(message)
+
+
+def place() -> str:
+    """Returns `` (FILE:LINE)`` for the line of the program that is running, if there is one."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame and frame.f_code.co_filename not in own_files:
+        frame = frame.f_back
+    return f" ({frame.f_code.co_filename.removeprefix('/')}:{frame.f_lineno})" if frame else ""

@@ -6,7 +6,11 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 from typing import Any
 
-_adapters: dict[str, Callable[[Any], None]] = {}
+_adapters: dict[str, list[Callable[[Any], None]]] = {}
+
+
+class LibraryChanged(BaseException):
+    """A patch does not fit the installed version. No library may catch this, so it ends the build."""
 
 
 def after_import(name: str, adapt: Callable[[Any], None]) -> None:
@@ -16,13 +20,21 @@ def after_import(name: str, adapt: Callable[[Any], None]) -> None:
         return
     if not _adapters:
         sys.meta_path.insert(0, _Finder())
-    _adapters[name] = adapt
+    _adapters.setdefault(name, []).append(adapt)
 
 
 def replace(owner: object, **attributes: object) -> None:
     """Replaces attributes of a module or a class."""
     for name, value in attributes.items():
         setattr(owner, name, value)
+
+
+def patch(owner: object, **attributes: object) -> None:
+    """Like ``replace``, for a library. It fails if the library no longer has one of the attributes."""
+    for name in attributes:
+        if not hasattr(owner, name):
+            raise LibraryChanged(f"{getattr(owner, '__name__', owner)} has no `{name}`")
+    replace(owner, **attributes)
 
 
 class _Finder:
@@ -38,4 +50,8 @@ class _Finder:
 class _Loader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
-        _adapters[self.name](module)
+        try:
+            for adapt in _adapters[self.name]:
+                adapt(module)
+        except AttributeError as error:
+            raise LibraryChanged(f"{self.name}: {error}") from None

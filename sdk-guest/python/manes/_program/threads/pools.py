@@ -1,24 +1,20 @@
-"""A component has one thread. Work for a pool of threads is done at once, by the caller."""
+"""Work for a pool of threads is done at once, by the caller."""
 
 import asyncio
 import contextvars
-import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
-from typing import Any, NoReturn
+from typing import Any
 
 from manes._component import loop
 from manes._program.hooks import after_import, replace
 
 
 def install() -> None:
-    """Replaces the thread pools of the standard library and of anyio, and the event loop."""
-    loop.install()
+    """Replaces the thread pools of the standard library and of anyio."""
     replace(loop.Loop, shutdown_default_executor=_no_shutdown)
-    replace(asyncio.unix_events._UnixDefaultEventLoopPolicy, _loop_factory=loop.Loop)
     replace(ThreadPoolExecutor, submit=_submit)
-    replace(threading.Thread, start=_refuse)
     after_import("anyio._backends._asyncio", _adapt_anyio)
 
 
@@ -40,7 +36,8 @@ def _outside_the_loop() -> Iterator[None]:
             asyncio._enter_task(task.get_loop(), task)
 
 
-def _work(context: contextvars.Context, function: Callable[[], Any]) -> Any:
+def work(context: contextvars.Context, function: Callable[[], Any]) -> Any:
+    """Calls a function as another thread would."""
     if asyncio._get_running_loop() is None:
         return context.run(function)
     with _outside_the_loop():
@@ -55,7 +52,7 @@ def _submit(
     future: Future[Any] = Future()
     try:
         _initialize(pool)
-        future.set_result(_work(contextvars.Context(), lambda: function(*arguments, **named)))
+        future.set_result(work(contextvars.Context(), lambda: function(*arguments, **named)))
     except BaseException as error:
         future.set_exception(error)
     return future
@@ -71,13 +68,9 @@ async def _no_shutdown(self: object, timeout: float | None = None) -> None:
     """The original starts a thread that waits for the workers."""
 
 
-def _refuse(thread: threading.Thread) -> NoReturn:
-    raise RuntimeError("the sandbox has no threads; use asyncio or a ThreadPoolExecutor")
-
-
 def _adapt_anyio(module: Any) -> None:
     async def run(function: Callable[..., Any], arguments: Any, *_: Any, **options: Any) -> Any:
         await module.AsyncIOBackend.checkpoint()
-        return _work(contextvars.copy_context(), lambda: function(*arguments))
+        return work(contextvars.copy_context(), lambda: function(*arguments))
 
     module.AsyncIOBackend.run_sync_in_worker_thread = staticmethod(run)
