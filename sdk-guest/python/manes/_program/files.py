@@ -1,4 +1,4 @@
-"""Read-only files in the memory of the component.
+"""Files in the memory of the component.
 
 They appear wherever the real file system has nothing. Imports, ``importlib.metadata``, package data
 and ``inspect.getsource`` then work as usual, because they all end in the functions replaced here.
@@ -15,28 +15,41 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import IO, Any
 
+from manes._program import withheld
 from manes._program.hooks import replace
 
-#: The compressed content of a file, or the entries of a folder.
-Node = bytes | dict[str, "Node"]
+#: The compressed content of a file, the content of one that was written, or the entries of a folder.
+Node = bytes | bytearray | dict[str, "Node"]
 
 _root: dict[str, Node] = {}
 _real_open, _real_stat, _real_lstat = io.open, os.stat, os.lstat
 _real_listdir, _real_scandir, _real_access = os.listdir, os.scandir, os.access
 #: The gzip format ends with the size of the content.
 _GZIP = 31
+#: The id of the only user, and the times of all files as ``os.stat_result`` takes them.
+USER, TIMES = 1000, (0, 0, 0, 0.0, 0.0, 0.0, 0, 0, 0)
 
 
 def add(path: str, content: bytes, compression: int = 0) -> None:
     """Adds a file by its absolute path."""
-    *folders, name = path.strip("/").split("/")
+    folder, _, name = path.rpartition("/")
+    add_folder(folder)[name] = zlib.compress(content, compression, _GZIP)
+
+
+def add_folder(path: str) -> dict[str, Node]:
+    """Adds a folder by its absolute path, and returns its entries."""
     parent = _root
-    for folder in folders:
+    for folder in filter(None, path.split("/")):
         child = parent.setdefault(folder, {})
         if not isinstance(child, dict):
             raise NotADirectoryError(path)
         parent = child
-    parent[name] = zlib.compress(content, compression, _GZIP)
+    return parent
+
+
+def read(file: bytes | bytearray | None) -> bytes:
+    """Returns the content of a file. A missing one is empty."""
+    return zlib.decompress(file, _GZIP) if isinstance(file, bytes) else bytes(file or b"")
 
 
 def install() -> None:
@@ -49,7 +62,8 @@ def install() -> None:
         replace(sys.modules[name], listdir=_listdir, scandir=_scandir, access=_access)
 
 
-def _find(path: Any) -> Node | None:
+def find(path: Any) -> Node | None:
+    """Returns the file or the folder in memory at a path."""
     if isinstance(path, int) or not os.fspath(path):
         return None
     node: Node | None = _root
@@ -75,14 +89,15 @@ class _Open:
         try:
             return _real_open(file, mode, buffering, encoding, errors, newline, closefd, opener)
         except FileNotFoundError:
-            node = _find(file)
+            node = find(file)
             if node is None:
+                withheld.warn_of_file(file)
                 raise
         if isinstance(node, dict):
             raise IsADirectoryError(errno.EISDIR, "Is a directory", file)
         if set(mode) - set("rbt"):
             raise OSError(errno.EROFS, "writing needs a folder that `directories` grants", file)
-        content = io.BytesIO(zlib.decompress(node, _GZIP))
+        content = io.BytesIO(read(node))
         content.name = os.fspath(file)
         return content if "b" in mode else io.TextIOWrapper(content, encoding, errors, newline)
 
@@ -95,33 +110,38 @@ class _Stat:
         try:
             return self.real(path, **options)
         except FileNotFoundError:
-            node = _find(path)
+            node = find(path)
             if node is None:
+                withheld.warn_of_file(path)
                 raise
         if isinstance(node, dict):
-            mode, size = stat.S_IFDIR | 0o555, 0
+            mode, size = stat.S_IFDIR | 0o700, 0
+        elif isinstance(node, bytearray):
+            mode, size = stat.S_IFREG | 0o600, len(node)
         else:
             mode, size = stat.S_IFREG | 0o444, int.from_bytes(node[-4:], "little")
-        return os.stat_result((mode, id(node), 0, 1, 0, 0, size, 0, 0, 0, 0.0, 0.0, 0.0, 0, 0, 0))
+        return os.stat_result((mode, id(node), 0, 1, USER, USER, size, *TIMES))
 
 
 def _access(path: Any, mode: int, **options: Any) -> bool:
-    return _real_access(path, mode, **options) or (not mode & os.W_OK and _find(path) is not None)
+    return _real_access(path, mode, **options) or find(path) is not None
 
 
 def _listdir(path: Any = ".") -> list[str]:
-    node = _find("." if path is None else path)
-    if not isinstance(node, dict):
-        return _real_listdir(path)
+    node = find("." if path is None else path)
     try:
-        return sorted({*node, *_real_listdir(path)})
+        real = _real_listdir(path)
     except FileNotFoundError:
+        withheld.warn_of_file(path or ".", is_folder=True)
+        if not isinstance(node, dict):
+            raise
         return sorted(node)
+    return sorted({*node, *real}) if isinstance(node, dict) else real
 
 
 def _scandir(path: Any = ".") -> Iterable[Any]:
     path = "." if path is None else path
-    if not isinstance(_find(path), dict):
+    if not isinstance(find(path), dict) and not withheld.has(path):
         return _real_scandir(path)
     return _Entries(_Entry(name, os.path.join(path, name)) for name in _listdir(path))
 

@@ -1,0 +1,67 @@
+"""SQLite opens its files without Python, so it needs its own way to those in memory."""
+
+import os
+from typing import Any
+from urllib.parse import parse_qsl, quote, unquote, urlsplit
+
+from manes._program import files, scratch, settings, withheld
+from manes._program.hooks import replace
+
+#: A database in memory lasts as long as one of its connections.
+_kept: dict[str, Any] = {}
+
+
+def adapt(sqlite3: Any) -> None:
+    """Replaces ``connect`` in the module ``sqlite3``."""
+    real = sqlite3.connect
+
+    def connect(database: Any, *arguments: Any, uri: bool = False, **options: Any) -> Any:
+        path, query = os.fsdecode(database), {}
+        if uri and path.startswith("file:"):
+            path, query = unquote(urlsplit(path).path), dict(parse_qsl(urlsplit(path).query))
+        if path in ("", ":memory:") or query.get("mode") == "memory" or "vfs" in query:
+            return real(database, *arguments, uri=uri, **options)
+        path = os.path.abspath(path)
+        if scratch.has(path):
+            return real(_in_memory(path, real), *arguments, uri=True, **options)
+        if _is_read_only(path):
+            return real(_without_lock(path), *arguments, uri=True, **options)
+        return real(database, *arguments, uri=uri, **options)
+
+    replace(sqlite3, connect=connect)
+    replace(sqlite3.dbapi2, connect=connect)
+
+
+def _in_memory(path: str, connect: Any) -> str:
+    address = f"file:{quote(path)}?vfs=memdb"
+    if files.find(path) is None and withheld.has(path):
+        # A new, empty database in its place would give wrong answers.
+        raise FileNotFoundError(withheld.advice(path))
+    if path not in _kept or files.find(path) is None:
+        scratch.warn_of_loss(path)
+        if old := _kept.pop(path, None):
+            old.close()
+        _kept[path] = connect(address, uri=True)
+        with open(path, "a+b") as file:
+            file.seek(0)
+            if content := file.read():
+                copy = connect(":memory:")
+                copy.deserialize(content)
+                copy.backup(_kept[path])
+    return address
+
+
+def _is_read_only(path: str) -> bool:
+    folder = settings.folder_of(path)
+    return folder is not None and settings.get("folders")[folder] == "read"
+
+
+def _without_lock(path: str) -> str:
+    """A lock would be a folder beside the file. Without one, SQLite misses unfinished changes."""
+    for log in (f"{path}-wal", f"{path}-journal"):
+        if os.path.exists(log) and os.path.getsize(log):
+            raise OSError(
+                f"another program is changing {path}, as {os.path.basename(log)} shows; "
+                "close that program, or grant a copy of the database"
+            )
+    return f"file:{quote(path)}?immutable=1"
