@@ -1,0 +1,12 @@
+"""What single libraries need beyond the general stand-ins. Each module has ``install`` for one library.
+
+A patch uses ``hooks.patch``, so the build fails if the library no longer has what it replaces.
+"""
+
+from manes._program.patches import for_crewai
+
+
+def install() -> None:
+    """Patches each library when it is imported."""
+    for module in (for_crewai,):
+        module.install()

@@ -1,0 +1,143 @@
+"""Stand-ins for the things in a module that cannot load.
+
+A placeholder can be imported, named in annotations, tested with ``isinstance`` and inherited from.
+Every use that would need its value fails.
+"""
+
+import functools
+import inspect
+import sys
+from abc import ABCMeta
+from types import FrameType
+from typing import Any, NoReturn, Union
+
+from manes._program import activation
+
+#: Modules that print and compare the types in annotations.
+_DESCRIBING = frozenset(
+    "abc annotationlib dataclasses functools importlib inspect pydantic traceback types typing "
+    "typing_extensions typing_inspection".split()
+)
+_DATA = (bytes, complex, dict, float, int, list, set, str, tuple)
+_OPERATORS = "add and divmod floordiv lshift matmul mod mul pow rshift sub truediv xor".split()
+_NEED_A_VALUE = [
+    *"abs aenter aiter await bytes complex contains delitem enter float fspath ge gt index".split(),
+    *"int invert iter le len lt neg next pos round setitem".split(),
+    *_OPERATORS,
+    *(f"r{name}" for name in _OPERATORS),
+]
+
+
+class NotInSandbox(ImportError):
+    """The program has used something that the sandbox lacks."""
+
+    def __init__(self, message: str, why: str) -> None:
+        super().__init__(message)
+        self.why = why
+
+
+def _refuse(path: str, why: str) -> NoReturn:
+    message = (
+        f"{path} does not work in the sandbox, because {why}. "
+        "Do without it, or move the code that calls it into a tool of an MCP server"
+    )
+    # A tool may catch the error and go on. An import that fails is reported if it is ever used.
+    if activation.event and not _is_in_library_import(sys._getframe(1)):
+        activation.warn_once(message + activation.place())
+    raise NotInSandbox(message, why)
+
+
+def _is_in_library_import(frame: FrameType | None) -> bool:
+    """Returns whether the top level of a library runs, with no code of the program in between."""
+    while frame and frame.f_code.co_filename not in activation.own_files:
+        if frame.f_code.co_name == "<module>":
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _is_top_of_library(frame: FrameType) -> bool:
+    code = frame.f_code
+    return not code.co_flags & inspect.CO_OPTIMIZED and code.co_filename not in activation.own_files
+
+
+class _Kind(ABCMeta):
+    """A placeholder is a class, because libraries register and check it as one."""
+
+    _path: str
+    _why: str
+
+    def _needs_value(cls, *_: object) -> NoReturn:
+        _refuse(cls._path, cls._why)
+
+    def _describe(cls, description: Any) -> Any:
+        caller = sys._getframe(2).f_globals.get("__name__", "")
+        return description if caller.partition(".")[0] in _DESCRIBING else cls._needs_value()
+
+    def __getattr__(cls, name: str) -> Any:
+        # Libraries probe for protocols. A wrong guess would make them use the placeholder.
+        if name.startswith(("_", "model_")) and name != "__version__":
+            raise AttributeError(name)
+        return of(f"{cls._path}.{name}", cls._why)
+
+    def __call__(cls, *arguments: object, **options: object) -> Any:
+        # A library may keep `EMPTY = numpy.zeros(0)` for a function that the program never calls.
+        if _is_top_of_library(sys._getframe(1)):
+            return of(f"{cls._path}()", cls._why)
+        cls._needs_value()
+
+    def __getitem__(cls, _: object) -> Any:
+        return cls
+
+    def __or__(cls, other: Any) -> Any:
+        return cls._needs_value() if isinstance(other, int) else Union[cls, other]  # noqa: UP007
+
+    __ror__ = __or__
+
+    def __eq__(cls, other: object) -> bool:
+        return cls._describe(False) if isinstance(other, _DATA) else cls is other
+
+    def __ne__(cls, other: object) -> bool:
+        return cls._describe(True) if isinstance(other, _DATA) else cls is not other
+
+    def __bool__(cls) -> bool:
+        return bool(cls._describe(True))
+
+    def __repr__(cls) -> str:
+        return str(cls._describe(cls._path))
+
+    def __format__(cls, _: str) -> str:
+        return str(cls._describe(cls._path))
+
+    __hash__ = type.__hash__
+
+
+for _name in _NEED_A_VALUE:
+    setattr(_Kind, f"__{_name}__", _Kind._needs_value)
+
+
+@functools.cache
+def of(path: str, why: str) -> Any:
+    """Returns the placeholder for a dotted name. ``why`` continues the sentence "…, because"."""
+    module, _, name = path.rpartition(".")
+    if name.endswith(("Error", "Exception", "Warning")):
+        base = Warning if name.endswith("Warning") else Exception
+        return type(name, (base,), {"__module__": module})
+    fields = {
+        "_path": path,
+        "_why": why,
+        "__module__": module,
+        "__all__": [],
+        "__init_subclass__": lambda *_, **options: None,
+        "__get_pydantic_core_schema__": classmethod(_schema),
+    }
+    return _Kind(name, (), fields)
+
+
+def why(value: object) -> str | None:
+    """Returns the reason if a value is a placeholder."""
+    return value._why if isinstance(value, _Kind) else None
+
+
+def _schema(kind: type, *_: object) -> object:
+    return {"type": "is-instance", "cls": kind}
