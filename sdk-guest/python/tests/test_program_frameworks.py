@@ -9,7 +9,7 @@ from typing import Annotated, TypedDict
 import pytest
 from manes import Agent, Denied, memory, testing, tools
 from manes._program import entry, graphs
-from manes._program.activation import warn_once
+from manes._program.activation import at_end, warn_once
 from manes.frameworks._document import PART, Document
 from manes.frameworks._tools import offers
 
@@ -32,8 +32,8 @@ def activation(function):
     @agent.on("ask")
     def handle():
         results.append(function())
-        while entry.at_end:
-            entry.at_end.pop()()
+        while at_end:
+            at_end.pop()()
 
     testing.run(agent, testing.event("ask", thread="trip"))
     return results[0]
@@ -133,7 +133,7 @@ def test_a_saver_lets_a_later_event_resume_a_subgraph():
 @pytest.fixture
 def adapted(monkeypatch):
     pregel = pytest.importorskip("langgraph.pregel").Pregel
-    from manes._program import interrupts
+    from manes._program.graphs import interrupts
 
     for name in ("stream", "astream"):
         monkeypatch.setattr(pregel, name, getattr(pregel, name))
@@ -255,7 +255,8 @@ def test_a_graph_gets_the_history_of_a_chat():
 
     graph = parallel(repeat, state=pytest.importorskip("langgraph.graph").MessagesState)
     history = {"maneshistory": '[{"role": "assistant", "content": "a"}]'}
-    assert graphs.invoke(graph, testing.event("ask", "b", extensions=history)) == "ai:a human:b"
+    answer = asyncio.run(graphs.invoke(graph, testing.event("ask", "b", extensions=history)))
+    assert answer == "ai:a human:b"
 
 
 def test_without_a_thread_a_saver_lasts_for_one_event(monkeypatch):
@@ -282,6 +283,7 @@ def test_a_silent_loss_gets_one_warning(adapted, monkeypatch, thread, has_saver,
     from langgraph.checkpoint.memory import InMemorySaver
 
     grant(monkeypatch, tool)
+    monkeypatch.setattr("manes._program.turn.own_state", {"thread"})
     monkeypatch.setattr("manes._program.activation.event", testing.event("ask", thread=thread))
     graph = parallel(asking("a"), saver=InMemorySaver() if has_saver else None)
     activation(lambda: [graph.invoke({"words": []}, CONFIG) for _ in range(2)])

@@ -7,7 +7,7 @@ from typing import Any
 import ormsgpack  # type: ignore[import-not-found]
 from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
 
-from manes._program import entry
+from manes._program import activation
 from manes.frameworks._document import Document
 
 _TABLES = ("storage", "writes", "blobs", "transcripts", "transcript_entries")
@@ -66,12 +66,12 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
     def _load(self, thread: Any) -> None:
         if self._name not in _unsaved:
             _unsaved[self._name] = _Shared()
-            entry.at_end.append(self.save)
+            activation.at_end.append(self.save)
         shared = _unsaved[self._name]
         self.__dict__.update(shared.tables)
         if thread in shared.threads:
             return
-        document = Document("langgraph", self._name, str(thread))
+        document = self._document(thread, is_first=not shared.threads)
         shared.threads[thread] = document, self
         for row in document.read().split():
             value, table, *key = _tuples(ormsgpack.unpackb(base64.b64decode(row)))
@@ -80,6 +80,9 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
             else:
                 is_map = table in ("writes", "transcript_entries")
                 getattr(self, table)[thread, *key] = dict(value) if is_map else value
+
+    def _document(self, thread: Any, is_first: bool) -> Document:
+        return Document("langgraph", self._name, str(thread))
 
     def _rows(self, thread: Any) -> Iterator[tuple[Any, ...]]:
         """Yields what is still needed from the tables of the base class: value, table and key."""

@@ -14,8 +14,8 @@ PART = 16 * 1024
 class Document:
     """The entries below ``thread/NAME/…/``. Creating a document reads them."""
 
-    def __init__(self, *names: str) -> None:
-        self._prefix = "/".join(["thread", *(quote(name, safe="") for name in names), ""])
+    def __init__(self, *names: str, below: str = "thread/") -> None:
+        self._prefix = below + "".join(quote(name, safe="") + "/" for name in names)
         self._is_stored = activation.event is None or bool(activation.event.thread)
         if not self._is_stored:
             activation.warn_once(

@@ -4,20 +4,25 @@
 has a tool ``people/GROUP``, these two go on after an interrupt, with the answer of that group.
 """
 
+import asyncio
 import functools
 import json
+import sys
 from collections.abc import AsyncIterator, Iterator
 from contextlib import aclosing, closing
 from typing import Any
 
-from langgraph._internal._config import ensure_config  # type: ignore[import-not-found]
 from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
 from langgraph.errors import GraphInterrupt  # type: ignore[import-not-found]
 from langgraph.types import Command  # type: ignore[import-not-found]
 
 from manes import tools
-from manes._failure import Denied
-from manes._program import activation, values
+from manes._failure import Denied, Reject
+from manes._program import activation, turn, values
+
+_NOBODY = (
+    'nobody is asked; to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
+)
 
 
 def adapt(pregel: Any) -> None:
@@ -62,8 +67,40 @@ def adapt(pregel: Any) -> None:
     _warn_of_unasked_interrupts()
 
 
+def pausable(graph: Any) -> Any:
+    """Lends a checkpointer to a graph that needs one to continue after its static interrupts."""
+    if _is_static(graph) and not graph.checkpointer:
+        return graph.copy({"checkpointer": InMemorySaver(serde=_Lenient())})
+    return graph
+
+
+async def may_continue(graph: Any, config: Any) -> bool:
+    """Asks people if ``interrupt_before`` or ``interrupt_after`` has stopped the graph."""
+    if not _is_static(graph):
+        return False
+    state = await asyncio.to_thread(graph.get_state, config)
+    if not state.next or any(task.interrupts for task in state.tasks):
+        return False
+    nodes = ", ".join(state.next)
+    if not _people():
+        activation.warn_once(f"the graph has stopped before {nodes}, and {_NOBODY}")
+        return False
+    shown = state.values
+    if isinstance(shown, dict) and shown.get("messages"):
+        shown = {**shown, "messages": shown["messages"][-1:]}
+    if _ask({"continue_with": state.next, "state": shown}) is not True:
+        raise Reject(f"the graph has stopped before {nodes}, and people have not let it continue")
+    return True
+
+
+def _is_static(graph: Any) -> bool:
+    return bool(graph.interrupt_before_nodes or graph.interrupt_after_nodes)
+
+
 def _warn_if_forgetful(graph: Any) -> None:
-    if type(graph.checkpointer) is InMemorySaver and activation.event and activation.event.thread:
+    """Other programs have got a lent checkpointer, or the warning about its grant."""
+    has_thread = activation.event and activation.event.thread
+    if type(graph.checkpointer) is InMemorySaver and has_thread and "thread" in turn.own_state:
         activation.warn_once(
             "InMemorySaver forgets the conversation after this event; "
             "to keep it, use ThreadSaver of manes.frameworks.langgraph"
@@ -77,10 +114,7 @@ def _warn_of_unasked_interrupts() -> None:
     def init(error: Any, interrupts: Any = ()) -> None:
         own_init(error, interrupts)
         if interrupts and not _people():
-            activation.warn_once(
-                "`interrupt` stops the graph, and nobody is asked; "
-                'to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
-            )
+            activation.warn_once(f"`interrupt` stops the graph, and {_NOBODY}")
 
     GraphInterrupt.__init__ = init
 
@@ -97,7 +131,9 @@ def _asks(graph: Any, config: Any) -> bool:
 
 def _settings(graph: Any, config: Any) -> Any:
     """Returns ``configurable`` with what is bound to the graph or inherited from its caller."""
-    return ensure_config(graph.config, config)["configurable"]
+    return sys.modules[type(graph).get_state.__module__].ensure_config(graph.config, config)[
+        "configurable"
+    ]
 
 
 def _resumable(graph: Any, config: Any) -> tuple[Any, Any]:

@@ -1,0 +1,75 @@
+"""The checkpointer and the store that LangGraph's server would lend a graph.
+
+Those that the program creates in its own memory become lasting ones, so that they work for every
+kind of entry, and for all their methods.
+"""
+
+import functools
+import itertools
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
+from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-found]
+
+from manes._program import activation, turn
+from manes._program.graphs.store import LentStore
+from manes.frameworks._checkpoints import ThreadSaver
+from manes.frameworks._document import Document
+
+_numbers = itertools.count()
+
+
+class _LentSaver(ThreadSaver):
+    _place: str
+
+    def _document(self, thread: Any, is_first: bool) -> Document:
+        # A script makes up an id for its conversation each time that it starts.
+        name = "script" if is_first and activation.is_script else str(thread)
+        return Document(
+            "checkpoints", self._name.removeprefix(self._place), name, below=self._place
+        )
+
+
+def install() -> None:
+    """Watches the creation of checkpointers and stores in memory."""
+    _after_own_init(InMemorySaver, _keep_checkpoints)
+    _after_own_init(InMemoryStore, _keep_items)
+
+
+def lend(graph: Any) -> Any:
+    """Returns the graph with a checkpointer and a store, as far as the manifest grants them."""
+    lent = {}
+    if graph.checkpointer in (None, True) and _keep_checkpoints(saver := InMemorySaver()):
+        lent["checkpointer"] = saver
+    if graph.store is None and turn.store_place():
+        lent["store"] = LentStore()
+    return graph.copy(lent) if lent else graph
+
+
+def is_lent(checkpointer: object) -> bool:
+    """Returns whether a checkpointer keeps the thread without the program's knowledge."""
+    return isinstance(checkpointer, _LentSaver)
+
+
+def _after_own_init(kind: Any, change: Callable[[Any], object]) -> None:
+    real = kind.__init__
+
+    @functools.wraps(real)
+    def init(instance: Any, *arguments: Any, **options: Any) -> None:
+        real(instance, *arguments, **options)
+        if type(instance) is kind and sys._getframe(1).f_code.co_filename in activation.own_files:
+            change(instance)
+
+    kind.__init__ = init
+
+
+def _keep_checkpoints(saver: Any) -> bool:
+    if place := turn.thread_place():
+        saver.__class__, saver._place, saver._name = _LentSaver, place, f"{place}{next(_numbers)}"
+    return bool(place)
+
+
+def _keep_items(store: Any) -> None:
+    store.__class__ = LentStore

@@ -1,0 +1,125 @@
+"""What a graph borrows. These tests are skipped without LangGraph."""
+
+import itertools
+
+import pytest
+from manes import Denied, Reject, testing, tools
+from manes._program import graphs
+
+pytest.importorskip("langgraph")
+
+GRANTED = {"thread": "thread/a/", "user_store": "user/store/", "store": "agent/store/"}
+HEAD = """
+import contextlib, dataclasses
+from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.graph import MessagesState, StateGraph
+from langgraph.store.memory import InMemoryStore
+def of(node, **options):
+    def reply(state, runtime, config):
+        return {"messages": [("ai", str(node(state, runtime, config["configurable"])))]}
+    return StateGraph(MessagesState, **options).add_node(reply).add_edge("__start__", "reply")
+count = lambda state, *_: len(state["messages"])
+def note(state, runtime, _):
+    text = state["messages"][-1].text
+    runtime.store.put(("notes", "a/b"), text.lstrip("-"), None if text[0] == "-" else {})
+    return sorted(item.key for item in runtime.store.search(("notes",)))
+"""
+
+
+@pytest.fixture
+def ask(run, monkeypatch):
+    from langgraph.pregel import Pregel
+    from manes._program.graphs import interrupts, lending
+
+    for kind in (lending.InMemorySaver, lending.InMemoryStore, interrupts.GraphInterrupt):
+        monkeypatch.setattr(kind, "__init__", kind.__init__)
+    for name in ("stream", "astream"):
+        monkeypatch.setattr(Pregel, name, getattr(Pregel, name))
+    monkeypatch.setattr(tools, "available", list)
+    interrupts._people.cache_clear()
+    graphs.adapt()
+
+    def ask(program, text="a", function="f", setting=GRANTED, **attributes):
+        monkeypatch.setattr(lending, "_numbers", itertools.count())
+        return run(HEAD + program, text, function, setting, **attributes).data
+
+    return ask
+
+
+@pytest.mark.parametrize(
+    ("program", "function"),
+    [
+        ("f = of(count).compile()", "f"),
+        ("f = of(count)", "f"),
+        ("f = of(count).compile(InMemorySaver())", "f"),
+        ("def f(config): return of(count).compile()", "f()"),
+        ("@contextlib.asynccontextmanager\nasync def f(): yield of(count).compile()", "f()"),
+        (
+            "graph = of(count).compile(InMemorySaver())\n"
+            "f = lambda text: graph.invoke({'messages': [text]}, {'thread_id': '1'})['messages'][-1].text",
+            "f",
+        ),
+    ],
+)
+def test_a_graph_remembers_its_thread(ask, program, function):
+    answers = [ask(program, function=function, thread=thread) for thread in "aab"]
+    assert answers == ["1", "3", "1"] and testing.log() == []
+
+
+def test_without_the_grant_a_graph_forgets_and_says_so(ask):
+    assert [ask("f = of(count)", setting={}, thread="a") for _ in range(2)] == ["1", "1"]
+    assert 'memory = ["thread/*"]' in testing.log()[-1].message
+
+
+def test_the_history_of_a_client_only_begins_a_thread(ask):
+    history = {"maneshistory": '[{"role": "assistant", "content": "a"}]'}
+    assert [ask("f = of(count)", thread="a", extensions=history) for _ in range(2)] == ["2", "4"]
+
+
+@pytest.mark.parametrize("store", ["", "store=InMemoryStore()"])
+def test_each_user_has_a_store(ask, store):
+    turns = [("ada", "a"), ("bob", "b"), ("ada", "c/"), ("ada", "-a"), (None, "d"), (None, "e")]
+    answers = [ask(f"f = of(note).compile({store})", text, user=user) for user, text in turns]
+    assert answers == ["['a']", "['b']", "['a', 'c/']", "['c/']", "['d']", "['d', 'e']"]
+
+
+def test_a_store_without_the_grant_says_that_it_forgets(ask):
+    ask("f = of(note).compile(store=InMemoryStore())", setting={})
+    assert "user/store/*" in testing.log()[-1].message
+
+
+def test_a_graph_gets_a_context_and_its_user(ask):
+    program = """
+@dataclasses.dataclass
+class Context:
+    user_id: str
+    tone: str = "plain"
+    tries: int = 1
+f = of(lambda _, runtime, settings: [runtime.context, settings["tries"]], context_schema=Context)
+"""
+    setting = {"config": {"tries": 3, "other": 1}}
+    assert (
+        ask(program, setting=setting, user="ada")
+        == "[Context(user_id='ada', tone='plain', tries=3), 3]"
+    )
+    assert ask(program, setting=setting) == "[None, 3]"
+    assert "--user" in testing.log()[-1].message
+
+
+def test_a_static_interrupt_asks_people(ask, monkeypatch):
+    from manes._program.graphs import interrupts
+
+    def call(name, arguments):
+        if arguments["question"]["state"]["messages"][0]["content"] == "no":
+            raise Denied("refused")
+        return tools.Output("", arguments)
+
+    program = "f = of(count).compile(interrupt_before=['reply'])"
+    ask(program)
+    assert "nobody is asked" in testing.log()[0].message
+    interrupts._people.cache_clear()
+    monkeypatch.setattr(tools, "available", lambda: [tools.Tool("people/staff", "", {})])
+    monkeypatch.setattr(tools, "call", call)
+    assert ask(program, "yes") == "1"
+    with pytest.raises(Reject, match="before reply"):
+        ask(program, "no")
