@@ -1,27 +1,12 @@
 """The function of a program: its argument, its result and its failures."""
 
-import sys
 from types import SimpleNamespace
 
 import pytest
 from manes import Reject, Retry, Unavailable, testing
-from manes._program import entry, failures
+from manes._program import failures
 
 POINT = "import dataclasses\n@dataclasses.dataclass\nclass P:\n x: int\n"
-
-
-@pytest.fixture
-def run(tmp_path, monkeypatch):
-    def run(text, data, function="f", **attributes):
-        (tmp_path / "program.py").write_text(text)
-        monkeypatch.syspath_prepend(tmp_path)
-        return entry.run("program", function, testing.event("ask", data, **attributes))
-
-    monkeypatch.setattr(sys, "argv", [])
-    monkeypatch.setattr(sys, "stdin", sys.stdin)
-    monkeypatch.setattr("manes._program.activation.event", None)
-    yield run
-    sys.modules.pop("program", None)
 
 
 @pytest.mark.parametrize(
@@ -49,7 +34,7 @@ def test_a_text_is_not_parsed(run):
 def test_a_script_reads_the_data_and_prints_the_result(run):
     script = "import sys\nprint(__name__, input(), sys.argv[1])\nsys.exit(int(sys.argv[1]))"
     assert run(script, 0, "__main__").data == "__main__ 0 0"
-    with pytest.raises(SystemExit, match="3"):
+    with pytest.raises(Reject, match="SystemExit: 3, after it had printed: __main__ 3 3"):
         run(script, 3, "__main__")
 
 
@@ -87,3 +72,65 @@ def test_a_missing_variable_gets_advice(run, mapping, has_advice):
     with pytest.raises(KeyError) as raised:
         run(f"import os\n{mapping}['NO_SUCH_VARIABLE']", None)
     assert ("`secrets`" in str(failures.judge(raised.value, []))) == has_advice
+
+
+def test_a_command_gets_its_arguments_and_the_text_stays_one_of_them(run):
+    program = """
+import argparse
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--task")
+    parser.add_argument("--user")
+    print(*vars(parser.parse_args()).values())
+"""
+    setting = {"args": ["--task={text}", "--user={user}"]}
+    assert run(program, "--help {user}", "main", setting, user="ada").data == "--help {user} ada"
+
+
+def test_a_chat_for_the_terminal_answers_once_and_says_that_it_forgets(run):
+    program = "while True:\n try: print(input('You: ').upper())\n except Exception: pass"
+    assert run(program, "a\nb", "__main__", {"args": []}, thread="t").data == "A\nB"
+    assert "forgets" in testing.log()[-1].message
+
+
+@pytest.mark.parametrize(("function", "advice"), [("__main__", "`function`"), ("f", "args = []")])
+def test_an_empty_answer_gets_a_warning(run, function, advice):
+    run("def f(): print('done')", "a", function)
+    assert advice in testing.log()[-1].message
+
+
+def test_input_turns_a_text_into_arguments(run):
+    program, setting = "def f(a, b): return [a, b]", {"input": {"a": "{text}", "b": ["{thread}"]}}
+    assert run(program, '"', "f", setting, thread="t").json() == ['"', ["t"]]
+    assert run(program, {"a": 1, "b": 2}, "f", setting).json() == [1, 2]
+    with pytest.raises(Reject, match="input = "):
+        run(program, "a")
+
+
+APP = """
+import json
+async def app(scope, receive, send):
+    if scope["type"] == "lifespan":
+        for step in ("startup", "shutdown"):
+            await receive()
+            scope["state"]["step"] = step
+            await send({"type": f"lifespan.{step}.complete"})
+        return
+    body = json.loads((await receive())["body"])
+    headers = [(b"content-type", b"application/json")]
+    await send({"type": "http.response.start", "status": body["status"], "headers": headers})
+    answer = json.dumps([scope["raw_path"].decode(), scope["state"]["step"], body.get("text")]).encode()
+    for piece in (answer[:3], answer[3:]):
+        await send({"type": "http.response.body", "body": piece, "more_body": True})
+"""
+
+
+def test_a_web_app_starts_and_gets_a_request(run):
+    setting = {"route": "POST /chat/{thread}", "input": {"status": 200, "text": "{text}"}}
+    assert run(APP, "hi", "app", setting, thread="a/b?").json() == [
+        "/chat/a%2Fb%3F",
+        "startup",
+        "hi",
+    ]
+    with pytest.raises(Reject, match="answers 422"):
+        run(APP, {"status": 422}, "app", setting)

@@ -1,23 +1,21 @@
-"""Calls the function of a program for an event."""
+"""Finds the entry of a program, and lets it handle an event."""
 
 import asyncio
+import contextlib
+import functools
 import importlib
 import inspect
-import io
 import runpy
 import sys
 import uuid
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import redirect_stdout
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import activation, graphs, values
+from manes._program import activation, agents, asgi, graphs, scripts, settings, turn, values
 from manes._program.hooks import replace
-
-#: Functions to call when the program has returned.
-at_end: list[Callable[[], None]] = []
+from manes._program.threads import scheduler
 
 
 def run(module: str, function: str, event: Event) -> Draft:
@@ -28,15 +26,20 @@ def run(module: str, function: str, event: Event) -> Draft:
     _steady_cache_key(event)
     result = None
     try:
-        result = (
-            _script(module, event) if function == "__main__" else _call(module, function, event)
-        )
+        if function == "__main__":
+            main = functools.partial(runpy.run_module, module, run_name=function, alter_sys=True)
+            result = scripts.run(module, main, event)
+        elif settings.get("args") is not None:
+            result = scripts.run(module, lambda: _command(_find(module, function)), event)
+        else:
+            result = _call(_find(module, function), function, event)
+            scheduler.finish()
     except SystemExit as end:
         if end.code:
             raise
-    while at_end:
-        at_end.pop()()
-    return values.draft(f"{event.topic}.done", result)
+    while activation.at_end:
+        activation.at_end.pop()()
+    return result if isinstance(result, Draft) else values.draft(f"{event.topic}.done", result)
 
 
 def _steady_cache_key(event: Event) -> None:
@@ -50,21 +53,84 @@ def _steady_cache_key(event: Event) -> None:
         )
 
 
-def _call(module: str, name: str, event: Event) -> Any:
-    function: Any = importlib.import_module(module)
-    for part in name.split("."):
-        function = getattr(function, part)
-    if graphs.is_graph(function):
-        return graphs.invoke(function, event)
-    if not callable(function):
-        raise Reject(
-            f"`{name}` has the type {type(function).__name__}; "
-            "`function` must name a function or a compiled LangGraph graph"
-        )
-    result = function(*values.arguments(function, event))
+def _find(module: str, name: str) -> Any:
+    activation.is_starting = not activation.is_script
+    found: Any = importlib.import_module(module)
+    activation.is_starting = False
+    return functools.reduce(getattr, name.removesuffix("()").split("."), found)
+
+
+def _command(main: Any) -> None:
+    """Calls a function as its console script would."""
+    result = main()
+    if inspect.iscoroutine(result):
+        result = asyncio.run(result)
+    if isinstance(result, int):
+        sys.exit(result)
+    if result is not None:
+        print(result)
+
+
+def _call(entry: Any, name: str, event: Event) -> Any:
+    if name.endswith("()"):
+        return asyncio.run(_use_product(_make(entry, event), name, event))
+    if _is_object(entry):
+        return asyncio.run(_use(entry, name, event))
+    if not callable(entry):
+        raise _unknown(entry, name)
+    arguments, options = values.arguments(entry, event, turn.data(event))
+    result = entry(*arguments, **options)
     if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
         result = asyncio.run(_awaited(result))
+    if graphs.is_graph(result) or agents.is_agent(result):
+        raise Reject(f'`{name}` is a factory; write `function = "{name}()"`')
+    if result is None and not arguments and not options:
+        activation.warn_once(
+            f"`{name}` takes no data and returns nothing; if it is a command that prints its result, "
+            "add `args = []`"
+        )
     return _joined(list(result)) if isinstance(result, Iterator) else result
+
+
+def _is_object(entry: Any) -> bool:
+    return bool(settings.get("route")) or graphs.is_graph(entry) or agents.is_agent(entry)
+
+
+def _make(factory: Any, event: Event) -> Any:
+    """Calls a factory. As in LangGraph's server, its parameter gets the config."""
+    parameters = (
+        inspect.signature(factory).parameters.values() if inspect.isroutine(factory) else ()
+    )
+    wants_config = any(each.name == "config" or each.default is each.empty for each in parameters)
+    return factory(graphs.config_of(event)) if wants_config else factory()
+
+
+async def _use_product(product: Any, name: str, event: Event) -> Any:
+    async with contextlib.AsyncExitStack() as stack:
+        if inspect.iscoroutine(product):
+            product = await product
+        if not _is_object(product) and hasattr(product, "__aenter__"):
+            product = await stack.enter_async_context(product)
+        elif not _is_object(product) and hasattr(product, "__enter__"):
+            product = stack.enter_context(product)
+        return await _use(product, name, event)
+
+
+async def _use(entry: Any, name: str, event: Event) -> Any:
+    if settings.get("route"):
+        return await asgi.request(entry, event)
+    if graphs.is_graph(entry):
+        return await graphs.invoke(entry, event)
+    if agents.is_agent(entry):
+        return await agents.run(entry, event)
+    raise _unknown(entry, name)
+
+
+def _unknown(entry: object, name: str) -> Reject:
+    return Reject(
+        f"`{name}` has the type {type(entry).__name__}; `function` must name a function, a graph, "
+        "an agent of a known framework (docs/programs.md), or a web app with `route`"
+    )
 
 
 async def _awaited(result: Any) -> Any:
@@ -81,20 +147,3 @@ def _joined(pieces: list[Any]) -> Any:
     # The last delta of a stream often has None as its text.
     is_text = all(isinstance(text, str | None) for text in texts)
     return "".join(filter(None, texts)) if is_text else pieces
-
-
-def _script(module: str, event: Event) -> str:
-    value = values.data(event)
-    given = "" if value is None else value if isinstance(value, str) else event.data
-    sys.argv[:] = [module, given] if given and isinstance(given, str) else [module]
-    content = given.encode() if isinstance(given, str) else given
-    sys.stdin = io.TextIOWrapper(io.BytesIO(content), "utf-8")
-    printed = io.BytesIO()
-    output = io.TextIOWrapper(printed, "utf-8", write_through=True)
-    try:
-        with redirect_stdout(output):
-            runpy.run_module(module, run_name="__main__", alter_sys=True)
-    except SystemExit as end:
-        if end.code:
-            raise
-    return printed.getvalue().decode(errors="replace").removesuffix("\n")

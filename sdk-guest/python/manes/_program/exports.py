@@ -8,7 +8,7 @@ from typing import Any
 from manes._call import Err, interface
 from manes._component import events
 from manes._failure import Retry
-from manes._program import entry, environment, failures, files, fresh
+from manes._program import activation, entry, environment, failures, files, fresh, turn, withheld
 
 _wit = interface("manes_agent_types_0_1_0")
 
@@ -51,6 +51,10 @@ def _mount(program: dict[str, Any]) -> None:
         files.add(path, text.encode())
     for path, text in program["binaries"].items():
         files.add(path, base64.b64decode(text))
+    activation.own_files = program["texts"]
+    turn.own_state.update(program["own_state"])
+    withheld.paths.update(program["withheld"])
+    withheld.variables.update(program["dotenv"])
     first, *others = program["roots"]
     sys.path[:] = [first, *sys.path, *others]
     # As in a new process, an own `queue.py` or `agents/` comes before a library with this name.

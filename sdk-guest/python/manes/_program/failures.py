@@ -10,8 +10,9 @@ from manes._program.exchange import ERROR_HEADER
 _HINTS: dict[type[BaseException], str] = {
     ModuleNotFoundError: "if the package is installed, import it in a file of the program",
     FileNotFoundError: "grant its folder with `directories` in the manifest",
-    EOFError: "the standard input of a script has only the data of the event",
+    EOFError: "the standard input of a script has only the data of the event; for a chat, add `args = []`",
 }
+_OF_STORES = ("aget", "aput", "asearch", "put", "search")
 
 
 def judge(error: BaseException, own_files: Container[str]) -> Reject | Retry:
@@ -43,8 +44,10 @@ def _hint(error: BaseException) -> str:
     if isinstance(error, KeyError) and type(os.environ).__getitem__.__code__ in codes:
         return (
             "grant the variable with `env`, or a credential with `secrets` "
-            "(docs/programs.md#variables-and-credentials); .env is not read"
+            "(docs/programs.md#variables-and-credentials)"
         )
+    if isinstance(error, AttributeError) and error.obj is None and error.name in _OF_STORES:
+        return 'if this is the store of a graph, grant `memory = ["user/store/*", "agent/store/*"]`'
     return _HINTS.get(type(error), "")
 
 

@@ -9,18 +9,35 @@ import traceback
 from pathlib import Path
 from typing import Any
 
-from manes._program import absent, environment, files, fresh, hooks, threads
+from manes._program import (
+    absent,
+    databases,
+    environment,
+    files,
+    fresh,
+    hooks,
+    imports,
+    patches,
+    placeholders,
+    scratch,
+    system,
+    threads,
+    withheld,
+)
 
 #: Folders of the standard library that are of no use in a component.
 _USELESS = (
     "_pyrepl config-3.14-wasm32-wasi curses ensurepip idlelib pydoc_data tkinter turtledemo venv"
 )
+#: The imports of the program that are placeholders, each with the reason.
+_placeholders: dict[str, str] = {}
 
 
 def prepare(folder: Path) -> dict[str, object]:
     """Follows ``plan.json`` in a folder, writes ``report.json``, and returns the exports."""
     plan = json.loads((folder / "plan.json").read_text())
     _adapt()
+    imports.install(plan["native"], plan["left_out"])
     # These import `http.client`, which has to find the stand-in for `ssl`.
     from manes._program import clients, exports, graphs, rehearsal
 
@@ -34,13 +51,12 @@ def prepare(folder: Path) -> dict[str, object]:
     notes = [] if is_broken else rehearsal.run(plan["imports"])
     loaded = {*sys.modules, *(each.replace(":", ".") for each in plan["imports"] - failed.keys())}
     report = {"failed": failed, "notes": notes, "loaded": sorted(loaded), "has_stopped": stops}
+    report |= {"placeholders": _placeholders, "broken": imports.broken}
     (folder / "report.json").write_text(json.dumps(report))
     if stops:
         os._exit(1)
     if "langgraph.pregel" in sys.modules:
-        from manes._program import interrupts
-
-        interrupts.adapt(sys.modules["langgraph.pregel"].Pregel)
+        graphs.adapt()
     _seal(folder)
     return dict.fromkeys(["ManesAgentHandler010", "ManesProgramProgram010"], exports.Exports)
 
@@ -48,18 +64,23 @@ def prepare(folder: Path) -> dict[str, object]:
 def _adapt() -> None:
     environment.fill()
     files.install()
+    scratch.install()
+    system.install()
+    withheld.install()
     fresh.watch()
     absent.install()
     threads.install()
+    hooks.after_import("sqlite3", databases.adapt)
+    patches.install()
 
 
 def _import(target: str) -> dict[str, Any] | None:
     """Imports ``MODULE``, or ``MODULE:NAME``, which may be loaded lazily. Describes a failure."""
-    module, _, name = target.partition(":")
     try:
-        imported = __import__(module, fromlist=[name] if name else [])
-        if name not in ("", "*"):
-            getattr(imported, name)
+        if why := placeholders.why(_load(*target.partition(":")[::2])):
+            _placeholders[target] = why
+    except hooks.LibraryChanged as error:
+        return {"message": str(error), "missing": None, "inside": None, "is_changed": True}
     except Exception as error:
         first: BaseException = error
         while cause := first.__cause__ or first.__context__:
@@ -71,6 +92,11 @@ def _import(target: str) -> dict[str, Any] | None:
             "inside": frames[-1].f_globals.get("__name__") if frames else None,
         }
     return None
+
+
+def _load(module: str, name: str) -> object:
+    imported = __import__(module, fromlist=[name or "__name__"])
+    return imported if name in ("", "*") else getattr(imported, name)
 
 
 def _keep_files(roots: list[str]) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 from manes._agent import decode
 from manes._event import Draft, Event
 from manes._failure import Reject
+from manes._program import settings
 
 
 def data(event: Event) -> Any:
@@ -39,8 +40,10 @@ def conversation(event: Event, text: str) -> list[Any]:
     return [*history, {"role": "user", "content": text}]
 
 
-def arguments(function: Callable[..., Any], event: Event) -> list[Any]:
-    """Returns the data as the first parameter wants it, or nothing if there is no parameter."""
+def arguments(
+    function: Callable[..., Any], event: Event, value: Any
+) -> tuple[list[Any], dict[str, Any]]:
+    """Returns the data as the first parameter wants it, or by name if one argument is too few."""
     try:
         signature = inspect.signature(function, eval_str=True)
     except NameError:
@@ -48,19 +51,39 @@ def arguments(function: Callable[..., Any], event: Event) -> list[Any]:
         code = inspect.unwrap(function).__code__
         names = code.co_varnames[inspect.ismethod(function) : code.co_argcount]
         signature = inspect.Signature(
-            [inspect.Parameter(name, inspect.Parameter.POSITIONAL_ONLY) for name in names]
+            [
+                inspect.Parameter(name, inspect.Parameter.POSITIONAL_ONLY, default=None)
+                for name in names
+            ]
         )
-    first = next(iter(signature.parameters.values()), None)
-    if first is None or first.kind in (first.KEYWORD_ONLY, first.VAR_KEYWORD):
-        return []
-    kind, value = first.annotation, data(event)
+    parameters = list(signature.parameters.values())
+    needed = [
+        each.name
+        for each in parameters
+        if each.default is each.empty and each.kind not in (each.VAR_POSITIONAL, each.VAR_KEYWORD)
+    ]
+    first = next((each for each in parameters[:1] if each.kind < each.KEYWORD_ONLY), None)
+    is_input = settings.get("input") is not None and isinstance(value, dict)
+    if needed[bool(first) :] or (is_input and value.keys() <= signature.parameters.keys()):
+        if not isinstance(value, dict):
+            template = ", ".join(f'{name} = "{{text}}"' for name in needed)
+            raise Reject(
+                f"the function needs the arguments {', '.join(needed)}; send a JSON object with "
+                f"them, or write them in the manifest, as in `input = {{ {template} }}`"
+            )
+        return [], value
+    if first is None:
+        return [], {}
+    kind = first.annotation
     if first.name == "messages" and isinstance(value, str) and kind is not str:
         value = conversation(event, value)
     if hasattr(kind, "model_validate"):
-        return [kind.model_validate(value)]
+        return [kind.model_validate(value)], {}
     if dataclasses.is_dataclass(kind):
-        return [decode(event, kind)]
-    return [event.data if kind is str and not isinstance(value, str) else value]
+        return [
+            decode(dataclasses.replace(event, data=write(value)) if is_input else event, kind)
+        ], {}
+    return [event.data if kind is str and not isinstance(value, str) else value], {}
 
 
 def draft(topic: str, result: object) -> Draft:

@@ -1,0 +1,47 @@
+"""The agent object of a framework as the entry of a program.
+
+Each module has ``run(agent, turn)`` for one framework, and keeps the conversation in the turn.
+"""
+
+import importlib
+from typing import Any
+
+from manes._event import Event
+from manes._program.turn import Turn
+
+#: The module for each base class, by the package and the name of that class.
+_MODULES = {
+    "agents.Agent": "for_openai_agents",
+    "autogen_agentchat.TaskRunner": "for_autogen",
+    "crewai.BaseAgent": "for_crewai",
+    "crewai.Crew": "for_crewai",
+    "crewai.Flow": "for_crewai",
+    "google.BaseAgent": "for_adk",
+    "google.App": "for_adk",
+    "langchain_core.Runnable": "for_langchain",
+    "llama_index.AgentWorkflow": "for_llama_index",
+    "llama_index.BaseWorkflowAgent": "for_llama_index",
+    "pydantic_ai.AbstractAgent": "for_pydantic_ai",
+    "smolagents.MultiStepAgent": "for_smolagents",
+    "strands.Agent": "for_strands",
+}
+
+
+def _module(value: object) -> str | None:
+    if getattr(type(value), "is_crew_class", False):
+        return "for_crewai"
+    names = (f"{kind.__module__.partition('.')[0]}.{kind.__name__}" for kind in type(value).__mro__)
+    return next(filter(None, map(_MODULES.get, names)), None)
+
+
+def is_agent(value: object) -> bool:
+    """Returns whether a value is an agent of a known framework."""
+    # What LangChain lets one call, such as an `AgentExecutor`, counts as a plain function.
+    return _module(value) is not None and not (
+        _module(value) == "for_langchain" and callable(value)
+    )
+
+
+async def run(agent: Any, event: Event) -> Any:
+    """Lets an agent answer an event."""
+    return await importlib.import_module(f"{__name__}.{_module(agent)}").run(agent, Turn(event))
