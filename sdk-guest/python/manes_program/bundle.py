@@ -6,28 +6,43 @@ import os
 import re
 import shutil
 import subprocess
+import zlib
 from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 
 from manes_program import Problem, private
-from manes_program.sources import Sources
+from manes_program.libraries import uses
+from manes_program.sources import Sources, walk
 
 TEXT_BYTES_MAX = 4 << 20
 DATA_BYTES_MAX = 1 << 20
+#: The most files of a project about which a program can warn.
+WITHHELD_MAX = 5000
+PACKED = "in the program"
 
 _DATA = re.compile(
-    r"\.(csv|html|j2|jinja2?|jpe?g|jsonl?|md|pdf|png|prompt|sql|toml|tsv|txt|xml|ya?ml)$"
+    r"\.(cfg|conf|csv|gql|graphql|html|ini|j2|jinja2?|jpe?g|jsonl?|mdx?|mustache|pdf|png|prompt"
+    r"|properties|rst|sql|template|tmpl|toml|tsv|txt|xml|ya?ml)$"
 )
-_FOREIGN = {"__pycache__", "node_modules", "target", "venv"}
 
 
 def pack(sources: Sources) -> tuple[str, list[Path]]:
     """Returns what ``manes._program.exports`` loads, and the files that this text depends on."""
     private.check_modules(sources)
-    named = sorted(_named(sources), key=lambda file: (file.stat().st_size, file))
-    files = [*sorted(sources.outlines), *_data_files(sources, named)]
+    verdicts = data_files(sources)
+    for verdict, judged in verdicts.items():
+        print(f"data files {verdict}: {listed(sources, judged)}")
+    files = [*sorted(sources.outlines), *verdicts.get(PACKED, [])]
+    named = [file for judged in verdicts.values() for file in judged]
     rules = {rule for file in named for rule in _ignore_files(file)}
     return _text(sources, files), [*files, *sorted(rules)]
+
+
+def listed(sources: Sources, files: list[Path]) -> str:
+    """Returns the names of files for a message."""
+    names = [file.relative_to(sources.project).as_posix() for file in files]
+    return ", ".join(names[:10]) + (f" and {len(names) - 10} more" if len(names) > 10 else "")
 
 
 def _text(sources: Sources, files: list[Path]) -> str:
@@ -48,6 +63,11 @@ def _text(sources: Sources, files: list[Path]) -> str:
         "names": sorted(sources.names),
         "texts": texts,
         "binaries": binaries,
+        "own_state": _own_state(sources),
+        "withheld": sorted(
+            zlib.crc32(os.fsencode(inside(each))) for each in _withheld(sources, files)
+        ),
+        "dotenv": os.environ.get("MANES_DOTENV_NAMES", "").split(),
     }
     result = json.dumps(program, ensure_ascii=False)
     if len(result.encode()) > TEXT_BYTES_MAX:
@@ -57,52 +77,67 @@ def _text(sources: Sources, files: list[Path]) -> str:
     return result
 
 
-def _data_files(sources: Sources, named: list[Path]) -> Iterator[Path]:
-    """Yields the data files that go with the program, and tells the author about each decision."""
+def _own_state(sources: Sources) -> list[str]:
+    """Returns what the program keeps in the memory by itself."""
+    if uses(sources.imports, "manes.memory"):
+        return ["store", "thread"]
+    words = {name for each in sources.imports for name in each.names}
+    words.update(*(outline.attributes for outline in sources.outlines.values()))
+    return ["thread"] if words & {"ThreadSaver", "ThreadSession"} else []
+
+
+def _withheld(sources: Sources, files: list[Path]) -> set[Path]:
+    """Returns the files that the program could miss, and their folders unless those have code."""
+    found = set(islice(_files(sources), WITHHELD_MAX)).difference(files)
+    code = {file.parent for file in [*found, *files] if file.suffix == ".py"} | {sources.project}
+    # Libraries look for the settings of their tools.
+    found = {file for file in found if file.suffix != ".py" and file.name != "pyproject.toml"}
+    return found | ({file.parent for file in found} - code)
+
+
+def data_files(sources: Sources) -> dict[str, list[Path]]:
+    """Returns the data files that the program names, by the decision about them."""
+    named = sorted(_named(sources), key=lambda file: (file.stat().st_size, file))
     ignored, room = _ignored(sources, named), DATA_BYTES_MAX
-    verdicts: dict[str, list[str]] = {}
+    verdicts: dict[str, list[Path]] = {}
     for file in named:
         name = file.relative_to(sources.project).as_posix()
-        if file.stat().st_size > room:
+        if not _DATA.search(name):
+            verdict = "left out, as this kind of file needs `directories`"
+        elif file.stat().st_size > room:
             verdict = "left out, as data over 1 MiB needs `directories`"
         elif file in ignored:
             verdict = "left out, as Git ignores them"
         elif private.may_have_secret(name, file.read_bytes()):
             verdict = "left out, as they may have secrets"
         else:
-            verdict = "in the program"
+            verdict = PACKED
             room -= file.stat().st_size
-            yield file
-        verdicts.setdefault(verdict, []).append(name)
-    for verdict, names in verdicts.items():
-        more = f" and {len(names) - 10} more" if len(names) > 10 else ""
-        print(f"data files {verdict}: {', '.join(names[:10])}{more}")
+        verdicts.setdefault(verdict, []).append(file)
+    return verdicts
 
 
 def _named(sources: Sources) -> Iterator[Path]:
     """Yields the data files whose name ends a string, or whose folder's name ends a path."""
     ends = set(map(_end, sources.texts))
     path_ends = {_end(path) for outline in sources.outlines.values() for path in outline.paths}
+    if uses(sources.imports, "crewai.project"):
+        # A crew finds these files without naming them.
+        ends |= {"agents.yaml", "tasks.yaml"}
+    for file in _files(sources):
+        is_in_named = file.parent != sources.project and file.parent.name in path_ends
+        if (file.name in ends or is_in_named) and file.suffix not in ("", ".py"):
+            yield file
+
+
+def _files(sources: Sources) -> Iterator[Path]:
+    """Yields the files of the project, except for hidden, installed and private ones."""
     reserved = private.of_the_host()
     if any(map(sources.project.is_relative_to, reserved)):
         return
-    for path, folders, names in os.walk(sources.project):
-        folder = Path(path)
-        folders[:] = [
-            name
-            for name in folders
-            if not (name.startswith(".") or name in _FOREIGN or folder / name in reserved)
-            and not os.path.exists(folder / name / "pyvenv.cfg")
-        ]
-        for file in (folder / name for name in names if not name.startswith((".", "manes."))):
-            is_named = file.name in ends or (folder != sources.project and folder.name in path_ends)
-            if (
-                is_named
-                and _DATA.search(file.name)
-                and file not in reserved
-                and not file.is_symlink()
-            ):
-                yield file
+    for file in walk(sources.project, reserved):
+        if not file.name.startswith("manes.") and file not in reserved and not file.is_symlink():
+            yield file
 
 
 def _end(path: str) -> str:

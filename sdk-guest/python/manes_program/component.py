@@ -3,14 +3,14 @@
 import hashlib
 import json
 import shutil
-import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import manes_build
 import manes_extensions
 
-from manes_program import Problem, libraries
+from manes_program import Problem, libraries, native
 from manes_program.outline import Import, Need
 from manes_program.packages import Installed, Package
 
@@ -27,6 +27,12 @@ from manes._program import snapshot
 globals().update(snapshot.prepare(Path(folder)))
 """
 
+_CHANGED = (
+    "Manes adapts this library, and the installed version has changed what it adapts. "
+    "Install the version in docs/languages/python-libraries.md."
+)
+_OTHER = "Check that this import works in the virtual environment, and supports Python 3.14."
+
 
 class Component:
     """The component at ``out``. The build's sandbox sees copies of the packages, and no project."""
@@ -39,6 +45,8 @@ class Component:
         self._work = out.with_suffix(".work")
         self._record = out.with_suffix(".libraries")
         self._names = {name for each in imports for name in self._owners(each)}
+        self._projects = {name for name, each in installed.packages.items() if each.own}
+        self._native = native.packages(installed)
 
     def is_current(self) -> bool:
         """Returns whether the last build has the same packages, and has imported all modules."""
@@ -70,16 +78,35 @@ class Component:
                 undeclared |= missing
                 continue
             self._check(report["failed"])
+            for each in packages:
+                if (tops := self._native.get(each.name)) and report["broken"].keys() >= set(tops):
+                    (self._work / f"{each.digest}.broken").touch()
             if not is_trial:
                 break
             for mark in marks:
                 mark.touch()
-        for note in report["notes"]:
+        for note in [*self._placeholders(report["placeholders"]), *report["notes"]]:
             print(f"warning: {note}")
         shutil.rmtree(self._work / "lib")
         self._record.write_text(
             json.dumps({**report, "key": self._key(undeclared), "undeclared": sorted(undeclared)})
         )
+
+    def _placeholders(self, found: dict[str, str]) -> Iterator[str]:
+        for each in self._imports:
+            if each.place and (target := next(filter(found.__contains__, each.targets), None)):
+                name = target.replace(":", ".")
+                yield f"{each.place}: {name} will fail if it is used, because {found[target]}"
+
+    def _left_out(self) -> set[str]:
+        """Returns the packages that cannot load, so that they take no room in the snapshot."""
+        packages = self._installed.packages
+        failed = (
+            name
+            for name in self._native
+            if (self._work / f"{packages[name].digest}.broken").exists()
+        )
+        return {*failed, *native.HOPELESS & self._native.keys()}
 
     def _covers(self, report: Any, wanted: Import) -> bool:
         if any(target in report["failed"] for target in wanted.targets):
@@ -104,7 +131,7 @@ class Component:
         digest = hashlib.sha256(manes_build.TOOL.encode())
         for file in [self._wit, *sorted(manes_build.SDK.glob("manes*/**/*.py"))]:
             digest.update(file.read_bytes())
-        for package in self._installed.closure(self._names | undeclared):
+        for package in self._installed.closure(self._names | self._projects | undeclared):
             digest.update(package.digest.encode())
         return digest.hexdigest()
 
@@ -114,7 +141,9 @@ class Component:
         shutil.rmtree(site, ignore_errors=True)
         shutil.copytree(manes_build.SDK / "manes", site / "manes")
         manes_build._write_modules(self._project, site, "import")
-        packages = self._installed.closure(self._names | undeclared)
+        packages = self._installed.closure(
+            self._names | self._projects | undeclared, self._left_out()
+        )
         for package in packages:
             package.copy(site)
         if self._installed.site:
@@ -137,7 +166,13 @@ class Component:
         required = [
             target for each in filter(self._is_required, self._imports) for target in each.targets
         ]
-        plan = {"imports": imports, "required": required, "is_trial": is_trial}
+        plan: dict[str, object] = {"imports": imports, "required": required, "is_trial": is_trial}
+        reasons = native.reasons(self._installed)
+        left_out = [top for name in sorted(self._left_out()) for top in self._native[name]]
+        plan |= {
+            "native": reasons,
+            "left_out": [*left_out, *sorted(reasons.keys() & native.LACKING)],
+        }
         (folder / "plan.json").write_text(json.dumps(plan))
         (folder / "manes_entry.py").write_text(_ENTRY)
         report = folder / "report.json"
@@ -164,23 +199,13 @@ class Component:
         return wanted.need >= (Need.POSSIBLE if self._owners(wanted) else Need.CERTAIN)
 
     def _check(self, failed: dict[str, Any]) -> None:
-        for each in filter(self._is_required, self._imports):
+        problems: dict[str, str] = {}
+        for each in self._imports:
             for target in filter(failed.__contains__, each.targets):
                 name, why = target.replace(":", "."), failed[target]
-                raise Problem(
-                    f"{each.place}: cannot import {name}: {why['message']}\n{self._advice(why)}"
-                )
-
-    def _advice(self, why: dict[str, Any]) -> str:
-        missing = why["missing"] or ""
-        for name in sorted(
-            self._installed.owners(missing) or self._installed.owners(why["inside"] or "")
-        ):
-            if self._installed.packages[name].is_native and name not in manes_extensions.KNOWN:
-                return (
-                    f"The package {name} has machine code that Manes cannot build for the sandbox. "
-                    "Use a package in Python alone, or move this work into a tool of an MCP server."
-                )
-        if missing.partition(".")[0] in sys.stdlib_module_names:
-            return f"The sandbox has no {missing}. Move the work that needs it into a tool of an MCP server."
-        return "Check that this import works in the virtual environment, and supports Python 3.14."
+                if why.get("is_changed") or self._is_required(each):
+                    advice = _CHANGED if why.get("is_changed") else _OTHER
+                    problem = f"{each.place}: cannot import {name}: {why['message']}\n{advice}"
+                    problems.setdefault(why["message"], problem.removeprefix(": "))
+        if problems:
+            raise Problem("\n".join(problems.values()))

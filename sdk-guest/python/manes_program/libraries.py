@@ -4,22 +4,15 @@ import re
 import sys
 from collections.abc import Iterator
 
-from manes_program import Problem
+from manes_program import Problem, native
 from manes_program.outline import Import, Need
 from manes_program.packages import Installed
 from manes_program.sources import Sources
 
-#: Modules that cannot work in a component, and whose import would not show it.
-_IMPOSSIBLE = {
-    "aiohttp": "it needs sockets; use httpx",
-    "tiktoken": "it has machine code and downloads its tables; use the token counts of the model's answer",
-}
-#: Modules of the standard library that CPython 3.14 for WASI lacks.
-_LACKING = (
-    "bz2 cgi ctypes curses distutils fcntl grp imghdr imp lzma mmap pty pwd readline resource "
-    "termios tkinter tty"
-)
-
+#: The packages whose graphs and agents can remember a thread.
+FRAMEWORKS = (
+    "agents autogen_agentchat crewai google.adk langgraph llama_index pydantic_ai smolagents strands"
+).split()
 #: Modules that another one needs, although no metadata says so.
 _NEEDS = {
     "manes.frameworks.langgraph": "langgraph.graph",
@@ -45,11 +38,15 @@ _MODEL_NAMES = {
 def is_standard(module: str) -> bool:
     """Returns whether each component can import a module without a package."""
     name = module.partition(".")[0]
-    return name in (*sys.stdlib_module_names, "__main__") and name not in _LACKING.split()
+    return name in (*sys.stdlib_module_names, "__main__") and name not in native.LACKING
 
 
 def imports(sources: Sources, installed: Installed) -> list[Import]:
     """Returns what the component has to import. Fails for what is missing or cannot work."""
+    if problems := missing(sources, installed, Need.CERTAIN):
+        raise Problem("\n".join(problems))
+    for problem in missing(sources, installed, Need.POSSIBLE):
+        print(f"warning: {problem}")
     found = [each for each in sources.imports if _is_present(each, installed)]
     found += map(Import, _providers(sources, installed))
     found += [Import(other) for module, other in _NEEDS.items() if uses(found, module)]
@@ -68,27 +65,24 @@ def uses(imports: list[Import], module: str) -> bool:
     return any(name.startswith(f"{module}.") for name in names)
 
 
-def _is_present(wanted: Import, installed: Installed) -> bool:
-    name = wanted.module.partition(".")[0]
-    if name in _IMPOSSIBLE:
-        if wanted.need is Need.OPTIONAL:
-            return False
-        raise Problem(f"{wanted.place}: {name} cannot work in the sandbox: {_IMPOSSIBLE[name]}")
-    if (
-        name in (*sys.stdlib_module_names, "__main__", "manes", "capabilities")
-        or name in installed.modules
-    ):
-        return True
+def missing(sources: Sources, installed: Installed, need: Need) -> list[str]:
+    """Returns a message for each package that the imports with this need lack."""
     if installed.site:
-        advice = f"install its package into {installed.site.parents[2]}, and not as an editable one"
+        advice = f"install its package into {installed.site.parents[2]}"
     else:
         advice = "run `python3 -m venv .venv`, and install its package with `.venv/bin/pip install`"
-    message = f"{wanted.place}: the module {name} is not installed; {advice}"
-    if wanted.need is Need.CERTAIN:
-        raise Problem(message)
-    if wanted.need is Need.POSSIBLE:
-        print(f"warning: {message}")
-    return False
+    found: dict[str, str] = {}
+    for each in sources.imports:
+        if each.need is need and not _is_present(each, installed):
+            name = each.module.partition(".")[0]
+            found.setdefault(name, f"{each.place}: the module {name} is not installed; {advice}")
+    return list(found.values())
+
+
+def _is_present(wanted: Import, installed: Installed) -> bool:
+    name = wanted.module.partition(".")[0]
+    known = (*sys.stdlib_module_names, *native.LACKING, "__main__", "manes", "capabilities")
+    return name in known or name in installed.modules
 
 
 def _providers(sources: Sources, installed: Installed) -> Iterator[str]:

@@ -52,7 +52,7 @@ class Outline(ast.NodeVisitor):
         self._never = {"TYPE_CHECKING", "typing.TYPE_CHECKING", "t.TYPE_CHECKING"}
         if not is_script:
             self._never.add("__name__ == '__main__'")
-        tree = _parse(name, content)
+        self.tree = tree = parse(name, content)
         self.visit(tree)
         self.paths = paths.used_in(tree)
         symbols = symtable.symtable(ast.unparse(tree), name, "exec").get_symbols()
@@ -128,7 +128,8 @@ def _names_import_error(nodes: list[ast.expr]) -> bool:
     return any(getattr(part, "id", "") in _CATCHING for node in nodes for part in ast.walk(node))
 
 
-def _parse(name: str, content: bytes) -> ast.Module:
+def parse(name: str, content: bytes) -> ast.Module:
+    """Returns the syntax tree of a file, or ends the build with its mistake."""
     try:
         with warnings.catch_warnings(record=True):
             # The parser alone accepts an `await` outside a function.

@@ -5,9 +5,11 @@ import hashlib
 import os
 import re
 import shutil
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from importlib.metadata import PathDistribution
 from pathlib import Path
+
+from manes_program import editable
 
 #: ``manes._program.absent`` has stand-ins for these packages.
 REPLACED = {"tiktoken", "truststore"}
@@ -33,7 +35,7 @@ def _normal(name: str) -> str:
 class Package:
     """An installed distribution."""
 
-    def __init__(self, info: Path) -> None:
+    def __init__(self, info: Path, project: Path) -> None:
         self._info = info
         name, _, self.version = info.stem.partition("-")
         self.name = _normal(name)
@@ -43,6 +45,27 @@ class Package:
         self.files = [
             p for p in paths if not (p.startswith("/") or "../" in p or p.endswith(".pyc"))
         ]
+        #: The top modules of an editable installation that lie in the project.
+        self.own: dict[str, Path] = {}
+        #: The files of one that lie elsewhere, by their names in ``files``.
+        self.linked: dict[str, Path] = {}
+        if (origin := info / "direct_url.json").is_file() and '"editable"' in origin.read_text():
+            self._link(project)
+
+    def _link(self, project: Path) -> None:
+        for name, top in editable.modules(self._info.parent, self.files).items():
+            if top.is_relative_to(project):
+                self.own[name] = top
+            elif top.is_file():
+                self.linked[f"{name}.py"] = top
+            else:
+                for file in sorted(filter(Path.is_file, top.rglob("*"))):
+                    inner = file.relative_to(top)
+                    if not any(part.startswith((".", "__pycache__")) for part in inner.parts):
+                        self.linked[f"{name}/{inner}"] = file
+        self.files = [name for name in self.files if ".dist-info/" in name] + list(self.linked)
+        contents = (hashlib.sha256(file.read_bytes()).digest() for file in self.linked.values())
+        self.digest = hashlib.sha256(b"".join([self.digest.encode(), *contents])).hexdigest()
 
     @property
     def is_native(self) -> bool:
@@ -63,7 +86,7 @@ class Package:
     def copy(self, target: Path) -> None:
         """Copies the files that a component can use."""
         for file in self.files:
-            source = self._info.parent / file
+            source = self.linked.get(file) or self._info.parent / file
             if not _NATIVE.search(file) and not _UNUSED.search(file) and source.is_file():
                 (target / file).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(source, target / file)
@@ -76,7 +99,10 @@ class Installed:
         folder = environment(project)
         self.site = max(folder.glob("lib/*/site-packages"), default=None) if folder else None
         records = sorted(self.site.glob("*.dist-info/RECORD")) if self.site else []
-        self.packages = {each.name: each for each in (Package(file.parent) for file in records)}
+        packages = [Package(file.parent, project) for file in records]
+        self.packages = {each.name: each for each in packages}
+        #: The top modules of the project that an editable installation makes importable.
+        self.own = {name: top for each in packages for name, top in each.own.items()}
         #: The packages with files in each module. Several of them can share a namespace.
         self.modules: dict[str, set[str]] = {}
         for package in self.packages.values():
@@ -96,12 +122,20 @@ class Installed:
             module = module.rpartition(".")[0]
         return self.modules.get(f"{module}.__init__") or self.modules.get(module, set())
 
-    def closure(self, names: Iterable[str]) -> list[Package]:
+    def tops(self, name: str) -> list[str]:
+        """Returns the outermost modules that belong to a package alone."""
+        own = {module for module, owners in self.modules.items() if owners == {name}}
+        return sorted(module for module in own if module.rpartition(".")[0] not in own)
+
+    def closure(self, names: Iterable[str], without: Container[str] = ()) -> list[Package]:
         """Returns these packages and the installed ones that they need."""
         seen, pending = set(), [(name, "") for name in names]
         while pending:
             name, extra = wanted = pending.pop()
             if wanted not in seen and name in self.packages and name not in REPLACED:
                 seen.add(wanted)
-                pending += self.packages[name].requirements(extra)
-        return [self.packages[name] for name in sorted({name for name, _ in seen})]
+                # A project may ask for its own version, and its imports show what else it needs.
+                if name not in without and not self.packages[name].own:
+                    pending += self.packages[name].requirements(extra)
+        found = {name for name, _ in seen if name not in without}
+        return [self.packages[name] for name in sorted(found)]

@@ -1,5 +1,6 @@
 """The program's own modules: those that its source file imports, directly or not."""
 
+import os
 import sys
 from collections.abc import Container, Iterator
 from dataclasses import replace
@@ -7,14 +8,15 @@ from pathlib import Path
 
 from manes_program import Problem
 from manes_program.outline import Import, Need, Outline
+from manes_program.packages import Installed
+
+_FOREIGN = {"__pycache__", "node_modules", "target", "venv"}
 
 
 class Sources:
-    """Follows the imports of a source file. ``installed`` has the modules of all libraries."""
+    """Follows the imports of a source file."""
 
-    def __init__(
-        self, project: Path, source: str, function: str, installed: Container[str]
-    ) -> None:
+    def __init__(self, project: Path, source: str, function: str, installed: Installed) -> None:
         self.project = project
         self.source = project / source
         self.function = function
@@ -25,35 +27,31 @@ class Sources:
         self.imports: list[Import] = []
         #: The names of the own modules and packages at the top level.
         self.names: set[str] = set()
-        self._installed = installed
+        self._installed = installed.modules
         self._needs: dict[Path, Need] = {}
         top = self._top()
         self.module = ".".join(self.source.relative_to(top).with_suffix("").parts).removesuffix(
             ".__init__"
         )
         #: The folders in which imports search. Only the first one comes before the libraries.
-        self.roots = list(dict.fromkeys([top, self.source.parent, project, project / "src"]))
+        editable = [path.parent for path in installed.own.values()]
+        self.roots = list(
+            dict.fromkeys([top, self.source.parent, project, project / "src", *editable])
+        )
         self._follow(Import(self.module, need=Need.CERTAIN), self.source)
         self.texts = {text for outline in self.outlines.values() for text in outline.texts}
 
     def check_function(self) -> None:
-        """Fails unless the source file has the function, and one argument is enough for it."""
+        """Fails unless the source file has the function."""
         outline, file = self._outline(self.source), self.source.relative_to(self.project)
-        name = self.function.partition(".")[0]
+        name = self.function.removesuffix("()").partition(".")[0]
         is_open = "__getattr__" in outline.globals or any("*" in i.names for i in outline.imports)
         if name != "__main__" and name not in outline.globals and not is_open:
             known = "".join(f'"{each}", ' for each in outline.functions if not each.startswith("_"))
             raise Problem(
                 f"{file} has no function `{name}`; set `function` to {known}"
-                'the name of a compiled graph, or "__main__" to run the file as a script'
+                'the name of a graph or an agent, or "__main__" to run the file as a script'
             )
-        if (node := outline.functions.get(self.function)) and not node.decorator_list:
-            needed = len(node.args.posonlyargs + node.args.args) - len(node.args.defaults)
-            if needed > 1 or None in node.args.kw_defaults:
-                raise Problem(
-                    f"{file}:{node.lineno}: `{name}` gets one argument, the data of the event; "
-                    "give its other parameters default values"
-                )
 
     def _top(self) -> Path:
         """Returns the folder above the packages that the source file is a part of."""
@@ -113,6 +111,19 @@ class Sources:
         found = [root for root in self.roots if _file(root / name)]
         found += [root for root in self.roots if any((root / name).rglob("*.py"))]
         return next(iter(found), None)
+
+
+def walk(project: Path, without: Container[Path] = ()) -> Iterator[Path]:
+    """Yields the files of a project in a fixed order, except for hidden and installed ones."""
+    for path, folders, names in os.walk(project):
+        folder = Path(path)
+        folders[:] = [
+            name
+            for name in sorted(folders)
+            if not (name.startswith(".") or name in _FOREIGN or folder / name in without)
+            and not os.path.exists(folder / name / "pyvenv.cfg")
+        ]
+        yield from (folder / name for name in sorted(names) if not name.startswith("."))
 
 
 def _level(module: str) -> int:

@@ -5,6 +5,7 @@ import subprocess
 
 import manes_build
 import pytest
+from manes._program import withheld
 from manes_program import Problem, commands
 
 ANSWER = "\ndef answer(data): ...\n"
@@ -13,6 +14,7 @@ ANSWER = "\ndef answer(data): ...\n"
 class Project:
     def __init__(self, folder):
         self.folder, self.snapshots, self.failed = folder, 0, lambda: {}
+        self.placeholders = {}
         self.write({".manes/world.wit": ""})
 
     def write(self, files):
@@ -32,6 +34,7 @@ class Project:
         self.imported = list(plan["imports"])
         self.staged = {each.name for each in (work / "lib/site-packages").iterdir()} - {"manes"}
         report = {"failed": self.failed(), "notes": [], "loaded": self.imported}
+        report |= {"placeholders": self.placeholders, "broken": self.placeholders}
         (work / "entry/report.json").write_text(json.dumps(report))
         self.snapshots += not plan["is_trial"]
         arguments[-1].touch()
@@ -175,11 +178,9 @@ def test_an_import_that_need_not_run_may_be_missing(project, text):
     [
         ("\nawait x", "agent.py:2: SyntaxError"),
         ("def main(): ...", 'no function `answer`; set `function` to "main"'),
-        ("def answer(a, b): ...", "gets one argument"),
         ("import absent" + ANSWER, "agent.py:1: the module absent is not installed"),
-        ("import tiktoken" + ANSWER, "tiktoken cannot work"),
         ("from . import a" + ANSWER, "relative import"),
-        ("from fast import core" + ANSWER, "The package fast has machine code"),
+        ("from fast import core" + ANSWER, "agent.py:1: cannot import fast.core"),
     ],
 )
 def test_a_mistake_fails_the_build(project, text, message):
@@ -189,3 +190,44 @@ def test_a_mistake_fails_the_build(project, text, message):
     }
     with pytest.raises(Problem, match=message):
         project.build(text)
+
+
+def test_a_package_that_cannot_load_stays_out_of_the_snapshot(project, capsys):
+    project.install("shop", "fast", "numpy")
+    project.install("numpy", files=["numpy/core.so"])
+    project.install("fast", "tables", files=["fast/core.so"])
+    project.install("tables")
+    project.placeholders = {"fast": "it is native"}
+    project.build("import shop, fast" + ANSWER)
+    assert project.staged == {"shop"}
+    assert (
+        "agent.py:1: fast will fail if it is used, because it is native" in capsys.readouterr().out
+    )
+
+
+def test_editable_installations_are_followed(project, tmp_path_factory):
+    (outside := tmp_path_factory.mktemp("outside") / "shared").mkdir()
+    (outside / "__init__.py").write_text("")
+    hooks = {
+        "own": {"own.pth": str(project.folder / "libs")},
+        "shared": {"__editable___shared_finder.py": f"MAPPING: dict = {{'shared': '{outside}'}}"},
+    }
+    for name, files in hooks.items():
+        files[f"{name}-1.dist-info/direct_url.json"] = '{"dir_info": {"editable": true}}'
+        files[f"{name}-1.dist-info/METADATA"] = ""
+        files[f"{name}-1.dist-info/RECORD"] = "\n".join(files)
+        project.write({f".venv/lib/python3.10/site-packages/{k}": v for k, v in files.items()})
+    project.write({"libs/own/__init__.py": "import shared"})
+    assert "/libs/own/__init__.py" in project.build("import own" + ANSWER)["texts"]
+    assert "shared" in project.staged
+    (outside / "__init__.py").write_text("changed = True")
+    project.build("import own" + ANSWER)
+    assert project.snapshots == 2
+
+
+def test_the_program_knows_what_it_was_not_given(project, monkeypatch):
+    monkeypatch.setenv("MANES_DOTENV_NAMES", "DRY_RUN\nREGION")
+    project.write({"settings.ini": "", "data/shop.db": "", "b.py": ""})
+    program = project.build('open("settings.ini"), open("data/shop.db")' + ANSWER)
+    assert "/settings.ini" in program["texts"] and program["dotenv"] == ["DRY_RUN", "REGION"]
+    assert set(program["withheld"]) == set(map(withheld.digest, ["/data", "/data/shop.db"]))
