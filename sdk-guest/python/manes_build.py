@@ -15,10 +15,15 @@ manes_build.py program PROJECT SOURCE FUNCTION WIT OUT
     Builds a component with the libraries of an existing program, unless OUT already has them.
     Writes the program's own files beside it, with the extension `.program`.
 
+manes_build.py entries PROJECT [SOURCE]
+manes_build.py survey PROJECT SOURCE FUNCTION
+    Print JSON for `manes new`: what could get the events, and what one of these entries needs.
+
 manes_build.py interfaces PROJECT
     Writes modules for the interfaces in PROJECT/wit, for editors and unit tests.
 """
 
+import json
 import os
 import re
 import shutil
@@ -218,6 +223,11 @@ if __name__ == "__main__":
             from manes_program import commands
 
             commands.build(Path(project), source, function, Path(wit), Path(out))
+        case ["entries" | "survey" as question, project, *rest]:
+            from manes_program import commands
+
+            answer = commands.list_entries if question == "entries" else commands.describe
+            print(json.dumps(answer(Path(project), *rest)))
         case ["interfaces", project]:
             interfaces(Path(project))
         case _:

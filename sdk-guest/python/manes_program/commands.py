@@ -8,7 +8,7 @@ from pathlib import Path
 
 import manes_build
 
-from manes_program import bundle, libraries
+from manes_program import bundle, entries, libraries, obstacles, survey
 from manes_program.component import Component
 from manes_program.packages import Installed
 from manes_program.sources import Sources
@@ -25,8 +25,14 @@ def interfaces(project: Path, source: str) -> list[str]:
     modules = {"manes.relay", *(name for name in known if libraries.uses(sources.imports, name))}
     if libraries.uses(sources.imports, "manes.frameworks"):
         modules |= {"manes.memory", "manes.models", "manes.tools"}
+    if not installed.modules.keys().isdisjoint(libraries.FRAMEWORKS):
+        # A graph or an agent borrows the memory of its thread.
+        modules.add("manes.memory")
     if "langgraph" in installed.modules:
         # An interrupt calls a tool.
+        modules.add("manes.tools")
+    if "mcp" in installed.modules:
+        # An MCP client gets the tools of the host.
         modules.add("manes.tools")
     used = {known[module] for module in modules}
     started = {
@@ -42,6 +48,7 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
     installed, sources = _read(project, source, function)
     sources.check_function()
     text, inputs = bundle.pack(sources)
+    inputs += [file for package in installed.packages.values() for file in package.linked.values()]
     component = Component(project, installed, libraries.imports(sources, installed), wit, out)
     if not component.is_current():
         component.build()
@@ -49,12 +56,27 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
     out.with_suffix(".inputs").write_bytes(b"".join(bytes(file) + b"\n" for file in inputs))
 
 
+def list_entries(project: Path, source: str | None = None) -> list[dict[str, object]]:
+    """Returns what could get the events, in a source file or in the whole project."""
+    return entries.find(project.resolve(), _installed(project), source)
+
+
+def describe(project: Path, source: str, function: str) -> dict[str, object]:
+    """Returns what a program needs, and what stands in its way."""
+    installed, sources = _read(project, source, function)
+    return survey.of(sources) | {"obstacles": obstacles.of(sources, installed)}
+
+
 def _read(project: Path, source: str, function: str) -> tuple[Installed, Sources]:
-    project = project.resolve()
-    installed = Installed(project)
+    installed = _installed(project)
+    return installed, Sources(project.resolve(), source, function, installed)
+
+
+def _installed(project: Path) -> Installed:
+    installed = Installed(project.resolve())
     if installed.site:
         _prefer_python_of(installed.site)
-    return installed, Sources(project, source, function, installed.modules)
+    return installed
 
 
 def _prefer_python_of(site: Path) -> None:

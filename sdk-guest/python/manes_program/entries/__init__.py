@@ -1,0 +1,87 @@
+"""Finds what could get the events of an existing project, and ranks it. Nothing of the project runs."""
+
+import ast
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from manes_program import Problem
+from manes_program.entries import commands, functions, objects, routes
+from manes_program.entries.code import Code, Entry, Rank
+from manes_program.outline import parse
+from manes_program.packages import Installed
+from manes_program.sources import Sources, walk
+
+#: Folders whose programs are seldom the project's agent.
+_ASIDE = {
+    "benchmarks",
+    "docs",
+    "eval",
+    "evals",
+    "example",
+    "examples",
+    "notebooks",
+    "scripts",
+    "tools",
+}
+_TESTS = {"build", "test", "tests"}
+_USUAL_FILES = {"__main__", "agent", "app", "crew", "graph", "main", "server"}
+
+
+def find(project: Path, installed: Installed, source: str | None) -> list[dict[str, object]]:
+    """Returns the fields of ``Entry`` in the host, for a source file or for all files."""
+    if source:
+        files = list(Sources(project, source, "__main__", installed).outlines)
+        code = Code(dict(_parsed(project, [*files, *(project / source).parent.glob("main.py")])))
+    else:
+        code = Code(
+            dict(
+                _parsed(
+                    project,
+                    [each for each in walk(project) if _is_source(each.relative_to(project))],
+                )
+            )
+        )
+    found = [
+        replace(entry, source=name)
+        for name in ([source] if source else code.trees)
+        for entry in _in_file(project, name, code)
+    ]
+
+    def key(entry: Entry) -> tuple[bool, Rank, bool]:
+        path = Path(entry.source)
+        return not _ASIDE.isdisjoint(path.parts[:-1]), entry.rank, path.stem not in _USUAL_FILES
+
+    keys = sorted(set(map(key, found)))
+    return [vars(entry) | {"rank": keys.index(key(entry)) + 1} for entry in sorted(found, key=key)]
+
+
+def _is_source(path: Path) -> bool:
+    is_test = not _TESTS.isdisjoint(path.parts[:-1]) or path.name.startswith(("conftest", "test_"))
+    return path.suffix == ".py" and not is_test and path.name != "setup.py"
+
+
+def _parsed(project: Path, files: list[Path]) -> Iterator[tuple[str, ast.Module]]:
+    for file in files:
+        path = file.relative_to(project)
+        try:
+            yield path.as_posix(), parse(path.as_posix(), file.read_bytes())
+        except Problem:
+            # A file that the entry imports is parsed again, and its mistake is reported then.
+            pass
+
+
+def _in_file(project: Path, name: str, code: Code) -> list[Entry]:
+    tree = code.trees[name]
+    scripts = list(commands.find(project, name, code))
+    offered = [*objects.find(tree, code), *routes.find(tree, code), *functions.find(tree, code)]
+    if commands.runs_when_imported(tree):
+        # Each event would run the top level first.
+        offered = [replace(entry, rank=Rank.UNLIKELY) for entry in offered]
+    elif scripts and sum(entry.rank is Rank.OBJECT for entry in offered) > 1:
+        # The script lets several agents work together.
+        offered = [
+            replace(each, rank=Rank.UNLIKELY) if each.rank is Rank.OBJECT else each
+            for each in offered
+        ]
+    return [*offered, *scripts]

@@ -1,0 +1,189 @@
+"""Graphs, the agents and crews of frameworks, and their factories."""
+
+import ast
+import datetime
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from manes_program.entries.code import TEXT_FIELDS, Code, Entry, Rank, template, variables
+from manes_program.syntax import Function, assigned, keyword, last_name, literal, names_in, required
+
+_GRAPH = "a graph of LangGraph"
+#: The title of each framework, and what makes its agents, by the beginning of its module.
+_MAKERS = {
+    "agents": ("an agent of the OpenAI Agents SDK", "Agent"),
+    "autogen_agentchat": (
+        "an agent of AutoGen",
+        "AssistantAgent GraphFlow MagenticOneGroupChat RoundRobinGroupChat SelectorGroupChat Swarm",
+    ),
+    "crewai": ("a crew or an agent of CrewAI", "Agent Crew"),
+    "deepagents": (_GRAPH, "async_create_deep_agent create_deep_agent"),
+    "google.adk": ("an agent of ADK", "Agent App LlmAgent LoopAgent ParallelAgent SequentialAgent"),
+    "langchain.agents": (_GRAPH, "create_agent"),
+    "langgraph": (_GRAPH, "StateGraph create_react_agent create_supervisor create_swarm"),
+    "llama_index": (
+        "an agent of LlamaIndex",
+        "AgentWorkflow CodeActAgent FunctionAgent ReActAgent",
+    ),
+    "pydantic_ai": ("an agent of pydantic-ai", "Agent"),
+    "smolagents": ("an agent of smolagents", "CodeAgent ToolCallingAgent"),
+    "strands": ("an agent of Strands", "Agent"),
+}
+_USUAL_NAMES = ("graph", "root_agent")
+#: Methods that return their own object in another form.
+_PASSING = (
+    "add_conditional_edges",
+    "add_edge",
+    "add_node",
+    "add_sequence",
+    "compile",
+    "with_config",
+)
+
+
+def find(tree: ast.Module, code: Code) -> Iterator[Entry]:
+    """Yields the objects and factories at the top level of a file."""
+    scope = variables(tree.body)
+    parts = _parts(code)
+    made = {name: call for name, value in scope.items() if (call := maker(value, scope, code))}
+    # A builder counts only if the file does not compile it.
+    builders = {name for other, value in scope.items() if other in made for name in _owner(value)}
+    for name, call in made.items():
+        if name not in builders and not name.startswith("_"):
+            rank = Rank.NAMED_OBJECT if name in _USUAL_NAMES else Rank.OBJECT
+            is_part = name in parts and name not in _USUAL_NAMES
+            yield _entry(
+                name, call, Rank.UNLIKELY if is_part or _needs_more(call, code) else rank, code
+            )
+    for node in tree.body:
+        if isinstance(node, ast.ClassDef):
+            yield from _crews(node, code)
+        elif isinstance(node, Function) and not node.name.startswith("_"):
+            if "entrypoint" in map(last_name, node.decorator_list):
+                yield Entry(node.name, _GRAPH, Rank.OBJECT)
+            elif _is_factory(node) and (product := _product(node, scope, code)):
+                is_part = node.name in parts or _needs_more(product, code)
+                yield _entry(
+                    f"{node.name}()", product, Rank.UNLIKELY if is_part else Rank.FACTORY, code
+                )
+
+
+def maker(
+    value: ast.AST | None, scope: dict[str, ast.expr], code: Code, depth: int = 0
+) -> ast.Call | None:
+    """Returns the call of a framework from which a value comes."""
+    if depth > 50:
+        return None
+    match value:
+        case ast.Await(inner):
+            return maker(inner, scope, code, depth + 1)
+        case ast.Name(name):
+            return maker(scope.get(name), scope, code, depth + 1)
+        case ast.Call() if _title(value, code):
+            return value
+        case ast.Call(ast.Attribute(inner, method)) if method in _PASSING:
+            return maker(inner, scope, code, depth + 1)
+        case ast.Call() if isinstance(function := code.definitions.get(last_name(value)), Function):
+            return _product(function, scope, code, depth + 10)
+    return None
+
+
+def _product(
+    function: Function, scope: dict[str, ast.expr], code: Code, depth: int = 0
+) -> ast.Call | None:
+    inner = scope | variables(function.body)
+    results = (
+        each.value for each in ast.walk(function) if isinstance(each, ast.Return | ast.Yield)
+    )
+    return next(filter(None, (maker(each, inner, code, depth) for each in results)), None)
+
+
+def _title(call: ast.Call, code: Code) -> str | None:
+    names = ast.unparse(call.func).partition("[")[0].split(".")
+    module = ".".join([code.origins.get(names[0], ""), *names])
+    for start, (title, makers) in _MAKERS.items():
+        is_maker = names[-1] in makers.split() or names[-1] == "from_tools_or_functions"
+        if is_maker and module.startswith(start):
+            return title
+    return None
+
+
+def _owner(value: ast.AST) -> set[str]:
+    while isinstance(value, ast.Call) and isinstance(value.func, ast.Attribute):
+        value = value.func.value
+    return {value.id} if isinstance(value, ast.Name) else set()
+
+
+def _is_factory(function: Function) -> bool:
+    needed = [each for each in function.args.args if each.arg in required(function)]
+    is_config = (
+        each.arg in ("config", "_") or "RunnableConfig" in ast.unparse(each) for each in needed
+    )
+    return len(required(function)) <= 1 and all(is_config)
+
+
+def _parts(code: Code) -> set[str]:
+    """Returns the names that become a part of another agent or graph, or that its tools and nodes use."""
+    found: set[str] = set()
+    for node in code.walk():
+        if isinstance(node, ast.Call) and (
+            _title(node, code) or last_name(node) in ("Task", "add_node")
+        ):
+            found.update(*map(names_in, [*node.args, *node.keywords]))
+    for name, node in code.definitions.items():
+        is_tool = any(re.search("guardrail|tool", last_name(each)) for each in node.decorator_list)
+        if isinstance(node, Function) and (is_tool or name in found):
+            found.update(*map(names_in, node.body))
+    return found
+
+
+def _needs_more(call: ast.Call, code: Code) -> bool:
+    """Returns whether an agent needs objects that only the program can make."""
+    return bool(keyword(call, "deps_type")) or (
+        isinstance(call.func, ast.Subscript) and "agents" == code.origins.get(last_name(call))
+    )
+
+
+def _entry(function: str, call: ast.Call, rank: Rank, code: Code) -> Entry:
+    given = None
+    if last_name(call) == "StateGraph":
+        state = keyword(call, "input", "input_schema", "state_schema") or next(
+            iter(call.args), None
+        )
+        fields = code.fields(last_name(state))
+        given = None if "messages" in fields else template(fields)
+    return Entry(function, _title(call, code) or "", rank, input=given)
+
+
+def _crews(node: ast.ClassDef, code: Code) -> Iterator[Entry]:
+    """Yields a class of CrewAI. The project's own call of ``kickoff`` shows its inputs."""
+    if "CrewBase" not in map(last_name, node.decorator_list):
+        return
+    examples = (
+        pair[1]
+        for each in code.walk()
+        if isinstance(each, Function) and node.name in names_in(each)
+        for inner in ast.walk(each)
+        if (pair := assigned(inner)) and pair[0] == "inputs" and isinstance(pair[1], ast.Dict)
+    )
+    example = next(examples, None)
+    given = _inputs(example) if example else None
+    is_in_flow = any(
+        isinstance(each, ast.ClassDef) and "Flow" in map(last_name, each.bases)
+        for each in code.walk()
+    )
+    rank = Rank.UNLIKELY if is_in_flow or (example and not given) else Rank.OBJECT
+    yield Entry(f"{node.name}()", "a crew of CrewAI", rank, input=given)
+
+
+def _inputs(example: ast.Dict) -> dict[str, Any] | None:
+    """Puts the text into the likeliest input, and keeps the others if they are known."""
+    found = {}
+    for key, value in zip(example.keys, example.values, strict=True):
+        is_year = any(last_name(each) == "year" for each in ast.walk(value))
+        found[str(literal(key))] = str(datetime.date.today().year) if is_year else literal(value)
+    texts = [name for name, value in found.items() if value is None or isinstance(value, str)]
+    texts.sort(key=lambda name: (found[name] is not None, not name.endswith(tuple(TEXT_FIELDS))))
+    found |= dict.fromkeys(texts[:1], "{text}")
+    return found if texts and None not in found.values() else None

@@ -1,0 +1,67 @@
+"""Everything that a look at the sources shows to stand in a program's way."""
+
+import ast
+from collections.abc import Iterator
+
+import manes_extensions
+
+from manes_program import Problem, bundle, libraries, native, private
+from manes_program.outline import Need
+from manes_program.packages import Installed
+from manes_program.sources import Sources
+from manes_program.syntax import required
+
+_MOVE = "If the agent needs it, move that code into a tool of an MCP server"
+#: Modules that load, and whose purpose the sandbox does not serve.
+_POINTLESS = {
+    **dict.fromkeys(
+        ["multiprocessing", "playwright", "selenium", "subprocess"], "starts processes"
+    ),
+    **dict.fromkeys(
+        "aiosmtplib imaplib neo4j psycopg pymongo pymysql redis smtplib socket websockets".split(),
+        "opens sockets",
+    ),
+}
+
+
+def of(sources: Sources, installed: Installed) -> list[str]:
+    """Returns a message for each obstacle."""
+    found = libraries.missing(sources, installed, Need.CERTAIN)
+    for check in (sources.check_function, lambda: private.check_modules(sources)):
+        try:
+            check()
+        except Problem as problem:
+            found.append(str(problem))
+    found += _unusable(sources, installed)
+    found += _arguments(sources)
+    for verdict, files in bundle.data_files(sources).items():
+        if verdict != bundle.PACKED:
+            found.append(f"{bundle.listed(sources, files)}: {verdict}")
+    if installed.site:
+        names = {name for each in sources.imports for name in installed.owners(each.module)}
+        packages = installed.closure(names, native.HOPELESS)
+        found += manes_extensions.obstacles(installed.site, [each.name for each in packages])
+    return found
+
+
+def _unusable(sources: Sources, installed: Installed) -> list[str]:
+    reasons = native.suspects(installed)
+    reasons |= {name: f"it {what}" for name, what in _POINTLESS.items()}
+    found: dict[str, str] = {}
+    for each in sources.imports:
+        for top in (top for top in reasons if libraries.uses([each], top) and each.need):
+            message = (
+                f"{each.place}: {top} will fail if it is used, because {reasons[top]}. {_MOVE}"
+            )
+            found.setdefault(top, message)
+    return list(found.values())
+
+
+def _arguments(sources: Sources) -> Iterator[str]:
+    node = sources.outlines[sources.source].functions.get(sources.function)
+    if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and not node.decorator_list:
+        if len(needed := required(node)) > 1:
+            yield (
+                f"{sources.source.name}:{node.lineno}: `{node.name}` needs the arguments "
+                f"{', '.join(needed)}; write them in `input`, or send them as a JSON object"
+            )

@@ -1,0 +1,138 @@
+"""What the sources of a program say about its models, variables, memory and servers."""
+
+import ast
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from manes_program import bundle, libraries
+from manes_program.sources import Sources
+from manes_program.syntax import calls_in, keyword, last_name, literal
+
+#: The classes of models whose own names do not show their provider, by a word in the class.
+_PROVIDERS = ("ollama", "groq", "mistral", "openrouter", "together", "fireworks")
+_ADDRESSES = ("api_base", "azure_endpoint", "base_url", "openai_api_base")
+_HAS_OWN_ADDRESS = re.compile(r"Azure.*(OpenAI|Chat)|Bedrock|Vertex")
+_MODEL_IN_DATA = re.compile(r"^[\s\"-]*(?:llm|model)\"?\s*[:=]\s*[\"']?([\w.:/-]+)", re.MULTILINE)
+_STORES = {"BaseStore", "InMemoryStore", "InjectedStore", "StoreBackend", "get_store", "store"}
+_INTERRUPTS = {
+    "HumanInTheLoopMiddleware",
+    "interrupt",
+    "interrupt_after",
+    "interrupt_before",
+    "interrupt_on",
+}
+
+
+def of(sources: Sources) -> dict[str, object]:
+    """Returns the fields of ``Survey`` in the host, except for the obstacles."""
+    trees = [outline.tree for outline in sources.outlines.values()]
+    nodes = [node for tree in trees for node in ast.walk(tree)]
+    calls = [call for tree in trees for call in calls_in(tree)]
+    words = {last_name(node) or getattr(node, "arg", "") for node in nodes}
+    packages = {each.module.partition(".")[0] for each in sources.imports}
+    has_graph = any(name.startswith(("langgraph", "langchain", "deepagents")) for name in packages)
+    has_agent = any(libraries.uses(sources.imports, name) for name in libraries.FRAMEWORKS)
+    # Some tools of libraries read the variable of their service.
+    services = {word.lower() for name in words for word in re.findall("^[A-Z][a-z]+", name or "")}
+    data = bundle.data_files(sources).get(bundle.PACKED, [])
+    has_mcp = any("mcp" in " ".join(each.targets).lower() for each in sources.imports)
+    return {
+        "texts": [
+            *(text for tree in trees for text in _texts(tree)),
+            *(
+                name
+                for file in data
+                for name in _MODEL_IN_DATA.findall(file.read_text(errors="replace"))
+            ),
+        ],
+        "packages": sorted(packages | services & {"brave", "exa", "firecrawl", "serper", "tavily"}),
+        "variables": sorted({name for node in nodes for name in _variables(node)}),
+        "urls": sorted(text for text in sources.texts if re.fullmatch(r"https?://\S+", text)),
+        "has_own_address": any(map(_has_own_address, calls)),
+        "remembers": has_graph or has_agent,
+        "uses_store": has_graph and (bool(words & _STORES) or "langmem" in packages),
+        "asks": has_graph and bool(words & _INTERRUPTS),
+        "mcp": dict(_servers(nodes)) if has_mcp else {},
+    }
+
+
+def _texts(node: ast.AST) -> Iterator[str]:
+    """Yields the words that may be chosen as a model. Tables and comparisons only list models."""
+    match node:
+        case ast.Constant(str(text)) if re.fullmatch(r"\S{2,100}", text):
+            yield text
+        case ast.Compare() | ast.JoinedStr() | ast.Subscript(ast.Name("Literal")):
+            pass
+        case ast.Dict(_, items):
+            yield from (text for item in items for text in _texts(item))
+        case ast.Call() if last_name(node) in ("encoding_for_model", "startswith"):
+            pass
+        case ast.Call() if name := _with_provider(node):
+            yield name
+        case _:
+            yield from (text for inner in ast.iter_child_nodes(node) for text in _texts(inner))
+
+
+def _with_provider(call: ast.Call) -> str | None:
+    name = literal(keyword(call, "model", "model_id", "model_name") or next(iter(call.args), None))
+    provider = literal(keyword(call, "model_provider"))
+    provider = provider or next(
+        (each for each in _PROVIDERS if each in last_name(call).lower()), None
+    )
+    return f"{provider}:{name}" if provider and isinstance(name, str) else None
+
+
+def _has_own_address(call: ast.Call) -> bool:
+    name = last_name(call)
+    is_model = re.search("Anthropic|Chat|LLM|Model|OpenAI|Provider|completion|model", name)
+    return bool(_HAS_OWN_ADDRESS.search(name) or (is_model and keyword(call, *_ADDRESSES)))
+
+
+def _variables(node: ast.AST) -> Iterator[str]:
+    match node:
+        case ast.Subscript(owner, ast.Constant(str(name)), ast.Load()) if (
+            last_name(owner) == "environ"
+        ):
+            yield name
+        case ast.Call(function, [ast.Constant(str(name)), *_]):
+            if ast.unparse(function).endswith(("getenv", "environ.get")):
+                yield name
+        case ast.ClassDef(bases=bases, body=body) if "BaseSettings" in map(last_name, bases):
+            prefixes = (literal(keyword(call, "env_prefix")) for call in calls_in(node))
+            prefix = next(filter(None, prefixes), "")
+            fields = (last_name(each.target) for each in body if isinstance(each, ast.AnnAssign))
+            yield from (f"{prefix}{field}".upper() for field in fields)
+
+
+def _servers(nodes: list[ast.AST]) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yields a name and the keys of a section for the literal settings of each MCP client."""
+    for node in nodes:
+        if isinstance(node, ast.Dict):
+            given = {
+                literal(key): literal(value)
+                for key, value in zip(node.keys, node.values, strict=True)
+                if isinstance(key, ast.Constant)
+            }
+        elif isinstance(node, ast.Call):
+            given = {each.arg: literal(each.value) for each in node.keywords}
+        else:
+            continue
+        match given:
+            case {"command": str(program), "args": [*arguments]}:
+                yield (
+                    _name([program, *map(str, arguments)]),
+                    {"command": [program, *map(str, arguments)]},
+                )
+            case {"url": str(url)} if re.match(r"https?://.*\b(mcp|sse)\b", url):
+                yield _name([url.split("/")[2].rpartition(".")[0]]), {"url": url}
+
+
+def _name(words: list[str]) -> str:
+    """Returns ``time`` for ``uvx mcp-server-time``."""
+    named = next(
+        (word for word in words[1:] if not word.startswith("-") and word != "run"), words[0]
+    )
+    parts = re.findall(r"[a-z]+", named.rpartition("/")[2].lower())
+    dull = ("api", "js", "latest", "mcp", "py", "server")
+    return "-".join(part for part in parts if part not in dull) or "server"

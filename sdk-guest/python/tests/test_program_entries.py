@@ -1,0 +1,159 @@
+"""What `manes new` learns from the sources of a project."""
+
+import pytest
+from manes_program import commands
+
+GRAPH = "from langgraph.graph import StateGraph, MessagesState\n"
+AGENTS = "from agents import Agent, Runner, function_tool\n"
+GUARD = "\nif __name__ == '__main__':\n    "
+
+
+@pytest.fixture
+def write(tmp_path, monkeypatch):
+    def write(files):
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(text)
+        return tmp_path
+
+    monkeypatch.delenv("VIRTUAL_ENV", raising=False)
+    return write
+
+
+def best(project, source=None):
+    entries = [each for each in commands.list_entries(project, source) if each["rank"] == 1]
+    return [
+        {key: each[key] for key in ("function", "args", "route", "input") if each[key] is not None}
+        for each in entries
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "function", "keys"),
+    [
+        ("\ufeffasync def reply(\r\n    text,\r\n): pass" + GUARD + "reply('a')", "reply", {}),
+        (
+            "def answer(q): pass\ndef other(q): pass\ndef main():\n    print(answer(input()))",
+            "answer",
+            {},
+        ),
+        (
+            "def answer(text, user_id): pass",
+            "answer",
+            {"input": {"text": "{text}", "user_id": "{user}"}},
+        ),
+        (
+            "@agent.tool\ndef weather(city): pass\nprint(agent.run_sync('a'))",
+            "__main__",
+            {"args": []},
+        ),
+        (
+            "import sys\ndef cut(a): pass" + GUARD + "print(sys.argv[1])",
+            "__main__",
+            {"args": ["{text}"]},
+        ),
+        (
+            "p.add_argument('-t', '--task', required=True)\np.parse_args()",
+            "__main__",
+            {"args": ["--task={text}"]},
+        ),
+        ("p.add_argument('question')\np.parse_args()", "__main__", {"args": ["--", "{text}"]}),
+        (
+            GRAPH
+            + "def chat(s): pass\nb = StateGraph(MessagesState)\nb.add_node(chat)\nmy = b.compile()\nmy.name = 'a'",
+            "my",
+            {},
+        ),
+        (
+            GRAPH + "async def make(config):\n    return StateGraph(MessagesState).compile()",
+            "make()",
+            {},
+        ),
+        (
+            GRAPH
+            + "class S:\n    draft: str\n    topic: str\ndef make(): return StateGraph(S).compile()\ng = make()",
+            "g",
+            {"input": {"topic": "{text}"}},
+        ),
+        (
+            AGENTS + "a = Agent('a')\nb = Agent('b', handoffs=[a])" + GUARD + "Runner.run_sync(b)",
+            "b",
+            {},
+        ),
+        (
+            AGENTS + "a = Agent('a')\nb = Agent('b')" + GUARD + "main(a, b)",
+            "__main__",
+            {"args": []},
+        ),
+        (AGENTS + "a = Agent('a')\nRunner.run_sync(a, 'Hi')", "__main__", {"args": []}),
+        (
+            "@CrewBase\nclass C: ...\ndef go():\n    inputs = {'size': 2, 'topic': 'AI'}\n    C().kickoff(inputs)",
+            "C()",
+            {"input": {"size": 2, "topic": "{text}"}},
+        ),
+        (
+            "class Q:\n    tone: str = 'a'\n    message: str\n    thread_id: str\napp = FastAPI()\n"
+            "r = APIRouter(prefix='/v1')\n@app.post('/upload')\ndef a(): ...\n@r.post('/chat')\ndef b(q: Q): ...",
+            "app",
+            {"route": "POST /v1/chat", "input": {"message": "{text}", "thread_id": "{thread}"}},
+        ),
+    ],
+)
+def test_the_likeliest_entry_of_a_file(write, text, function, keys):
+    assert best(write({"agent.py": text}), "agent.py") == [{"function": function, **keys}]
+
+
+def test_a_file_that_only_defines_things_is_no_script(write):
+    assert (
+        best(write({"agent.py": "class A: ...\nclerk = A()\ndef _helper(a): ..."}), "agent.py")
+        == []
+    )
+
+
+def test_a_project_offers_its_console_script_but_no_test(write):
+    files = {
+        "pyproject.toml": "[project.scripts]\nwork = 'shop.cli:run'",
+        "src/shop/cli.py": "def run(): ...",
+    }
+    files |= {
+        "tests/a.py": "def answer(a): ...",
+        "examples/a.py": "def answer(a): ...",
+        "broken.py": "(",
+    }
+    assert best(write(files)) == [{"function": "run", "args": []}]
+
+
+def test_a_survey_follows_imports_and_names_all_obstacles(write):
+    settings = """
+import os, redis, subprocess, ctypes
+LIMITS = {"openai:gpt-3": 1}
+MODEL, URL = os.getenv("MODEL", "openai:gpt-5"), "https://api.shop.example/"
+local = ChatOllama(model="llama3")
+servers = {"command": "uvx", "args": ["mcp-server-time"]}
+open("shop.db")
+"""
+    agent = GRAPH + "import settings, mcp\ndef answer(a, store): interrupt(store)"
+    found = commands.describe(
+        write({"agent.py": agent, "settings.py": settings, "shop.db": ""}), "agent.py", "answer"
+    )
+    assert [text for text in found["texts"] if text.startswith(("openai", "ollama"))] == [
+        "openai:gpt-5",
+        "ollama:llama3",
+    ]
+    assert (found["variables"], found["urls"]) == (["MODEL"], ["https://api.shop.example/"])
+    assert (
+        found["remembers"]
+        and found["uses_store"]
+        and found["asks"]
+        and not found["has_own_address"]
+    )
+    assert found["mcp"] == {"time": {"command": ["uvx", "mcp-server-time"]}}
+    for words in [
+        "langgraph is not installed",
+        "mcp is not",
+        "subprocess will",
+        "ctypes will",
+        "a, store",
+        "shop.db",
+    ]:
+        assert words in "\n".join(found["obstacles"])
