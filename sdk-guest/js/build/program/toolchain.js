@@ -28,6 +28,8 @@ export function openToolchain(folder, isServer = false) {
     folder,
     isServer,
     esbuild: require('esbuild'),
+    /** @type {(code: string, options: object) => any} */
+    parse: (code, options) => require('@babel/parser').parse(code, options),
     /** @type {(options: object) => Promise<{ component: Buffer }>} */
     componentize: (options) => require('componentize-qjs').componentize(options),
   };

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from './timers-promises.js';
 
+export { parseArgs } from '@pkgjs/parseargs';
 export { format, formatWithOptions, inspect, stripVTControlCharacters } from './inspect.js';
 
 export const { TextDecoder, TextEncoder } = globalThis;
