@@ -7,17 +7,18 @@ import { ignoredByGit, rulesFor } from './ignored.js';
 import { mayHaveSecrets, privatePathsOf } from './secrets.js';
 
 const TEXT = /\.(csv|html|j2|jinja|json|jsonl|md|mustache|prompt|sql|toml|tsv|txt|xml|ya?ml)$/i;
+const CODE = /\.[cm]?[jt]sx?$/;
 const FOREIGN = /^\.|^node_modules$|^manes\.toml$/;
 
 /**
- * Returns the texts of the `files` by their paths, the reasons for those that are `leftOut`, and the
- * `inputs` on which this result depends.
+ * Returns the texts of the `files` by their paths, the reasons for those that are `leftOut` and for
+ * `others` that the code names, and the `inputs` on which this result depends.
  *
  * @param {string} main The source of the program.
  * @param {Record<string, string>} modules The code of the user's modules by their paths, without comments.
  */
 export function dataFiles(main, modules) {
-  const named = namedFiles('.', modules);
+  const { named, others } = namedFiles('.', modules);
   const ignored = ignoredByGit(main, named);
   const inputs = named.flatMap(rulesFor);
   /** @type {Record<string, string>} */
@@ -34,23 +35,24 @@ export function dataFiles(main, modules) {
       else files[path] = text;
     }
   }
-  return { files, leftOut, inputs };
+  return { files, leftOut, others, inputs };
 }
 
 /** @type {typeof dataFiles} An installed package gets the files of its own folder, and none of the project. */
 export function packageFiles(folder, modules) {
-  const inputs = namedFiles(folder, modules);
+  const inputs = namedFiles(folder, modules).named;
   const files = Object.fromEntries(inputs.map((path) => [path, readFileSync(path, 'utf8')]));
-  return { files, leftOut: {}, inputs };
+  return { files, leftOut: {}, others: {}, inputs };
 }
 
-/** @type {(root: string, modules: Record<string, string>) => string[]} Symbolic links are not followed. */
+/** @type {(root: string, modules: Record<string, string>) => { named: string[], others: Record<string, string> }} Symbolic links are not followed. */
 function namedFiles(root, modules) {
   const code = Object.values(modules).join('\n');
   /** @type {(pattern: RegExp) => string[]} */
   const all = (pattern) => code.match(pattern) ?? [];
+  const written = new Set(all(/(?<=['"`/])[^'"`/\n]+(?=['"`/])/g));
   const named = new Set([
-    ...all(/(?<=['"`/])[^'"`/\n]+(?=['"`/])/g),
+    ...written,
     ...Object.keys(modules).flatMap((path) => dirname(path).split(sep)),
   ]);
   // A template such as `prompts/${name}.md` names all files of a folder with this ending.
@@ -58,6 +60,8 @@ function namedFiles(root, modules) {
     text.split(/\/\$\{[^}]+\}/),
   );
 
+  /** @type {Record<string, string>} It has only names that the code has too. */
+  const others = {};
   /** @type {(folder: string) => string[]} */
   const search = (folder) =>
     readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
@@ -67,9 +71,14 @@ function namedFiles(root, modules) {
       const fits = patterns.some(
         ([parent, ending]) => basename(folder) === parent && name.endsWith(ending),
       );
-      return entry.isFile() && TEXT.test(name) && (named.has(name) || fits)
-        ? [join(folder, name)]
-        : [];
+      const path = join(folder, name);
+      if (entry.isFile() && TEXT.test(name) && (named.has(name) || fits)) return [path];
+      if (written.has(name))
+        others[path] = 'it is no text file; get its content from a tool, or from [documents]';
+      else if (written.has(basename(folder)) && folder !== root && !CODE.test(name))
+        others[folder] =
+          'it gets only those text files of a folder whose paths are written in its code';
+      return [];
     });
-  return search(root);
+  return { named: search(root), others };
 }

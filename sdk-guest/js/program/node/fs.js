@@ -1,60 +1,86 @@
-// Reads the data files that the build has put into the program.
+// `node:fs` on the folders of `#folders`. The forms with callbacks and promises wrap the synchronous ones.
 
-import { relative, resolve } from 'pathe';
-import { isBuilding } from '../snapshot.js';
-import { program, ROOT } from '../source.js';
-import { stdin } from '../stdio.js';
-import { fileURLToPath } from './url.js';
+import { constants } from '../files/constants.js';
+import * as content from '../files/content.js';
+import * as entries from '../files/entries.js';
+import { Dirent, Stats } from '../files/stats.js';
+import * as streams from '../files/streams.js';
 
-/** @typedef {string | URL} Path */
-/** @typedef {BufferEncoding | { encoding?: BufferEncoding }} Options */
+/** @typedef {(...given: any[]) => any} Call */
 
-export const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4 };
+/** @type {(calls: Record<string, Call>, wrap: (call: Call) => Call) => Record<string, Call>} */
+const wrapped = (calls, wrap) =>
+  Object.fromEntries(
+    Object.entries(calls).map(([name, call]) => [name.replace(/Sync$/, ''), wrap(call)]),
+  );
 
-/** @type {(path: Path) => string} */
-const keyOf = (path) =>
-  relative(ROOT, resolve(ROOT, path instanceof URL ? fileURLToPath(path) : String(path)));
+const { existsSync, ...synchronous } = { ...content, ...entries };
 
-/** @type {(path: Path) => boolean} */
-export const existsSync = (path) => Object.hasOwn(program.files, keyOf(path));
+const promised = wrapped(
+  synchronous,
+  (call) =>
+    async (...given) =>
+      call(...given),
+);
 
-/** @param {Path} path */
-export function accessSync(path) {
-  if (existsSync(path)) return;
-  const reason = isBuilding()
-    ? 'a package cannot read its own files in the sandbox'
-    : 'a program has only the text files of its project that its code names, and none with secrets';
-  throw Object.assign(new Error(`ENOENT: no such file, open '${path}'; ${reason}`), {
-    code: 'ENOENT',
-    path,
-  });
+const withCallbacks = wrapped(promised, (call) => (...given) => {
+  const done = given.pop();
+  if (typeof done !== 'function') throw new TypeError('the last argument must be a callback');
+  const buffer = call === promised.read || call === promised.write ? [given[1]] : [];
+  call(...given).then((/** @type {unknown} */ result) => done(null, result, ...buffer), done);
+});
+
+/** @type {Call} Returns a `FileHandle`. */
+async function open(path, flags) {
+  const file = {
+    fd: content.openSync(path, flags),
+    /** @type {Call} */
+    async read(buffer = {}, ...range) {
+      if (!ArrayBuffer.isView(buffer))
+        return file.read(buffer.buffer ?? Buffer.alloc(16384), buffer);
+      return { bytesRead: content.readSync(file.fd, buffer, ...range), buffer };
+    },
+    /** @type {Call} */
+    async write(buffer, ...range) {
+      return { bytesWritten: content.writeSync(file.fd, buffer, ...range), buffer };
+    },
+    async close() {
+      if (file.fd >= 0) content.closeSync(file.fd);
+      file.fd = -1;
+    },
+  };
+  const {
+    appendFile,
+    readFile,
+    writeFile,
+    fstat: stat,
+    fsync: sync,
+    ftruncate: truncate,
+  } = promised;
+  const methods = { appendFile, readFile, writeFile, stat, sync, datasync: sync, truncate };
+  return Object.assign(
+    file,
+    wrapped(
+      methods,
+      (call) =>
+        (...given) =>
+          call(file.fd, ...given),
+    ),
+  );
 }
 
-/** @param {Path | 0} path */
-function contentOf(path) {
-  if (path === 0 || path === '/dev/stdin') return stdin.read() ?? '';
-  accessSync(path);
-  return program.files[keyOf(path)];
-}
+for (const realpath of [synchronous.realpathSync, withCallbacks.realpath])
+  Object.assign(realpath, { native: realpath });
 
-/** @type {(path: Path | 0, options?: Options) => string | Buffer} */
-export function readFileSync(path, options) {
-  const content = contentOf(path);
-  const encoding = typeof options === 'string' ? options : options?.encoding;
-  if (!encoding) return Buffer.from(content);
-  return /^utf-?8$/i.test(encoding) ? content.toString() : Buffer.from(content).toString(encoding);
-}
+export const promises = { ...promised, constants, open };
 
-export const promises = {
+export default {
+  ...synchronous,
+  ...withCallbacks,
+  ...streams,
   constants,
-  /** @type {(path: Path) => Promise<void>} */
-  access: async (path) => accessSync(path),
-  /** @type {(path: Path, options?: Options) => Promise<string | Buffer>} */
-  readFile: async (path, options) => readFileSync(path, options),
+  Dirent,
+  existsSync,
+  promises,
+  Stats,
 };
-
-/** @type {(path: Path, ...rest: any[]) => void} */
-export function readFile(path, ...rest) {
-  const done = rest.pop();
-  promises.readFile(path, rest[0]).then((content) => done(null, content), done);
-}

@@ -1,10 +1,10 @@
-import { ROOT } from '../source.js';
+import { HOME } from '../source.js';
 
 export const EOL = '\n';
 export const arch = () => process.arch;
 export const availableParallelism = () => 1;
 export const endianness = () => 'LE';
-export const homedir = () => ROOT;
+export const homedir = () => HOME;
 export const hostname = () => 'manes';
 export const platform = () => process.platform;
 export const release = () => '0.2';

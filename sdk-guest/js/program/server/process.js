@@ -11,7 +11,7 @@ import { reportRejections } from '../rejections.js';
 import { evaluate, program, ROOT } from '../source.js';
 import { stderr, stdout } from '../stdio.js';
 import { setTimeout, timers } from '../timers.js';
-import { encoded } from './bytes.js';
+import { encoded } from '../bytes.js';
 import { afterRequest } from './cleanup.js';
 
 const LAST_LINES_MAX = 4;

@@ -1,34 +1,13 @@
-// Finds the granted folder of a path. The host decides what is allowed there, and keeps links inside.
+// Finds the folder of a path. `#folders` has the granted ones for a server, and the scratch folder for a program.
 
 import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { getDirectories } from 'wasi:filesystem/preopens';
-import { isBuilding, noteUse } from '../../snapshot.js';
-import { program, ROOT } from '../../source.js';
-import { afterRequest } from '../cleanup.js';
+import { granted } from '#folders';
+import { isServer, program, ROOT } from '../source.js';
 import { asInNode, fileError } from './errors.js';
 
 /** @typedef {string | URL | Buffer} Path */
 /** @typedef {any} Handle A resource of WASI. */
-
-/** @type {Array<{ handle: Handle, prefix: string }> | undefined} The innermost come first. */
-let folders;
-
-afterRequest.add(() => {
-  for (const { handle } of folders ?? []) drop(handle);
-  folders = undefined;
-});
-
-function granted() {
-  if (isBuilding()) {
-    noteUse('files');
-    return [];
-  }
-  folders ??= /** @type {Array<[Handle, string]>} */ (getDirectories())
-    .map(([handle, path]) => ({ handle, prefix: prefixOf(path) }))
-    .sort((one, other) => other.prefix.length - one.prefix.length);
-  return folders;
-}
 
 /** @type {(handle: Handle) => void} */
 export const drop = (handle) => handle[Symbol.dispose]();
@@ -50,7 +29,7 @@ export function textOf(path) {
 }
 
 /** @type {(path: Path) => string} Returns the absolute path with a slash at its end. */
-const prefixOf = (path) => resolve('/', textOf(path)).replace(/\/?$/, '/');
+const prefixOf = (path) => resolve(textOf(path)).replace(/\/?$/, '/');
 
 /** @param {Path} path Returns its granted folder and its name in there, if it has one. */
 export function placeOf(path) {
@@ -76,9 +55,9 @@ export function waysDown(path) {
   return names.length > 0 ? [...new Set(names)] : undefined;
 }
 
-/** @param {Path} path Returns the text of a file that the build has put into the program. */
+/** @param {Path} path Returns the text of a file that the build has put into a server. */
 export function packed(path) {
-  if (!textOf(path).startsWith('/') && placeOf(path)) return undefined;
+  if (!isServer() || (!textOf(path).startsWith('/') && placeOf(path))) return undefined;
   const key = relative(ROOT, resolve(ROOT, textOf(path)));
   return Object.hasOwn(program.files, key) ? program.files[key] : undefined;
 }

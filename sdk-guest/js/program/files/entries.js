@@ -1,7 +1,7 @@
 // The synchronous functions of `node:fs` for names, links and folders.
 
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { program, ROOT } from '../../source.js';
+import { program, ROOT } from '../source.js';
 import { fileError } from './errors.js';
 import { at, dropping, packed, placeOf, textOf, waysDown } from './folders.js';
 import { Dirent, Stats } from './stats.js';
@@ -50,7 +50,7 @@ export const readlinkSync = (path) =>
 
 /** @type {(path: Path) => string} */
 export function realpathSync(path) {
-  const full = resolve('/', textOf(path));
+  const full = resolve(textOf(path));
   // Servers compare this with `import.meta.url` to see whether they are the main module.
   if (full === resolve(ROOT, program.source)) return full;
   const place = placeOf(full);
@@ -106,7 +106,7 @@ export function readdirSync(path, options) {
 export function mkdirSync(path, options) {
   if (!options?.recursive)
     return at('mkdir', path, (folder, name) => void folder.createDirectoryAt(name));
-  const full = resolve('/', textOf(path));
+  const full = resolve(textOf(path));
   const exists = () => statSync(full, { throwIfNoEntry: false })?.isDirectory();
   if (exists()) return undefined;
   const first = placeOf(full) && mkdirSync(dirname(full), options);

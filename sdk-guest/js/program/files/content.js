@@ -148,6 +148,8 @@ const append = ({ handle }, bytes) =>
 /** @type {(file: Path | number, options?: Options) => string | Buffer} */
 export function readFileSync(file, options) {
   const { encoding, flag = 'r' } = settingsOf(options);
+  if (file === 0 || file === '/dev/stdin')
+    return decoded(encoded(process.stdin.read() ?? ''), encoding);
   const text = typeof file === 'number' ? undefined : packed(file);
   if (text !== undefined) return decoded(encoded(text), encoding);
   return opened(file, flag, (fd) => {

@@ -20,6 +20,14 @@ const ERRORS = {
   'not-empty': ['ENOTEMPTY', 'directory not empty'],
   'not-permitted': ['EPERM', NOT_GRANTED],
   'read-only': ['EROFS', 'read-only file system'],
+  'not-given': [
+    'ENOENT',
+    'no such file or directory (a program has only the text files of its project that its code names, and none with secrets)',
+  ],
+  'in-package': [
+    'ENOENT',
+    'no such file or directory (a package cannot read its own files in the sandbox)',
+  ],
   outside: ['ENOENT', 'no such path in the `directories` of the server'],
 };
 

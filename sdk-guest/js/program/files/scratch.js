@@ -1,0 +1,98 @@
+// `#folders` in a program: a file system that lasts for one activation. It begins with the data files
+// of the project, an empty `/tmp` and an empty home.
+
+import { warnOnce } from '../activation.js';
+import { atEnd } from '../ending.js';
+import { isBuilding } from '../snapshot.js';
+import { HOME, program, ROOT } from '../source.js';
+import { File, Folder } from './memory.js';
+
+const NAMES_MAX = 3;
+
+/** @type {Set<string>} The files of the project that the program has written. */
+const written = new Set();
+
+/** @type {(path: string) => string | undefined} */
+const inProject = (path) =>
+  `/${path}/`.startsWith(`${ROOT}/`) ? path.slice(ROOT.length) : undefined;
+
+function warnAboutWritten() {
+  const names =
+    [...written].slice(0, NAMES_MAX).join(', ') + (written.size > NAMES_MAX ? ' and more' : '');
+  warnOnce(
+    `the program has written ${names}, but its files are gone after this event; ` +
+      'return what must last, or keep it with manes/memory',
+  );
+}
+
+/** @param {string} path A path that the program has looked for. Warns if the project has more there. */
+function noteMissing(path) {
+  const name = inProject(path) ?? '';
+  const [, reason] =
+    Object.entries(program.withheld).find(([other]) => `${name}/`.startsWith(`${other}/`)) ?? [];
+  if (reason) warnOnce(`the program looks for ${name}, but was not given it, as ${reason}`);
+}
+
+/** @type {<Result>(path: string, find: () => Result) => Result} */
+function explaining(path, find) {
+  try {
+    return find();
+  } catch (/** @type {any} */ error) {
+    if (error.payload !== 'no-entry' || inProject(path) === undefined) throw error;
+    noteMissing(path);
+    throw Object.assign(error, { payload: isBuilding() ? 'in-package' : 'not-given' });
+  }
+}
+
+class Root extends Folder {
+  /** @type {Folder['statAt']} */
+  statAt(links, path) {
+    return explaining(path, () => super.statAt(links, path));
+  }
+
+  /** @type {Folder['openAt']} */
+  openAt(links, path, how, access) {
+    const open = () => super.openAt(links, path, how, access);
+    const opened = how.create ? open() : explaining(path, open);
+    const name = inProject(path);
+    if (how.directory) noteMissing(path);
+    if (name && access.write && !isBuilding()) {
+      written.add(name);
+      atEnd(warnAboutWritten);
+    }
+    return opened;
+  }
+}
+
+const root = new Root();
+let isFilled = false;
+
+/** @type {(path: string) => Folder} Makes a folder and those around it, unless they exist. */
+const folderAt = (path) =>
+  path
+    .split('/')
+    .filter(Boolean)
+    .reduce((/** @type {Folder} */ { entries }, name) => {
+      if (!entries.has(name)) entries.set(name, new Folder());
+      return /** @type {Folder} */ (entries.get(name));
+    }, root);
+
+[ROOT, HOME, '/tmp'].forEach(folderAt);
+
+function fill() {
+  isFilled = true;
+  /** @type {(path: string) => Folder} */
+  const parentOf = (path) => folderAt(`${ROOT}/${path}`.replace(/[^/]*$/, ''));
+  program.sources.filter((path) => !path.startsWith('..')).forEach(parentOf);
+  for (const [path, text] of Object.entries(program.files)) {
+    const file = new File();
+    file.write(new TextEncoder().encode(text), 0);
+    parentOf(path).entries.set(path.replace(/.*\//, ''), file);
+  }
+}
+
+/** @returns {Array<{ handle: any, prefix: string }>} */
+export function granted() {
+  if (!isFilled && !isBuilding()) fill();
+  return [{ handle: root, prefix: '/' }];
+}

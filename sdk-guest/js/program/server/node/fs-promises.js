@@ -1,1 +1,0 @@
-export { promises as default } from './fs.js';
