@@ -10,11 +10,12 @@
 // Progress goes to standard output. Errors go to standard error, and the exit code is then 1.
 
 import { realpathSync, writeFileSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
+import { dirname, relative, resolve } from 'node:path';
 import { buildComponent } from './program/component.js';
 import { dataFiles, packageFiles } from './program/data.js';
 import { checkInstalled, packageAround } from './program/installed.js';
 import { bundleOwnCode, withoutComments } from './program/own.js';
+import { majorVersionOf } from './program/packages.js';
 import { checkModule } from './program/secrets.js';
 import { openToolchain } from './program/toolchain.js';
 
@@ -28,16 +29,30 @@ try {
   const { libraries, modules, ...own } = await bundleOwnCode(tools, main, name);
   for (const path of modules) checkModule(path, main);
   const installed = tools.isServer ? packageAround(main) : undefined;
-  const readers = tools.isServer ? /^node:(fs|module)\b/ : /^node:fs\b/;
-  const readsFiles = libraries.some(({ path }) => readers.test(path));
+  const readers = tools.isServer
+    ? /^(node:)?(fs|module)\b/
+    : /^(node:)?fs\b|^fs-extra|document_loaders\/fs\//;
+  const readsFiles = libraries.some((library) => readers.test(library.name));
   const code = readsFiles ? await withoutComments(tools, modules) : {};
-  const { files, leftOut, inputs } = installed
+  const { files, leftOut, others, inputs } = installed
     ? packageFiles(installed, code)
     : dataFiles(main, code);
   for (const [file, reason] of Object.entries(leftOut))
     console.log(`leaving out ${file}, as ${reason}`);
   for (const file of Object.keys(files)) console.log(`including ${file}`);
-  const text = JSON.stringify({ source: relative('', main), name, ...own, files });
+  const text = JSON.stringify({
+    source: relative('', main),
+    name,
+    ...own,
+    files,
+    withheld: { ...others, ...leftOut },
+    dotenv: process.env.MANES_DOTENV_NAMES?.split('\n').filter(Boolean) ?? [],
+    usesMemory:
+      libraries.some((library) => library.name === 'manes/memory') ||
+      /\.Thread(Saver|Session)\b/.test(own.code),
+    // Since this version, `useChat` sends the text of a message as one of its parts.
+    hasParts: majorVersionOf('ai', dirname(main)) >= 5,
+  });
   if (Buffer.byteLength(text) > PROGRAM_MIB_MAX * 2 ** 20) {
     throw new Error(
       `${source} and the files that it uses have more than ${PROGRAM_MIB_MAX} MiB; ` +

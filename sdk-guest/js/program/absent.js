@@ -1,4 +1,45 @@
-// Libraries import much of Node that they never call. So what is missing fails only when it is called.
+// Programs and libraries import much that they never use. So what is missing fails only when it is used.
+
+import { warnOnce } from './activation.js';
+import { atEnd } from './ending.js';
+import { isBuilding } from './snapshot.js';
+
+/** @param {string} message Returns the error. A framework may show it only to the model, so success ends with a warning. */
+export function absence(message) {
+  if (!isBuilding()) atEnd(() => warnOnce(`the program has caught this error: ${message}`));
+  return Object.assign(new Error(message), { code: 'ENOSYS' });
+}
+
+/** @type {WeakSet<object>} */
+const placeholders = new WeakSet();
+
+/** @type {(value: object) => boolean} */
+export const isPlaceholder = (value) => placeholders.has(value);
+
+/**
+ * Returns a stand-in for a package, and for all of its parts. It can be passed around and be the base of a
+ * class, but calling it or making a value of it throws.
+ *
+ * @param {string} message
+ * @returns {any}
+ */
+export function placeholder(message) {
+  function absent() {
+    throw absence(message);
+  }
+  /** @type {(target: any, name: string | symbol) => unknown} */
+  function get(target, name) {
+    if (name === Symbol.toPrimitive || name === Symbol.iterator || name === Symbol.asyncIterator)
+      return absent;
+    const isProbe = typeof name === 'symbol' || ['then', '__esModule', 'prototype'].includes(name);
+    return isProbe || Object.hasOwn(target, name) ? target[name] : standIn;
+  }
+  // The bundler copies a module into an object with the same prototype, where the imported names are then found.
+  const parts = new Proxy({}, { get });
+  const standIn = new Proxy(absent, { get, getPrototypeOf: () => parts });
+  placeholders.add(standIn);
+  return standIn;
+}
 
 /**
  * Returns the exports of a module of Node.
@@ -6,14 +47,13 @@
  * @param {string} name
  * @param {any} own What the sandbox has of it.
  * @param {string[]} functions The functions that it has in Node.
+ * @param {string} [advice] It continues the message.
  */
-export function completed(name, own, functions) {
+export function completed(name, own, functions, advice = '') {
   const exports = own.default ?? (typeof own === 'function' ? own : { ...own });
   for (const key of functions) {
     exports[key] ??= function absent() {
-      throw Object.assign(new Error(`the sandbox does not have ${key} of node:${name}`), {
-        code: 'ENOSYS',
-      });
+      throw absence(`the sandbox does not have ${key} of node:${name}${advice}`);
     };
   }
   return exports;

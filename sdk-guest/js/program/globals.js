@@ -9,11 +9,12 @@ import process from './node/process.js';
 import { AbortController, AbortSignal } from './web/abort.js';
 import { Blob, File } from './web/blob.js';
 import { crypto } from './web/crypto.js';
-import { CustomEvent, Event, EventTarget } from './web/events.js';
+import { CustomEvent, Event, EventTarget, MessageEvent } from './web/events.js';
 import { fetch } from './web/fetch.js';
 import { FormData } from './web/form.js';
 import { Headers } from './web/headers.js';
 import { Request, Response } from './web/messages.js';
+import { WebSocket } from './web/socket.js';
 import { TextDecoderStream, TextEncoderStream } from './web/text.js';
 
 install(globalThis, {
@@ -27,10 +28,12 @@ install(globalThis, {
   File,
   FormData,
   Headers,
+  MessageEvent,
   Request,
   Response,
   TextDecoderStream,
   TextEncoderStream,
+  WebSocket,
   console,
   crypto,
   fetch,

@@ -1,12 +1,14 @@
 // The libraries of a component, which the user's code finds by their keys.
 
+import { placeholder } from './absent.js';
 import { runJobs } from './jobs.js';
 import { takeUse } from './snapshot.js';
 
 /**
  * @typedef {object} Library
  * @property {string} key
- * @property {boolean} isLate Whether each activation loads it, instead of the build.
+ * @property {boolean} [isLate] Whether each activation loads it, instead of the build.
+ * @property {string} [failure] Why it cannot be loaded. A placeholder then takes its place.
  * @property {() => Promise<unknown>} load
  */
 
@@ -22,7 +24,11 @@ export const loaded = new Map();
 export function loadEarly(libraries) {
   const problems = [];
   takeUse(); // The polyfills make random names for their private properties.
-  for (const { key, load } of libraries.filter(({ isLate }) => !isLate)) {
+  for (const { key, load, failure } of libraries.filter(({ isLate }) => !isLate)) {
+    if (failure) {
+      loaded.set(key, placeholder(failure));
+      continue;
+    }
     /** @type {any} */
     let error;
     load().then(
@@ -32,10 +38,9 @@ export function loadEarly(libraries) {
     runJobs();
     const uses = takeUse() ?? (error || loaded.has(key) ? undefined : 'a timer');
     // A library that misses a variable now may have it in an activation.
-    if (error && (!uses || error.code === 'MODULE_NOT_FOUND'))
+    if (error && (!uses || ['MODULE_NOT_FOUND', 'ENOSYS'].includes(error.code)))
       problems.push({ key, error: error.message ?? error });
     else if (uses) problems.push({ key, uses });
-    if (error) break;
   }
   if (problems.length > 0) throw new Error(`<problems>${JSON.stringify(problems)}</problems>`);
 }

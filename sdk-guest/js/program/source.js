@@ -1,23 +1,38 @@
 // The user's own code, which the host passes to each new instance.
 
+import { isPlaceholder, placeholder } from './absent.js';
 import { loaded } from './libraries.js';
 
 /**
  * @typedef {object} Program
  * @property {string} source The path of the main file in the project.
- * @property {string} name The function to call, `__main__` for a script, or `<mcp>` for a server.
+ * @property {string} name The manifest's `function`, such as `app.agent`, `__main__` for a script, or `<mcp>` for a server.
  * @property {import('./input.js').Parameter} [parameter] What the function takes.
  * @property {string} code An expression: an async function that runs the modules.
  * @property {string[]} sources The paths of the modules.
  * @property {number[]} lines For each line of the code, an index of `sources` or -1, and a line there.
  * @property {Record<string, string>} files The data files by their paths in the project.
+ * @property {Record<string, string>} withheld Why it lacks files and folders that its code names.
+ * @property {string[]} dotenv The names of the variables in the project's `.env`.
+ * @property {boolean} [usesMemory] Whether it keeps its state itself, so that nothing is lent to it.
+ * @property {boolean} [hasParts] Whether the messages of its chat client consist of parts.
  */
 
 /** The folder of the project, as the program sees it. */
 export const ROOT = '/app';
+export const HOME = '/home/agent';
 
 /** @type {Program} */
-export const program = { source: '', name: '', code: '', sources: [], lines: [], files: {} };
+export const program = {
+  source: '',
+  name: '',
+  code: '',
+  sources: [],
+  lines: [],
+  files: {},
+  withheld: {},
+  dotenv: [],
+};
 
 export const isScript = () => program.name === '__main__';
 export const isServer = () => program.name === '<mcp>';
@@ -59,10 +74,22 @@ function meta(path) {
   };
 }
 
-/** Runs the top level of the user's modules. `entry` of the result is what the manifest names. */
+/** @type {(names: object, library: object) => void} Lets the names of an import find the parts of a placeholder. */
+function linkNames(names, library) {
+  if (isPlaceholder(library)) Object.setPrototypeOf(names, Object.getPrototypeOf(library));
+}
+
+/** Runs the top level of the user's modules. `entry` of the result is what the manifest names, or the exports of a script. */
 export async function evaluate() {
-  const link = { awaited, loaded, meta, entry: /** @type {any} */ (undefined) };
+  const link = {
+    awaited,
+    linkNames,
+    loaded,
+    meta,
+    placeholder,
+    entry: /** @type {any} */ (undefined),
+  };
   // oxlint-disable-next-line no-eval -- The engine has no other way to load code after the build.
-  await (0, eval)(program.code)(link);
+  await (0, eval)(program.code)(link, {});
   return link;
 }

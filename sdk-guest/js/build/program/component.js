@@ -5,6 +5,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { usedWorld } from '../world.js';
 import { bundleLibraries } from './libraries.js';
+import { FAILS_ON_USE } from './packages.js';
 import { SDK } from './toolchain.js';
 
 /** @typedef {import('./toolchain.js').Library} Library */
@@ -57,8 +58,8 @@ function digestOf(libraries, files) {
 }
 
 /**
- * Loads the libraries, and returns a component with that state. If a library would keep a random number,
- * the time or a variable of the build, the snapshot is made again without loading it.
+ * Loads the libraries, and returns a component with that state. If a library fails, or would keep a random
+ * number, the time or a variable of the build, the snapshot is made again without loading it.
  *
  * @param {Toolchain} tools
  * @param {Library[]} libraries
@@ -66,10 +67,10 @@ function digestOf(libraries, files) {
  * @param {string} witPath
  */
 async function snapshot(tools, libraries, code, witPath) {
-  /** @type {string[]} */
-  const late = [];
+  /** @type {Record<string, { isLate?: boolean, failure?: string }>} */
+  const skipped = {};
   for (;;) {
-    const jsSource = `globalThis.manesLate = ${JSON.stringify(late)};\n${code}`;
+    const jsSource = `globalThis.manesSkipped = ${JSON.stringify(skipped)};\n${code}`;
     try {
       return (await tools.componentize({ witPath, world: 'component', jsSource, sync: true }))
         .component;
@@ -78,9 +79,14 @@ async function snapshot(tools, libraries, code, witPath) {
       if (!problems) throw failure;
       for (const { key, error, uses } of JSON.parse(problems)) {
         const name = libraries.find((library) => library.key === key)?.name;
-        if (!uses) throw new Error(`${name} cannot be loaded: ${error}`, { cause: failure });
-        console.log(`${name} uses ${uses} when it is loaded, so each activation loads it anew`);
-        late.push(key);
+        const message = `${name} cannot be loaded: ${error}`;
+        if (!uses && tools.isServer) throw new Error(message, { cause: failure });
+        skipped[key] = uses ? { isLate: true } : { failure: message };
+        console.log(
+          uses
+            ? `${name} uses ${uses} when it is loaded, so each activation loads it anew`
+            : `${message}. ${FAILS_ON_USE}`,
+        );
       }
     }
   }

@@ -2,6 +2,7 @@
 
 import { isBuiltin } from 'node:module';
 import { basename, sep } from 'node:path';
+import { bundleAroundErrors, isNeeded, placeholder, throwing } from './absent.js';
 import { adapters } from './adapters.js';
 import { builtinText, RUNTIME } from './builtins.js';
 import { findModule, PLAIN } from './packages.js';
@@ -13,15 +14,16 @@ const quote = JSON.stringify;
 
 /**
  * Returns the code, the interfaces that it imports, and the files that it was made of. The code expects
- * `globalThis.manesLate`: the keys of the libraries that the build must not load.
+ * `globalThis.manesSkipped`: the libraries that the build must not load, by their keys.
  *
  * @param {import('./toolchain.js').Toolchain} tools
  * @param {Library[]} libraries
  * @returns {Promise<{ code: string, imports: string[], inputs: string[] }>}
  */
-export async function bundleLibraries({ esbuild, folder, isServer }, libraries) {
+export async function bundleLibraries(tools, libraries) {
+  const { esbuild, isServer } = tools;
   const contents = entryText(libraries, isServer);
-  const { outputFiles, metafile } = await esbuild.build({
+  const { outputFiles, metafile } = await bundleAroundErrors(tools, {
     ...BUNDLING,
     conditions: [...BUNDLING.conditions, ...(isServer ? ['manes-server'] : [])],
     stdin: { contents, resolveDir: RUNTIME, sourcefile: 'entry.mjs' },
@@ -31,7 +33,7 @@ export async function bundleLibraries({ esbuild, folder, isServer }, libraries) 
       __dirname: '"/app/node_modules"',
       __filename: '"/app/node_modules/library.js"',
     },
-    plugins: [modules(folder, isServer), adapters],
+    plugins: [modules(tools), adapters],
   });
   // The engine keeps the text of each function.
   const shorter = {
@@ -62,7 +64,7 @@ const withEngineGenerators = (code) =>
 function entryText(libraries, isServer) {
   const items = libraries.map(({ key, path, isRequired }) => {
     const load = `async () => ${isRequired ? 'require' : 'import'}(${quote(path)})`;
-    return `{ key: ${quote(key)}, isLate: manesLate.includes(${quote(key)}), load: ${load} }`;
+    return `{ key: ${quote(key)}, ...manesSkipped[${quote(key)}], load: ${load} }`;
   });
   if (isServer) {
     return `import { exportServer } from './server/index.js';
@@ -73,14 +75,14 @@ function entryText(libraries, isServer) {
 }
 
 /**
- * A module that cannot work throws when it is loaded. That fails the build if a library needs it, and does
- * no harm if it is optional.
+ * A package that cannot work becomes a placeholder. If it is optional or is not installed, it throws when it is loaded.
  *
- * @type {(toolchain: string, isServer: boolean) => import('esbuild').Plugin}
+ * @type {(tools: import('./toolchain.js').Toolchain) => import('esbuild').Plugin}
  */
-const modules = (toolchain, isServer) => ({
+const modules = (tools) => ({
   name: 'manes',
   setup(build) {
+    const { folder: toolchain, isServer } = tools;
     build.onResolve({ filter: /^(manes|wasi):/ }, ({ path }) => ({
       path,
       external: true,
@@ -88,29 +90,29 @@ const modules = (toolchain, isServer) => ({
     }));
     // readable-stream would bring its own `process`.
     build.onResolve({ filter: /^process\/$/ }, () => ({ path: 'process', namespace: 'node' }));
-    build.onResolve({ filter: /^[@\w]/ }, async ({ path, kind, resolveDir, pluginData }) => {
+    build.onResolve({ filter: /^[@\w]/ }, async (request) => {
+      const { path, kind, resolveDir, pluginData } = request;
       if (pluginData === PLAIN) return undefined;
       if (isBuiltin(path)) return { path: path.replace(/^node:/, ''), namespace: 'node' };
       const isPolyfill = (resolveDir + sep).startsWith(RUNTIME + sep);
       const wanted = { path, kind, resolveDir: isPolyfill ? toolchain : resolveDir };
-      const { file, problem } = await findModule(build, wanted, isServer);
+      const { file, problem, isMissing } = await findModule(build, wanted, isServer);
       if (problem && isPolyfill)
         return { errors: [{ text: `the toolchain lacks ${path}; remove ${toolchain}` }] };
-      if (problem) return { path: problem, namespace: 'impossible' };
+      if (problem) {
+        const waits = !isMissing && !isServer && isNeeded(tools, request);
+        return { path: problem, namespace: waits ? 'placeholder' : 'impossible' };
+      }
       return file ? { path: file } : undefined;
     });
     build.onLoad({ filter: /^/, namespace: 'node' }, ({ path }) => ({
       contents: builtinText(path, isServer),
       resolveDir: RUNTIME,
     }));
+    build.onLoad({ filter: /^/, namespace: 'placeholder' }, ({ path }) => placeholder(path));
     build.onLoad({ filter: /^/, namespace: 'impossible' }, ({ path }) => throwing(path));
     build.onLoad({ filter: /\.(node|wasm)$/ }, ({ path }) =>
       throwing(`the sandbox cannot run ${basename(path)}. Use a package in plain JavaScript`),
     );
   },
-});
-
-/** @param {string} message */
-const throwing = (message) => ({
-  contents: `module.exports = {}; throw Object.assign(new Error(${quote(message)}), { code: 'MODULE_NOT_FOUND' });`,
 });

@@ -3,12 +3,13 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { relative, sep } from 'node:path';
-import { implementationOf } from './builtins.js';
+import { relative } from 'node:path';
+import { isNeeded, throwing } from './absent.js';
+import { findBuiltin } from './builtins.js';
 import { withLines } from './lines.js';
-import { findModule, knownReason, PLAIN } from './packages.js';
+import { FAILS_ON_USE, findModule, isLibrary, PLAIN } from './packages.js';
 import { firstParameter } from './parameter.js';
-import { BUNDLING, LOWERING, SDK } from './toolchain.js';
+import { BUNDLING, LOWERING } from './toolchain.js';
 
 /** @typedef {import('./toolchain.js').Library} Library */
 /** @typedef {import('./toolchain.js').Toolchain} Toolchain */
@@ -18,16 +19,17 @@ const quote = JSON.stringify;
 /**
  * @param {Toolchain} tools
  * @param {string} main The absolute path of the source.
- * @param {string} name The function, or `__main__`.
+ * @param {string} name The manifest's `function`.
  */
 export async function bundleOwnCode(tools, main, name) {
   /** @type {Map<string, Library>} */
   const libraries = new Map();
-  const { entry, ending } = await accessTo(tools, main, name);
+  const { entry, ending } = await accessTo(tools, main, name.replace(/[.(].*/, ''));
   const { outputFiles, metafile } = await tools.esbuild.build({
     ...BUNDLING,
     stdin: { contents: entry, resolveDir: process.cwd() },
-    banner: { js: '(async function (__manes) { "use strict";' },
+    // TypeScript files with exports also ask whether `require.main === module`.
+    banner: { js: '(async function (__manes, module) { "use strict";' },
     footer: { js: '})' },
     define: {
       'import.meta': '__manesMeta',
@@ -38,7 +40,7 @@ export async function bundleOwnCode(tools, main, name) {
       'process.env.NODE_ENV': 'process.env.NODE_ENV',
     },
     sourcemap: 'inline',
-    plugins: [linkLibraries(libraries, tools.isServer), ownFiles(main, ending)],
+    plugins: [linkLibraries(libraries, tools), ownFiles(main, ending)],
   });
   const { code, map } = await tools.esbuild.transform(outputFiles[0].text, {
     ...LOWERING,
@@ -53,7 +55,7 @@ export async function bundleOwnCode(tools, main, name) {
     ...withLines(code, JSON.parse(map)),
     libraries: sorted,
     modules,
-    parameter: firstParameter(outputFiles[0].text),
+    parameter: firstParameter(outputFiles[0].text, name),
   };
 }
 
@@ -86,7 +88,9 @@ export async function withoutComments({ esbuild }, modules) {
  */
 async function accessTo({ esbuild, isServer }, main, name) {
   const run = `import ${quote(main)};`;
-  if (isServer || name === '__main__') return { entry: run, ending: '' };
+  if (isServer) return { entry: run, ending: '' };
+  if (name === '__main__')
+    return { entry: `import * as all from ${quote(main)}; __manes.entry = all;`, ending: '' };
   const imported = {
     entry: `import { ${name} as entry } from ${quote(main)}; __manes.entry = entry;`,
     ending: '',
@@ -138,22 +142,23 @@ const ownFiles = (main, ending) => ({
   },
 });
 
-/** @type {(libraries: Map<string, Library>, isServer: boolean) => import('esbuild').Plugin} Replaces each library by a link to it. */
-const linkLibraries = (libraries, isServer) => ({
+/** @type {(libraries: Map<string, Library>, tools: Toolchain) => import('esbuild').Plugin} Replaces each library by a link to it. */
+const linkLibraries = (libraries, tools) => ({
   name: 'manes',
   setup(build) {
-    build.onResolve({ filter: /^/, namespace: 'imported' }, ({ path }) => ({
-      path,
-      namespace: 'required',
-    }));
+    build.onResolve({ filter: /^/, namespace: 'imported' }, ({ path, importer }) =>
+      path === 'itself'
+        ? { path: importer, namespace: 'imported' }
+        : { path, namespace: 'required' },
+    );
     build.onResolve({ filter: /^[@#\w]/ }, async (wanted) => {
       if (wanted.pluginData === PLAIN) return undefined;
+      /** @type {Awaited<ReturnType<typeof findModule>>} */
       const { file, problem, isMissing } = isBuiltin(wanted.path)
-        ? findBuiltin(wanted.path, isServer)
-        : await findModule(build, wanted, isServer);
-      // The bundler allows a missing package inside of `try`.
-      if (isMissing && wanted.kind !== 'import-statement') return undefined;
-      if (problem) return { errors: [{ text: problem }] };
+        ? findBuiltin(wanted.path, tools.isServer)
+        : await findModule(build, wanted, tools.isServer);
+      if (problem && !file) return withoutPackage(tools, wanted, problem, isMissing);
+      if (problem) console.log(`${problem}. ${FAILS_ON_USE}`);
       if (!file || !isLibrary(file)) return undefined;
       const isRequired = wanted.kind === 'require-call';
       const namespace = isRequired ? 'required' : 'imported';
@@ -167,26 +172,29 @@ const linkLibraries = (libraries, isServer) => ({
     }));
     build.onLoad({ filter: /^/, namespace: 'imported' }, ({ path }) => ({
       contents: `export * from ${quote(path)};
+        import * as names from 'itself';
+        __manes.linkNames(names, __manes.loaded.get(${quote(path)}));
         const main = __manes.loaded.get(${quote(path)}).default;
         export default (main?.__esModule && main.default) || main;`,
     }));
+    build.onLoad({ filter: /^/, namespace: 'placeholder' }, ({ path }) => ({
+      contents: `module.exports = __manes.placeholder(${quote(path)});`,
+    }));
+    build.onLoad({ filter: /^/, namespace: 'impossible' }, ({ path }) => throwing(path));
   },
 });
 
-/** @type {(file: string) => boolean} */
-const isLibrary = (file) =>
-  isBuiltin(file) || file.startsWith(SDK + sep) || file.split(sep).includes('node_modules');
-
-/** @type {(specifier: string, isServer: boolean) => Awaited<ReturnType<typeof findModule>>} */
-function findBuiltin(specifier, isServer) {
-  const name = specifier.replace(/^node:/, '');
-  if (implementationOf(name, isServer)) return { file: `node:${name}` };
-  // A server may need the module only for another transport, or for one of its tools.
-  if (isServer) {
-    console.log(`the sandbox does not have node:${name}, so each call of it will fail`);
-    return { file: `node:${name}` };
-  }
-  const reason = knownReason(`node:${name}`);
-  const advice = reason ? `, because ${reason}` : '; use a package that also works in a browser';
-  return { problem: `the sandbox does not have node:${name}${advice}` };
+/**
+ * Only a package without which Node could not start the program either fails the build.
+ *
+ * @param {Toolchain} tools
+ * @param {import('esbuild').OnResolveArgs} wanted
+ * @param {string} problem
+ * @param {boolean} [isMissing]
+ */
+function withoutPackage(tools, wanted, problem, isMissing) {
+  const isAlwaysLoaded = isNeeded(tools, wanted);
+  if (isAlwaysLoaded && (isMissing || tools.isServer)) return { errors: [{ text: problem }] };
+  console.log(`${problem}. ${FAILS_ON_USE}`);
+  return { path: problem, namespace: isAlwaysLoaded ? 'placeholder' : 'impossible' };
 }

@@ -1,7 +1,8 @@
 // Finds packages, and knows which of them cannot work in the sandbox.
 
 import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { isBuiltin } from 'node:module';
+import { dirname, join, sep } from 'node:path';
 import { SDK } from './toolchain.js';
 
 const SOCKETS =
@@ -20,22 +21,44 @@ const REASONS = Object.entries({
   [SERVER]: '@hono/node-server express fastify koa',
   [PROCESSES]:
     'node:child_process node:cluster node:worker_threads execa playwright playwright-core puppeteer',
-  [NATIVE]: 'onnxruntime-node sharp',
+  [NATIVE]: 'better-sqlite3 node:sqlite onnxruntime-node sharp',
   'it opens sockets. Send requests with fetch': 'node:http node:https got undici',
 });
+
+export const FAILS_ON_USE = 'The program fails if it uses this import';
+
+/** @type {Record<string, string>} The files in `program/packages` that take the place of packages. */
+const REPLACED = {
+  'node-fetch': 'node-fetch.cjs',
+  'server-only': 'empty.js',
+  'xxhash-wasm': 'xxhash.js',
+};
+
+/** @type {(file: string) => boolean} */
+export const isLibrary = (file) =>
+  isBuiltin(file) || file.startsWith(SDK + sep) || file.split(sep).includes('node_modules');
 
 /** @type {(name: string) => string | undefined} */
 export const knownReason = (name) =>
   REASONS.find(([, names]) => names.split(' ').includes(name))?.[0];
 
 /** @type {(specifier: string) => string} */
-const packageOf = (specifier) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
+export const packageOf = (specifier) =>
+  specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
 
 /** @type {(name: string, from: string) => string | undefined} */
 export function folderOf(name, from) {
   const folder = join(from, 'node_modules', name);
   if (existsSync(join(folder, 'package.json'))) return folder;
   return dirname(from) === from ? undefined : folderOf(name, dirname(from));
+}
+
+/** @type {(name: string, from: string) => number} It is 0 if the package is not installed. */
+export function majorVersionOf(name, from) {
+  const folder = folderOf(name, from);
+  return folder
+    ? parseInt(JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version)
+    : 0;
 }
 
 /** @param {string} folder */
@@ -60,8 +83,7 @@ export async function findModule(build, { path, kind, resolveDir }, isServer) {
   const folder = name === 'manes' ? SDK : folderOf(name, resolveDir);
   const reason = folder && (knownReason(name) ?? (isNative(folder) && NATIVE));
   if (isServer && reason === SERVER) return { file: join(SDK, 'program/server/listener.js') };
-  if (isServer && path === 'node-fetch')
-    return { file: join(SDK, 'program/server/node-fetch.cjs') };
+  if (Object.hasOwn(REPLACED, path)) return { file: join(SDK, 'program/packages', REPLACED[path]) };
   if (reason) return { problem: `${name} cannot work in the sandbox, because ${reason}` };
 
   const found = await build.resolve(path, {

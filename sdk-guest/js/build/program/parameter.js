@@ -5,12 +5,17 @@ import { SourceMap } from 'node:module';
 
 /**
  * @param {string} bundle It has an inline map with the content of the sources.
+ * @param {string} entry The manifest's `function`.
  * @returns {import('../../program/input.js').Parameter}
  */
-export function firstParameter(bundle) {
+export function firstParameter(bundle, entry) {
+  if (entry.includes('.')) return 'data';
   const [, name] = bundle.match(/__manes\.entry = (?:\S+\.)?([\w$]+);/) ?? [];
   const offset = name && parametersOf(bundle, name);
   const source = offset ? sourceFrom(bundle, offset) : '';
+  // The optional parameter of a factory may be for something else, such as a checkpointer.
+  if (entry.endsWith('()'))
+    return /^(?!_?config\b)[\w$]+\s*(\?|(:[^,)]+)?=)/.test(source) ? 'none' : 'data';
   if (/^[\p{ID_Continue}$]+\s*\??\s*:\s*string(\s*\|\s*(undefined|null))*\s*[,)=/]/u.test(source))
     return 'text';
   return /^messages\b/.test(source) ? 'messages' : 'data';

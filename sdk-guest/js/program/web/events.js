@@ -96,3 +96,14 @@ export class EventTarget {
     return !event.defaultPrevented;
   }
 }
+
+export class MessageEvent extends Event {
+  /**
+   * @param {string} type
+   * @param {{ data?: unknown, origin?: string, lastEventId?: string }} [options]
+   */
+  constructor(type, { data = null, origin = '', lastEventId = '' } = {}) {
+    super(type);
+    Object.assign(this, { data, origin, lastEventId });
+  }
+}
