@@ -1,37 +1,16 @@
-// Lets the graphs of LangGraph handle events, and lets `interrupt` ask people.
+// Lends graphs what LangGraph's server would, lets them handle events, and lets `interrupt` ask people.
 
-import { CallError } from '../errors.js';
-import { activation, warnOnce } from '../program/activation.js';
+import { warnOnce } from '../program/activation.js';
 import { conversation } from '../program/input.js';
-import { available, call } from '../tools.js';
-
-/** @type {string[] | undefined} */
-let tools;
-
-/** Returns the first tool `people/GROUP` of the agent. */
-function people() {
-  tools ??= available().map(({ name }) => name);
-  return tools.find((name) => name.startsWith('people/'));
-}
+import { runContext, threadPrefix } from '../program/lending.js';
+import { section, settings } from '../program/settings.js';
+import { lendSaver } from './graph-saver.js';
+import { lendStore } from './graph-store.js';
+import { ask, people, TO_ASK } from './people.js';
 
 /** `interrupt` calls this before it stops a graph. */
 export function noteInterrupt() {
-  if (people()) return;
-  warnOnce(
-    '`interrupt` stops the graph, and nobody is asked; to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`',
-  );
-}
-
-/** @type {(group: string, question: unknown) => unknown} */
-function ask(group, question) {
-  try {
-    return /** @type {{ answer: unknown }} */ (
-      call(group, { question: question ?? null, answer: true }).data
-    ).answer;
-  } catch (error) {
-    if (error instanceof CallError && error.code === 'denied') return false;
-    throw error;
-  }
+  if (!people()) warnOnce(`\`interrupt\` stops the graph, and nobody is asked; ${TO_ASK}`);
 }
 
 /** @type {(question: any, answer: unknown) => unknown} LangChain's middleware wants a decision for each action. */
@@ -41,17 +20,57 @@ function fitted(question, answer) {
   return { decisions: actions.map(() => ({ type: answer ? 'approve' : 'reject' })) };
 }
 
+/** @param {any} graph Returns the `context` for its nodes, with the defaults of its schema. */
+function contextFor(graph) {
+  const schema = graph.builder?._configRuntimeSchema;
+  if (!schema?.safeParse) return runContext();
+  const own = Object.entries(runContext()).filter(([name]) => name in (schema.shape ?? {}));
+  const context = { ...settings().config, ...Object.fromEntries(own) };
+  const { data, error } = schema.safeParse(context);
+  if (!error) return data;
+  const fields = error.issues.map(
+    (/** @type {any} */ { path, message }) => `${path.join('.')}: ${message}`,
+  );
+  warnOnce(
+    `the graph gets no context; set its fields with \`config = { … }\` in ${section()} (${fields.join('; ')})`,
+  );
+  return undefined;
+}
+
+/** @type {(graph: any) => boolean} Whether it was compiled to stop before or after some of its nodes. */
+const stops = ({ interruptBefore, interruptAfter }) =>
+  interruptBefore?.length > 0 || interruptAfter?.length > 0;
+
+/** @type {(next: string[], state: any) => boolean} Asks whether a graph that has stopped may go on. */
+function mayContinue(next, state) {
+  const group = people();
+  if (!group) warnOnce(`the graph stops before ${next.join(', ')}, and nobody is asked; ${TO_ASK}`);
+  const last = state?.messages?.at(-1);
+  const about = last ? { message: last.content, tool_calls: last.tool_calls } : { state };
+  return group !== undefined && ask(group, { next, ...about }) === true;
+}
+
 /**
  * @param {{ prototype: any }} Pregel The class of all compiled graphs.
  * @param {new (options: { resume: unknown }) => unknown} Command
- * @param {new () => object} MemorySaver
+ * @param {{ MemorySaver: any, MemoryStore?: any, InMemoryStore?: any }} checkpoints The module `@langchain/langgraph-checkpoint`.
  */
-export function adaptGraphs({ prototype }, Command, MemorySaver) {
-  // `invoke`, `stream` and `streamEvents` all use this method.
-  const { _streamIterator: iterate } = prototype;
+export function adaptGraphs(
+  { prototype },
+  Command,
+  { MemorySaver, MemoryStore, InMemoryStore = MemoryStore },
+) {
+  // `invoke`, `stream` and `streamEvents` all use the first method, and each new graph calls the second.
+  const { _streamIterator: iterate, validate } = prototype;
 
-  /** The author has not asked for this checkpointer, so it causes no warning. */
-  class InterruptSaver extends MemorySaver {}
+  prototype.validate = function () {
+    const { checkpointer, store } = this;
+    if (checkpointer?.constructor === MemorySaver && !Object.hasOwn(checkpointer, 'put'))
+      lendSaver(checkpointer);
+    if (store && store.constructor === InMemoryStore && !Object.hasOwn(store, 'batch'))
+      lendStore(store);
+    return validate.call(this);
+  };
 
   /** @type {(graph: any, group: string, input: unknown, options: any) => AsyncGenerator<unknown>} */
   async function* answering(graph, group, input, options) {
@@ -59,7 +78,7 @@ export function adaptGraphs({ prototype }, Command, MemorySaver) {
     const namesMode =
       Array.isArray(options.streamMode) || (options.encoding && !('version' in options));
     const streamMode = [...new Set([...modes, 'updates'])];
-    /** @type {Map<string, unknown>} */
+    /** @type {Map<string | undefined, unknown>} */
     const questions = new Map();
     for await (const chunk of iterate.call(graph, input, { ...options, streamMode })) {
       const [mode, payload] = chunk.slice(-2);
@@ -70,9 +89,11 @@ export function adaptGraphs({ prototype }, Command, MemorySaver) {
       else yield options.subgraphs ? [chunk[0], payload] : payload;
     }
     if (questions.size === 0) return;
-    const resume = Object.fromEntries(
+    const answers = new Map(
       [...questions].map(([id, question]) => [id, fitted(question, ask(group, question))]),
     );
+    // Before version 0.4, an interrupt has no id.
+    const resume = answers.has(undefined) ? answers.get(undefined) : Object.fromEntries(answers);
     const { checkpoint_id: _, ...configurable } = options.configurable ?? {};
     yield* answering(graph, group, new Command({ resume }), {
       ...options,
@@ -84,25 +105,40 @@ export function adaptGraphs({ prototype }, Command, MemorySaver) {
   /** @type {(this: any, input: unknown, options: any) => AsyncGenerator<unknown>} */
   prototype._streamIterator = function (input, options = {}) {
     const isNested = options.configurable?.__pregel_read !== undefined;
-    if (!isNested && activation.event?.thread && this.checkpointer?.constructor === MemorySaver) {
-      warnOnce(
-        'MemorySaver forgets the conversation after this event; to keep it, use ThreadSaver of manes/langgraph',
-      );
-    }
     const group = this.checkpointer && !isNested && people();
     return group ? answering(this, group, input, options) : iterate.call(this, input, options);
   };
 
-  /** @type {(this: any, runnable: any, data: unknown, event: import('../index.js').Event) => Promise<unknown>} */
-  prototype.handleManesEvent = async function (runnable, data, event) {
-    // A graph for LangGraph's server has no checkpointer, but `interrupt` needs one.
-    if (this.checkpointer === undefined && people()) this.checkpointer = new InterruptSaver();
+  /**
+   * @param {any} runnable The graph, or an agent that wraps it.
+   * @param {unknown} data
+   * @param {import('../index.js').Event} event
+   * @param {boolean} [isShaped] Whether the manifest's `input` has made the data of a text.
+   */
+  prototype.handleManesEvent = async function (runnable, data, event, isShaped) {
+    // A graph for LangGraph's server has no checkpointer, but `interrupt` needs one even without a thread.
+    if (this.checkpointer === undefined && (threadPrefix() || people() || stops(this)))
+      this.checkpointer = lendSaver(new MemorySaver(), 'graph');
+    if (InMemoryStore) this.store ??= lendStore(new InMemoryStore());
+    const config = { configurable: runContext(), context: contextFor(this) };
+
     const isChat = typeof data === 'string' && 'messages' in this.channels;
-    const input = isChat ? { messages: conversation(event, data) } : data;
-    const state = await runnable.invoke(input, {
-      configurable: { thread_id: event.thread ?? event.flow },
-    });
-    const last = isChat && !state?.__interrupt__ ? state?.messages?.at(-1) : undefined;
-    return last?.text ?? last?.content ?? state;
+    let input = data;
+    if (isChat) {
+      // The history of a chat client only begins a thread.
+      const knowsHistory =
+        event.extensions.maneshistory && (await this.checkpointer?.getTuple?.(config));
+      input = { messages: conversation(event, data).slice(knowsHistory ? -1 : 0) };
+    }
+    let state = await runnable.invoke(input, config);
+    while (stops(this) && this.checkpointer && !(state?.__interrupt__?.length > 0)) {
+      const { next } = await this.getState(config);
+      if (next.length === 0) break;
+      if (!mayContinue(next, state)) return state;
+      state = await runnable.invoke(null, config);
+    }
+    const last = state?.__interrupt__?.length > 0 ? undefined : state?.messages?.at(-1);
+    const isAnswer = isChat || (isShaped && last?._getType?.() === 'ai' && last.text);
+    return isAnswer ? (last?.text ?? last?.content ?? state) : state;
   };
 }

@@ -1,7 +1,9 @@
 import { tool } from '@langchain/core/tools';
+import { MemorySaver } from '@langchain/langgraph';
+import { threadSaverOf } from './saver.js';
 import { toolsForModels } from './tools.js';
 
-export { ThreadSaver } from './saver.js';
+export const ThreadSaver = threadSaverOf(MemorySaver);
 
 export const hostTools = () =>
   toolsForModels().map(({ execute, parameters, ...rest }) =>

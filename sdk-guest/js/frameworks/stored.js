@@ -10,6 +10,11 @@ const PART = 40_000;
 /** @type {Map<string, { parts: string[], version?: number }>} What was last seen below each prefix. */
 const seen = new Map();
 
+let isChanged = false;
+
+/** Returns whether this activation has put a value into the memory. */
+export const hasStored = () => isChanged;
+
 /** @type {(prefix: string, index: number) => string} */
 const keyOf = (prefix, index) => prefix + String(index).padStart(5, '0');
 
@@ -48,6 +53,7 @@ export function store(prefix, value) {
     seen.set(prefix, { parts: text ? [text] : [] });
     return;
   }
+  isChanged = true;
   const before = seen.get(prefix) ?? look(prefix);
   const parts = [];
   for (let start = 0; start < text.length; start += PART)

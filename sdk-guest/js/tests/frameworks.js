@@ -73,7 +73,7 @@ test('without a thread, a session lasts for the event and warns once', async (co
   assert.match(logs[0].message, /--thread.*metadata\.thread/);
 });
 
-test('functions and graphs get the history of a chat, and the flow stands in for a thread', async () => {
+test('functions and graphs get the history of a chat, and the flow stands in for a thread', async (context) => {
   const history = [{ role: 'assistant', content: 'Hello' }];
   const messages = [...history, { role: 'user', content: 'Hi' }];
   const extensions = { maneshistory: JSON.stringify(history) };
@@ -86,10 +86,12 @@ test('functions and graphs get the history of a chat, and the flow stands in for
   );
 
   const graph = { checkpointer: false, channels: { messages: {} }, invoke: (...given) => given };
-  adaptGraphs({ prototype: graph }, Object, Object);
+  adaptGraphs({ prototype: graph }, Object, { MemorySaver: Object });
+  activation.event = event;
+  context.after(() => delete activation.event);
   assert.deepEqual(await graph.handleManesEvent(graph, 'Hi', event), [
     { messages },
-    { configurable: { thread_id: 'f' } },
+    { configurable: { thread_id: 'f' }, context: { thread_id: 'f' } },
   ]);
 });
 

@@ -73,6 +73,46 @@ test('a graph warns once if it forgets, or if it can ask nobody', () => {
   assert.deepEqual(advice('thread', '--thread', 'four'), ['people/GROUP']);
 });
 
+test('a graph is lent a checkpointer, a store and a context', () => {
+  const code = `async function count({ messages }, { store, configurable, context }) {
+      await store.put(['visits', configurable.user_id], String(messages.length), { in: configurable.thread_id });
+      const visits = await store.search(['visits'], { filter: { in: 'five' } });
+      return { messages: [{ role: 'assistant', content: [messages.length, visits.length, context.depth + 1].join() }] };
+    }
+    export const make = () => single(count, MessagesAnnotation).compile();`;
+  graph(code, {
+    name: 'make()',
+    grants: 'memory = ["thread/*", "user/*"]\nconfig = { depth = 6 }',
+  });
+  const visit = (user, thread) => ask('Hi', '--user', user, '--thread', thread);
+  assert.deepEqual(
+    [visit('ada', 'five'), visit('ada', 'five'), visit('bob', 'six')],
+    ['1,1,7', '3,2,7', '1,0,7'],
+  );
+  graph(code, { name: 'make()', grants: 'config = { depth = 6 }' });
+  const { stderr } = manes('run', 'ask', 'Hi', '--user', 'ada', '--thread', 'five');
+  assert.deepEqual(stderr.match(/memory = \S+\]/g), [
+    'memory = ["thread/*"]',
+    'memory = ["user/*"]',
+  ]);
+});
+
+test('the MemorySaver of a function remembers, unless the id changes', () => {
+  const code = `const graph = single(() => ({})).compile({ checkpointer: new MemorySaver() });
+    export const answer = async (id) => (await graph.invoke({ notes: [id] }, { configurable: { thread_id: id } })).notes;`;
+  graph(code, { grants: MEMORY });
+  ask('a', '--thread', 'seven');
+  assert.equal(ask('a', '--thread', 'seven'), '["a","a"]');
+  assert.match(manes('run', 'ask', 'b', '--thread', 'seven').stderr, /another `thread_id`/);
+});
+
+test('people decide whether a graph passes a static interrupt', () => {
+  const code = `export const answer = single(() => ({ notes: [1] })).addNode('pay', () => ({ notes: [2] }))
+    .addEdge('only', 'pay').compile({ interruptBefore: ['pay'] });`;
+  graph(code, { grants: PEOPLE });
+  assert.deepEqual([answered(true).notes, answered(undefined).notes], [[1, 2], [1]]);
+});
+
 test('yes and no decide all actions that a question lists', () => {
   const code = `const review = () => interrupt({ actionRequests: [{ name: 'pay' }, { name: 'mail' }] });
     export const answer = single(() => ({ notes: [review(), review(), review()] })).compile();`;

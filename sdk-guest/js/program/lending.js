@@ -1,0 +1,38 @@
+// Says where a framework may keep its state in the memory of the host, and warns if it will be forgotten.
+
+import { activation, warnOnce } from './activation.js';
+import { section, settings } from './settings.js';
+import { program } from './source.js';
+
+/** Returns the prefix for the conversation, if it can outlast the event. */
+export function threadPrefix() {
+  const { event } = activation;
+  if (!event?.thread || program.usesMemory) return undefined;
+  const { thread } = settings();
+  // A chat client sends the earlier turns itself.
+  if (!thread && !event.extensions.maneshistory) {
+    warnOnce(
+      `the program forgets the conversation after this event; to keep it, add \`memory = ["thread/*"]\` to ${section()}`,
+    );
+  }
+  return thread;
+}
+
+/** Returns the prefix for what the program knows across threads, if it can outlast the event. */
+export function storePrefix() {
+  const { event } = activation;
+  if (!event || program.usesMemory) return undefined;
+  const prefix = event.user ? settings().user_store : settings().store;
+  if (prefix) return prefix;
+  const advice = event.user
+    ? `add \`memory = ["user/*"]\` to ${section()}`
+    : `name a user with --user, or add \`memory = ["agent/*"]\` to ${section()}`;
+  warnOnce(`the program forgets its store after this event; to keep it, ${advice}`);
+  return undefined;
+}
+
+/** Returns the agent's `config` with the thread and the user of the event. */
+export function runContext() {
+  const { flow, thread = flow, user } = activation.event ?? {};
+  return { ...settings().config, thread_id: thread, ...(user && { user_id: user, userId: user }) };
+}

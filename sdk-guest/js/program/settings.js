@@ -1,0 +1,25 @@
+// What the manifest says about a program.
+
+import { config } from '../index.js';
+
+/**
+ * @typedef {object} Settings
+ * @property {string} [agent] Its name.
+ * @property {string[]} [args]
+ * @property {string} [route]
+ * @property {unknown} [input]
+ * @property {Record<string, unknown>} [config]
+ * @property {string} [thread] The prefix for its conversation, if that is granted.
+ * @property {string} [user_store] The prefix for the store of an event with a user, if that is granted.
+ * @property {string} [store] The same for other events.
+ * @property {Record<string, { command?: string[], url?: string }>} [mcp] The servers whose tools it may use.
+ */
+
+/** @type {Settings | undefined} */
+let known;
+
+/** @returns {Settings} */
+export const settings = () => (known ??= JSON.parse(config('manes.program', '{}')));
+
+/** Returns the heading of the agent's section, for advice. */
+export const section = () => `[agent.${settings().agent ?? 'NAME'}]`;
