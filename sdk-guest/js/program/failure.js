@@ -2,6 +2,7 @@
 
 import { outages } from '#models';
 import { CallError, failure, isFailure, Reject } from '../errors.js';
+import { HandlerError } from './response.js';
 import { arrivals, placeAt, program } from './source.js';
 
 /** The name that the engine gives to evaluated code. */
@@ -24,7 +25,8 @@ export function prepareStackTrace(error, sites) {
 /** @param {unknown} error Returns the `failure` of `manes:agent/types`. */
 export function failureOf(error) {
   if (!(error instanceof Error) || isFailure(error)) return failure(error);
-  const outage = causes(error).map(outageOf).find(Boolean);
+  const outage =
+    error instanceof HandlerError ? outages.at(-1) : causes(error).map(outageOf).find(Boolean);
   if (outage) return failure(outage);
   return failure(new Reject(described(error)));
 }

@@ -3,26 +3,32 @@
 import './globals.js';
 import { received, sent } from '../component/events.js';
 import { isFailure, Reject } from '../errors.js';
+import { hasStored } from '../frameworks/stored.js';
 import { log } from '../index.js';
 import { activation } from './activation.js';
 import { lastSteps } from './ending.js';
+import { answer, entryOf } from './entry.js';
 import { failureOf, prepareStackTrace } from './failure.js';
-import { inputOf } from './input.js';
 import { runJobs } from './jobs.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
 import { unhandled } from './promise.js';
 import { reportRejections } from './rejections.js';
-import { collected, draftOf } from './result.js';
+import { draftOf } from './result.js';
+import { beginScript, reviewScript } from './script.js';
+import { settings } from './settings.js';
 import { endBuild } from './snapshot.js';
-import { evaluate, isScript, program, ROOT } from './source.js';
-import { stderr, stdin, stdout } from './stdio.js';
+import { evaluate, isScript, program } from './source.js';
+import { stderr, stdout } from './stdio.js';
 
 /** @typedef {import('./libraries.js').Library} Library */
 /** @typedef {import('../index.js').Event} Event */
 
 const description = { name: 'program', version: '0.1.0', summary: 'A program in JavaScript' };
+
+/** @type {object | undefined} */
+let scriptExports;
 
 /** @param {Library[]} libraries */
 export function exportProgram(libraries) {
@@ -50,8 +56,12 @@ export function exportProgram(libraries) {
  */
 function handle(libraries, event) {
   try {
-    const result = run(start(libraries, event));
+    activation.event = event;
+    const prints = isScript() || settings().args !== undefined;
+    if (prints) beginScript(event);
+    const result = run(start(libraries, event, prints), prints);
     for (const lastStep of lastSteps) lastStep();
+    if (prints) reviewScript(event, result, scriptExports, hasStored());
     return [sent(draftOf(`${event.topic}.done`, result))];
   } catch (error) {
     if (error instanceof Error && !isFailure(error)) log.debug(String(error.stack));
@@ -65,23 +75,17 @@ function handle(libraries, event) {
 /**
  * @param {Library[]} libraries
  * @param {Event} event
+ * @param {boolean} prints Whether it runs as a script.
  */
-async function start(libraries, event) {
-  activation.event = event;
-  const data = inputOf(event, program.parameter);
-  if (isScript()) {
-    stdin.data = typeof data === 'string' ? data : event.data;
-    process.argv = ['node', `${ROOT}/${program.source}`, Buffer.from(stdin.data).toString()];
-  }
+async function start(libraries, event, prints) {
   await loadLate(libraries);
-  const { entry } = await evaluate();
-  if (isScript()) return undefined;
-  if (typeof entry === 'function') return collected(await entry(data));
-  // `frameworks/graphs.js` adds this method. An agent of LangChain wraps its graph.
-  const graph = entry?.handleManesEvent ? entry : entry?.graph;
-  if (graph?.handleManesEvent) return graph.handleManesEvent(entry, data, event);
+  const { entry: root } = await evaluate();
+  if (isScript()) return void (scriptExports = root);
+  const entry = await entryOf(root);
+  if (!prints) return answer(entry, event);
+  if (typeof entry === 'function') return entry();
   throw new Reject(
-    `${program.name} in ${program.source} is neither a function nor a compiled graph`,
+    `${program.name} in ${program.source} is no function, so it cannot run with \`args\``,
   );
 }
 
@@ -90,8 +94,9 @@ async function start(libraries, event) {
  * when nothing is left to do.
  *
  * @param {Promise<unknown>} started
+ * @param {boolean} prints Whether it runs as a script.
  */
-function run(started) {
+function run(started, prints) {
   let outcome = /** @type {{ value?: unknown, error?: unknown } | undefined} */ (undefined);
   started.then(
     (value) => (outcome = { value }),
@@ -101,7 +106,7 @@ function run(started) {
     for (runJobs(); !exited; runJobs()) {
       if (outcome && 'error' in outcome) throw outcome.error;
       reportRejections();
-      if (outcome && !isScript()) return outcome.value;
+      if (outcome && !prints) return outcome.value;
       if (outcome && !hasWork()) process.exit();
       if (!step()) throw new Reject('the program waits for a promise that nothing can resolve');
       if (exited) break;

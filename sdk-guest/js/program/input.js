@@ -4,13 +4,31 @@ import { dataOf } from '../dispatch.js';
 import { Reject } from '../errors.js';
 
 /** @typedef {import('../index.js').Event} Event */
-/** @typedef {'data' | 'text' | 'messages'} Parameter */
+/** @typedef {'data' | 'text' | 'messages' | 'none'} Parameter */
 
 /** @type {(event: Event, parameter?: Parameter) => unknown} */
 export function inputOf(event, parameter = 'data') {
   const data = decoded(event);
   if (typeof data !== 'string') return parameter === 'text' ? event.data : data;
   return parameter === 'messages' ? conversation(event, data) : data;
+}
+
+/** @type {(event: Event) => string | undefined} Returns the data unless it is an object, a list or bytes. */
+export function textOf(event) {
+  const data = decoded(event);
+  if (typeof data === 'string') return data;
+  return typeof data === 'object' ? undefined : String(event.data);
+}
+
+/** @type {(template: any, event: Event, text: string) => any} Fills in the manifest's `args` or `input`. */
+export function filled(template, event, text) {
+  /** @type {Record<string, string>} */
+  const values = { text, user: event.user ?? '', thread: event.thread ?? event.flow };
+  return JSON.parse(JSON.stringify(template), (_, value) =>
+    typeof value === 'string'
+      ? value.replace(/\{(text|user|thread)\}/g, (__, name) => values[name])
+      : value,
+  );
 }
 
 /** @type {(event: Event, text: string) => object[]} Returns the history from a chat client, and the new message. */

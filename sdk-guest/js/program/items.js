@@ -39,3 +39,11 @@ export function withoutReferences(json, text) {
     input: input.map((item) => (isReference(item) && items.get(item.id)) || item),
   });
 }
+
+/**
+ * A replacer for the JSON of messages that outlast the activation. Without its id, an item is sent whole.
+ *
+ * @type {(key: string, value: any) => unknown}
+ */
+export const withoutItemIds = (key, value) =>
+  (key === 'openai' || key === 'azure') && value?.itemId ? { ...value, itemId: undefined } : value;

@@ -1,18 +1,20 @@
 // Turns what a program's function returns into an event.
 
 import { emit } from '../index.js';
+import { resultOf } from './response.js';
 
 /** @type {(value: any) => boolean} */
 const isMessage = (value) =>
   Array.isArray(value?.lc_namespace) && typeof value.toDict === 'function';
 
 /**
- * Returns the joined text of a generator or a stream, and any other value as it is.
+ * Returns the joined text of a generator or a stream, the content of a response, and any other value as it is.
  *
  * @param {any} value
  * @returns {Promise<unknown>}
  */
 export async function collected(value) {
+  if (value instanceof Response) return resultOf(value);
   if (!value?.[Symbol.asyncIterator] && value?.[Symbol.toStringTag] !== 'Generator') return value;
   let text = '';
   for await (const piece of value) {

@@ -4,13 +4,14 @@
 import { EventEmitter } from 'node:events';
 import { log } from '../index.js';
 import { isBuilding } from './snapshot.js';
-import { isScript } from './source.js';
 
 class Output extends EventEmitter {
   /** The text that has not gone to the log. */
   text = '';
   /** The last text that has gone to the log. */
   logged = '';
+  /** Whether the text is the result of a script, and stays out of the log. */
+  isResult = false;
   isTTY = false;
   writable = true;
   #decoder = new TextDecoder();
@@ -30,7 +31,7 @@ class Output extends EventEmitter {
   write(chunk, ...rest) {
     const text = typeof chunk === 'string' ? chunk : this.#decoder.decode(chunk, { stream: true });
     if (!isBuilding()) this.text += text;
-    if (text.endsWith('\n') && (this.fd === 2 || !isScript())) this.flush();
+    if (text.endsWith('\n') && !this.isResult) this.flush();
     const done = rest.at(-1);
     if (typeof done === 'function') queueMicrotask(() => done());
     return true;
@@ -54,6 +55,7 @@ class Output extends EventEmitter {
 class Input extends EventEmitter {
   /** @type {string | Uint8Array} The data that nothing has read. */
   data = '';
+  wasRead = false;
   fd = 0;
   isTTY = false;
   /** @type {BufferEncoding | undefined} */
@@ -75,6 +77,7 @@ class Input extends EventEmitter {
     if (this.data.length === 0) return null;
     const bytes = Buffer.from(this.data);
     this.data = '';
+    this.wasRead = true;
     return this.#encoding ? bytes.toString(this.#encoding) : bytes;
   }
 

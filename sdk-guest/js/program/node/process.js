@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { env } from '../environment.js';
 import { stopJobs } from '../jobs.js';
-import { isScript, ROOT } from '../source.js';
+import { ROOT } from '../source.js';
 import { stderr, stdin, stdout } from '../stdio.js';
 
 /** @type {{ code: number, output?: string } | undefined} The first `exit`, with the result or the last error. */
@@ -18,7 +18,7 @@ function exit(code = process.exitCode ?? 0) {
     exited = { code: Number(code) };
     process.emit('exit', code);
     if (exited.code !== 0) [exited.output] = stderr.logged.split('\n');
-    else if (isScript()) exited.output = stdout.take();
+    else if (stdout.isResult) exited.output = stdout.take();
   }
   stopJobs();
   throw new Error(`process.exit(${code}) was called`);

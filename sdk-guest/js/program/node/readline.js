@@ -2,6 +2,7 @@
 // event's data as what the user types. Prompts are not printed, because they are no part of the result.
 
 import { EventEmitter } from 'node:events';
+import { warnOnce } from '../activation.js';
 import { stdin } from '../stdio.js';
 
 /** @type {string[] | undefined} */
@@ -45,6 +46,7 @@ export class Interface extends EventEmitter {
         const line = nextLine();
         if (line !== undefined)
           return typeof callback === 'function' ? callback(line) : resolve(line);
+        warnOnce(`the script asks for more input than the event has, and ends there: ${given[0]}`);
         this.close();
         process.exit();
       });

@@ -1,0 +1,31 @@
+// Keeps the conversation of a thread for an entry that takes a list of messages.
+
+import { conversation } from '../program/input.js';
+import { threadPrefix } from '../program/lending.js';
+import { load, store } from './stored.js';
+
+/**
+ * Asks with the earlier turns and a new text, and returns the result. The history of a chat client only begins a thread.
+ *
+ * @param {import('../index.js').Event} event
+ * @param {string} text
+ * @param {(messages: any[]) => Promise<{ result: unknown, history?: unknown[] }>} ask Without a `history`, its
+ *   result is kept as the answer.
+ */
+export async function converse(event, text, ask) {
+  const prefix = threadPrefix();
+  const kept = prefix && load(`${prefix}turns/`);
+  const messages = kept ? [...kept, { role: 'user', content: text }] : conversation(event, text);
+  const { result, history } = await ask([...messages]);
+  const content = typeof result === 'string' ? result : JSON.stringify(result ?? null);
+  if (prefix) store(`${prefix}turns/`, history ?? [...messages, { role: 'assistant', content }]);
+  return result;
+}
+
+/** @type {(data: any, event: import('../index.js').Event, ask: Parameters<typeof converse>[2]) => Promise<unknown>} */
+export async function converseAbout(data, event, ask) {
+  const messages = Array.isArray(data) ? data : data?.messages;
+  // Whoever sends a list of messages keeps the conversation.
+  if (Array.isArray(messages)) return (await ask(messages)).result;
+  return converse(event, typeof data === 'string' ? data : JSON.stringify(data), ask);
+}

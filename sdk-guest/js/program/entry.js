@@ -1,0 +1,59 @@
+// Gives an event to what the manifest's `function` names, unless that is a script.
+
+import { Reject } from '../errors.js';
+import { agentOf } from '../frameworks/agents/index.js';
+import { converse } from '../frameworks/turns.js';
+import { askRoute } from './handler.js';
+import { filled, inputOf, textOf } from './input.js';
+import { runContext } from './lending.js';
+import { collected } from './result.js';
+import { section, settings } from './settings.js';
+import { program } from './source.js';
+
+/** @param {any} root The value of the first name in `function`. */
+export async function entryOf(root) {
+  let entry = root;
+  for (const name of program.name.replace('()', '').split('.').slice(1)) {
+    const owner = await entry;
+    // A Mastra has its agents by their keys.
+    const member = owner?.[name] ?? owner?.getAgent?.(name);
+    entry = typeof member === 'function' ? member.bind(owner) : member;
+  }
+  if (!program.name.endsWith('()')) return entry;
+  if (typeof entry !== 'function')
+    throw new Reject(`${program.name} in ${program.source} is no factory; remove the parentheses`);
+  return program.parameter === 'none' ? entry() : entry({ configurable: runContext() });
+}
+
+/** @type {(entry: any, event: import('../index.js').Event) => Promise<unknown>} */
+export async function answer(entry, event) {
+  const { input, route = program.name === 'POST' ? 'POST /' : undefined } = settings();
+  const text = textOf(event);
+  const isShaped = input !== undefined && text !== undefined;
+  const data = isShaped ? filled(input, event, text) : inputOf(event, program.parameter);
+  if (route) return askRoute(entry, route, isShaped ? JSON.stringify(data) : undefined, event);
+
+  if (typeof entry === 'function') {
+    const call = async (/** @type {unknown} */ given) => ({
+      result: await collected(await entry(given)),
+    });
+    const isChat =
+      program.parameter === 'messages' && text !== undefined && !isShaped && Array.isArray(data);
+    return isChat ? converse(event, text, call) : (await call(data)).result;
+  }
+
+  // An agent of LangChain wraps its graph, and LangGraph's server also takes a graph that is not compiled.
+  const runnable = entry?.addNode && entry.compile ? entry.compile() : entry;
+  // `frameworks/graphs.js` adds this method.
+  const graph = runnable?.handleManesEvent ? runnable : runnable?.graph;
+  if (graph?.handleManesEvent) return graph.handleManesEvent(runnable, data, event, isShaped);
+
+  const ask = agentOf(entry);
+  if (ask) return ask(isShaped ? data : (text ?? data), event);
+  const advice = entry?.fetch
+    ? `add a line such as \`route = "POST /chat"\` to ${section()}`
+    : 'let `function` name one of these';
+  throw new Reject(
+    `${program.name} in ${program.source} is neither a function nor a compiled graph nor an agent; ${advice}`,
+  );
+}

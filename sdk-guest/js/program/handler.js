@@ -1,0 +1,53 @@
+// Gives an event to a handler from `Request` to `Response`, or to an app with the method `fetch`.
+
+import { Reject } from '../errors.js';
+import { converse } from '../frameworks/turns.js';
+import { textOf } from './input.js';
+import { resultOf } from './response.js';
+import { program } from './source.js';
+
+/**
+ * @param {any} entry
+ * @param {string} route Such as `POST /api/chat`.
+ * @param {string | undefined} shaped The body that the manifest's `input` has made of a text.
+ * @param {import('../index.js').Event} event
+ */
+export async function askRoute(entry, route, shaped, event) {
+  const [method, path] = route.split(' ');
+  const url = new URL(`http://localhost${path}`);
+
+  /** @param {any} body */
+  async function send(body) {
+    const headers = {
+      'content-type': typeof body === 'string' ? 'application/json' : event.contentType,
+    };
+    const request = new Request(url, { method, headers, ...(method !== 'GET' && { body }) });
+    // The additions are those of Next.js.
+    Object.assign(request, { nextUrl: url });
+    const response = await (typeof entry === 'function'
+      ? entry(request, { params: Promise.resolve({}) })
+      : entry?.fetch?.(request, process.env));
+    if (response instanceof Response) return resultOf(response);
+    throw new Reject(
+      `${program.name} in ${program.source} has returned no Response, as \`route\` requires`,
+    );
+  }
+
+  const text = textOf(event);
+  if (shaped !== undefined || text === undefined) return send(shaped ?? event.data);
+  return converse(event, text, async (messages) => ({
+    result: await send(JSON.stringify(chatBody(messages, event))),
+  }));
+}
+
+/** @type {(messages: any[], event: import('../index.js').Event) => object} Returns what `useChat` of the AI SDK sends. */
+function chatBody(messages, event) {
+  const id = event.thread ?? event.flow;
+  if (!program.hasParts) return { id, messages };
+  const withParts = messages.map(({ role, content }, index) => ({
+    id: `${id}-${index}`,
+    role,
+    parts: typeof content === 'string' ? [{ type: 'text', text: content }] : content,
+  }));
+  return { id, messages: withParts, trigger: 'submit-message' };
+}

@@ -1,0 +1,60 @@
+// Reads the response of a handler to its end, and makes a result of it.
+
+import { Reject } from '../errors.js';
+
+const ERROR_CHARS_MAX = 2000;
+/** A line in the stream of the AI SDK before version 5, such as `0:"Hello"`. */
+const NUMBERED = /^[\da-k]:["[{]/;
+
+/** The handler has caught the cause, and may have hidden it. */
+export class HandlerError extends Error {}
+
+/** @type {(response: Response) => Promise<unknown>} */
+export async function resultOf(response) {
+  const type = response.headers.get('content-type') ?? 'text/plain';
+  if (response.status >= 400) {
+    const text = (await response.text()).slice(0, ERROR_CHARS_MAX);
+    throw new HandlerError(`the handler has answered with the status ${response.status}: ${text}`);
+  }
+  if (response.status >= 300) {
+    throw new Reject(
+      `the handler redirects to ${response.headers.get('location')}, and has no answer`,
+    );
+  }
+  if (!/^text\/|json|xml/.test(type)) return new Uint8Array(await response.arrayBuffer());
+  const text = await response.text();
+  if (type.startsWith('application/json') && text) return JSON.parse(text);
+
+  const lines = text.split(/\r?\n/).filter(Boolean);
+  if (response.headers.has('x-vercel-ai-ui-message-stream')) return textOfParts(lines);
+  // Early versions have no header for this format.
+  return lines.length > 0 && lines.every((line) => NUMBERED.test(line))
+    ? textOfNumbered(lines)
+    : text;
+}
+
+/** @type {(reason: unknown) => Error} */
+const brokenOff = (reason) => new HandlerError(`the stream of the handler has an error: ${reason}`);
+
+/** @param {string[]} lines The stream for `useChat`. Without any text, its parts are the result. */
+function textOfParts(lines) {
+  const parts = lines
+    .filter((line) => line.startsWith('data: {'))
+    .map((line) => JSON.parse(line.slice(6)));
+  let text = '';
+  for (const { type, delta, errorText } of parts) {
+    if (type === 'error') throw brokenOff(errorText);
+    if (type === 'text-start' && text) text += '\n\n';
+    if (type === 'text-delta') text += delta;
+  }
+  return text || parts;
+}
+
+/** @param {string[]} lines Without any text, they stay as they are. */
+function textOfNumbered(lines) {
+  /** @type {(code: string) => unknown[]} */
+  const valuesOf = (code) =>
+    lines.filter((line) => line[0] === code).map((line) => JSON.parse(line.slice(2)));
+  for (const reason of valuesOf('3')) throw brokenOff(reason);
+  return valuesOf('0').join('') || lines.join('\n');
+}

@@ -1,0 +1,122 @@
+// How an event reaches the entry of a program, and what the entry remembers.
+
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { withAccessors } from '../dispatch.js';
+import { Agent } from '../index.js';
+import { activation } from '../program/activation.js';
+import { answer, entryOf } from '../program/entry.js';
+import { resultOf } from '../program/response.js';
+import { settings } from '../program/settings.js';
+import { program } from '../program/source.js';
+import { logs, reset, run } from '../testing.js';
+
+beforeEach(() => {
+  reset();
+  for (const name of Object.keys(settings())) delete settings()[name];
+  Object.assign(program, { name: 'answer', parameter: 'data', hasParts: true, usesMemory: false });
+});
+
+/** Gives the data to the entry in an attempt, which has the memory. */
+async function ask(entry, data, { thread, user, history } = {}) {
+  const extensions = { partitionkey: thread, manesuser: user, maneshistory: history };
+  const event = { flow: 'f', contentType: 'application/json', data: JSON.stringify(data) };
+  activation.event = withAccessors({ ...event, extensions });
+  let result;
+  const handler = async () => void (result = await answer(await entryOf(entry), activation.event));
+  await run(new Agent({ name: 'a' }).on('t', handler), 't', {}, { thread, user });
+  return result;
+}
+
+const echo = async (request) =>
+  Response.json([new URL(request.url).pathname, await request.json()]);
+
+test('`input` shapes a text in one pass, and leaves an object alone', async () => {
+  settings().input = { topic: 'About {text}', who: ['{user}', '{thread}'], depth: 2 };
+  const same = (data) => data;
+  assert.deepEqual(await ask(same, '"{user}" $&', { user: 'ada' }), {
+    topic: 'About "{user}" $&',
+    who: ['ada', 'f'],
+    depth: 2,
+  });
+  assert.equal((await ask(same, 42)).topic, 'About 42');
+  assert.deepEqual(await ask(same, { topic: 'tea' }), { topic: 'tea' });
+});
+
+test('`function` can name a method or a factory', async () => {
+  program.name = 'shop.greet';
+  const shop = {
+    word: 'Hi',
+    greet(name) {
+      return `${this.word} ${name}`;
+    },
+  };
+  assert.equal(await ask(shop, 'Ada'), 'Hi Ada');
+  program.name = 'make()';
+  settings().config = { depth: 2 };
+  const make = async (config) => () => config?.configurable ?? 'nothing';
+  assert.deepEqual(await ask(make, '', { user: 'ada' }), {
+    depth: 2,
+    thread_id: 'f',
+    user_id: 'ada',
+    userId: 'ada',
+  });
+  program.parameter = 'none';
+  assert.equal(await ask(make, ''), 'nothing');
+  await assert.rejects(ask(shop, ''), /remove the parentheses/);
+});
+
+test('a route gets the body of `useChat` for a text, and an object as it is', async () => {
+  settings().route = 'POST /api/chat';
+  const [path, { messages }] = await ask({ fetch: echo }, 'Hi');
+  assert.equal(path, '/api/chat');
+  assert.deepEqual(messages, [{ id: 'f-0', role: 'user', parts: [{ type: 'text', text: 'Hi' }] }]);
+  program.hasParts = false;
+  assert.deepEqual((await ask(echo, 'Hi'))[1].messages, [{ role: 'user', content: 'Hi' }]);
+  assert.deepEqual((await ask(echo, { a: 1 }))[1], { a: 1 });
+  await assert.rejects(
+    ask(() => 'text', 'Hi'),
+    /no Response/,
+  );
+});
+
+test('a thread remembers its turns, and the history of a client only begins it', async () => {
+  program.parameter = 'messages';
+  settings().thread = 'thread/a/';
+  const said = (messages) => messages.map(({ content }) => content).join('+');
+  const history = JSON.stringify([{ role: 'user', content: '0' }]);
+  assert.equal(await ask(said, 'a', { thread: 'one', history }), '0+a');
+  assert.equal(await ask(said, 'b', { thread: 'one', history }), '0+a+0+a+b');
+  assert.equal(await ask(said, 'c', { thread: 'two' }), 'c');
+  program.usesMemory = true;
+  assert.equal(await ask(said, 'd', { thread: 'one' }), 'd');
+  assert.deepEqual(logs, []);
+});
+
+test('a thread without a grant causes a warning with the missing line', async () => {
+  program.parameter = 'messages';
+  settings().agent = 'support';
+  await ask(() => '', 'a', { thread: 'one' });
+  assert.match(logs[0].message, /forgets.*`memory = \["thread\/\*"\]` to \[agent\.support\]/);
+});
+
+test('the streams of the AI SDK become text, and their errors fail', async () => {
+  const parts = (...all) =>
+    new Response(
+      `${all.map((part) => `data: ${JSON.stringify(part)}\n\n`).join('')}data: [DONE]\n\n`,
+      {
+        headers: { 'x-vercel-ai-ui-message-stream': 'v1' },
+      },
+    );
+  const [start, delta] = [{ type: 'text-start' }, (text) => ({ type: 'text-delta', delta: text })];
+  assert.equal(await resultOf(parts(start, delta('A'), delta('b'), start, delta('C'))), 'Ab\n\nC');
+  assert.equal(await resultOf(new Response('f:{}\n0:"A\\n"\n9:{}\n0:"b"\n')), 'A\nb');
+  assert.equal(await resultOf(new Response('0:30 is the time')), '0:30 is the time');
+  for (const response of [
+    parts(delta('A'), { type: 'error', errorText: 'no luck' }),
+    new Response('0:"A"\n3:"no luck"\n'),
+    new Response('no luck', { status: 422 }),
+  ]) {
+    await assert.rejects(resultOf(response), /no luck/);
+  }
+});
