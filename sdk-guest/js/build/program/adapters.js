@@ -2,26 +2,20 @@
 // modules in the bundle. The installed files stay as they are.
 
 import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { folderOf } from './packages.js';
-import { SDK } from './toolchain.js';
+import { libSqlStore, mastraStorage } from './patches/mastra.js';
+import { importing, ours } from './patches/patch.js';
+import { privateFields } from './patches/streams.js';
+import { compactRanks } from './patches/tiktoken.js';
 
-/** @typedef {(code: string, path: string) => string} Adapter */
-
-/** @type {(name: string) => string} */
-const ours = (name) => `require(${JSON.stringify(join(SDK, 'frameworks', name))})`;
-
-/** @type {(path: string, name: string, from: string) => string} Imports a module as the file would. */
-const importing = (path, name, from) =>
-  path.endsWith('.cjs')
-    ? `const ${name} = require('${from.replace(/\.js$/, '.cjs')}');`
-    : `import * as ${name} from '${from}';`;
+/** @typedef {import('./patches/patch.js').Adapter} Adapter */
 
 /** @type {Adapter} */
 const graphs = (code, path) => `${code}
   ${importing(path, 'manesConstants', '../constants.js')}
   ${importing(path, 'manesSavers', '@langchain/langgraph-checkpoint')}
-  ${ours('graphs.js')}.adaptGraphs(Pregel, manesConstants.Command, manesSavers.MemorySaver);`;
+  ${ours('graphs.js')}.adaptGraphs(Pregel, manesConstants.Command, manesSavers);`;
 
 /** @type {Adapter} */
 const interrupts = (code) =>
@@ -77,15 +71,24 @@ function gateway(code, path) {
 const messageThreads = (code) =>
   code.replace('_supportsMessageThreads = true', '_supportsMessageThreads = false');
 
-/** The adapters by the paths of their modules, without the ending. */
+/** @type {Adapter} Google's client would warn that it has found the placeholder in two variables. */
+const googleKeys = (code) =>
+  code.replace('(envGoogleApiKey && envGeminiApiKey', '$& && envGoogleApiKey !== envGeminiApiKey');
+
+/** The adapters by patterns for the paths of their modules, without the ending. */
 const ADAPTERS = {
   '@anthropic-ai/sdk/client': messageThreads,
+  '@google/genai/dist/node/index': googleKeys,
   '@langchain/core/dist/utils/async_caller': retries,
   '@langchain/core/dist/utils/tiktoken': tokenTables,
   '@langchain/langgraph/dist/interrupt': interrupts,
   '@langchain/langgraph/dist/pregel/index': graphs,
+  '@mastra/core/dist/[^/]+': mastraStorage,
+  '@mastra/libsql/dist/index': libSqlStore,
   'ai/dist/index': gateway,
+  'js-tiktoken/dist/[^/]+': compactRanks,
   'langchain/dist/chat_models/universal': modelPackages,
+  'web-streams-polyfill/dist/polyfill': privateFields,
 };
 
 /** @type {import('esbuild').Plugin} */
