@@ -122,6 +122,35 @@ test('a script runs until nothing is left to do, or until it exits', () => {
   assert.match(rejection(), /exit code 3: Error: no luck/);
 });
 
+test('a script and a function can run with arguments', () => {
+  const code = `export function main() { console.log(process.argv.slice(2).join('|')); }
+    if (require.main === module) main();`;
+  for (const name of ['__main__', 'main']) {
+    program(code, { name, type: 'commonjs', grants: 'args = ["--task={text}", "{user}"]' });
+    assert.equal(ask('a b', '--user', 'ada'), '--task=a b|ada', name);
+  }
+});
+
+test('a script that does nothing, ignores its text, forgets or misses a variable causes a warning', () => {
+  write({ '.env': 'HIDDEN=no\nGRANTED=yes' });
+  script('export const clerk = [process.env.HIDDEN, process.env.GRANTED];');
+  const { stderr } = manes('run', 'ask', 'Hi', '--thread', 'one');
+  assert.match(stderr, /printed nothing.*\(clerk\)/);
+  assert.match(stderr, /forgets the conversation/);
+  assert.deepEqual(stderr.match(/reads \w+, but does not see \.env/g), [
+    'reads HIDDEN, but does not see .env',
+  ]);
+  script('console.log("A poem.");');
+  assert.match(manes('run', 'ask', 'Hi').stderr, /ignores the text/);
+});
+
+test('a subclass of a stream can have any field, and a response has its body as the result', () => {
+  program(`class Letters extends ReadableStream { _reader = 1; _state = 2; }
+    const start = (controller) => (controller.enqueue(Buffer.from('first')), controller.close());
+    export const answer = () => new Response(new Letters({ start }));`);
+  assert.equal(ask(), 'first');
+});
+
 test('a failure names its type and its line', () => {
   write({
     'lib/deep.ts':
@@ -158,6 +187,8 @@ test('a script prints the same as in Node', () => {
     log(file === process.argv[1], fs.readFileSync(path.join(path.dirname(file), 'prompts', 'system.md'), 'utf8'));
     log((await readFile(new URL('prompts/system.md', import.meta.url))).toString('base64url'), fs.existsSync('no.md'));
     for await (const line of createInterface({ input: process.stdin })) log('line', line);
+    fs.writeFileSync('draft.txt', 'A draft.');
+    log(await readFile(path.resolve('draft.txt'), 'utf8'), fs.rmSync('draft.txt'), fs.readdirSync('prompts').includes('system.md'));
     log(createHash('sha256').update('å').digest('hex'), createHmac('sha1', 'k').update('å').digest('base64'));
     log(new Uint8Array(await crypto.subtle.digest('SHA-1', Buffer.from('a'))), randomInt(4, 5), Buffer.from('å'));
     const store = new AsyncLocalStorage();
@@ -207,10 +238,35 @@ test('the libraries are built again after they have changed, and only then', () 
   assert.equal(ask(), '20');
 });
 
-test('what cannot work fails in the build', () => {
+test('what cannot work fails at its first use, with the line of the user', () => {
   install('addon', '', { gypfile: true });
   install('pg', '');
-  install('store', 'import { Pool } from "pg"; export default Pool;');
+  install('lazy', 'const { Pool } = require("pg"); exports.open = () => new Pool();');
+  install('eager', 'import { Pool } from "pg"; export const pool = new Pool();');
+  install(
+    'choosy',
+    'try { require("pg"); exports.kind = "pg"; } catch { exports.kind = "plain"; }',
+  );
+  program(`import { Agent, get } from 'node:https'; import { exec } from 'child_process';
+    import { resize } from 'addon'; import { open } from 'lazy'; import { pool } from 'eager'; import { kind } from 'choosy';
+    class Live extends WebSocket { agent = new Agent(); }
+    const uses = [() => [kind, new Agent({ keepAlive: true }).options], () => resize(), () => open(), () => pool.query(),
+      () => exec('ls'), () => get('a'), () => new Live(), () => require('optional')];
+    export const answer = (index: number) => uses[index]();`);
+  assert.match(manes('build').stderr, /eager cannot be loaded: pg cannot work.*fails if it uses/);
+  assert.equal(ask(0), '["plain",{"keepAlive":true}]');
+  [
+    /addon cannot work.*native code.*\(agent\.ts:4\)/,
+    /pg cannot work.*sockets.*\(agent\.ts:4\)/,
+    /eager cannot be loaded: pg cannot work.*\(agent\.ts:4\)/,
+    /node:child_process.*MCP server.*\(agent\.ts:5\)/,
+    /get of node:https.*with fetch.*\(agent\.ts:5\)/,
+    /cannot open a WebSocket/,
+    /npm install optional.*\(agent\.ts:5\)/,
+  ].forEach((message, index) => assert.match(failure('run', 'ask', String(index + 1)), message));
+});
+
+test('a wrong source or a missing package fails the build', () => {
   for (const [code, message] of [
     ['const = 1;', /agent\.ts:1/],
     [
@@ -218,12 +274,6 @@ test('what cannot work fails in the build', () => {
       /no function `answer`.*\(reply\)/,
     ],
     ['export { answer } from "@no/such/file";', /run: npm install @no\/such\n/],
-    ['export { answer } from "addon";', /addon cannot work.*native code/],
-    [
-      'export { default as answer } from "store";',
-      /store cannot be loaded: pg cannot work.*sockets/,
-    ],
-    ['export { exec as answer } from "child_process";', /node:child_process.*MCP server/],
   ]) {
     program(code);
     assert.match(failure('build'), message);

@@ -1,9 +1,11 @@
 // `fetch`, on the started calls of the host.
 
+import { answerOfServer } from '#mcp';
 import { answerOfModel } from '#models';
 import { call } from '../../errors.js';
 import { http } from '../host.js';
 import { abandon, whenEnded } from '../loop.js';
+import { checkReferences } from '../references.js';
 import { isBuilding, noteUse } from '../snapshot.js';
 import { bytesOf } from './blob.js';
 import { Body } from './body.js';
@@ -37,9 +39,10 @@ export async function fetch(...given) {
   const content = await Body.take(request);
   request.signal.throwIfAborted();
   if (request.url.startsWith('data:')) return dataResponse(request.url);
-  const answer = answerOfModel(request, content);
-  if (!answer) return follow(request, bytesOf(content));
-  return Object.assign(await answer, { url: request.url });
+  const answer = answerOfModel(request, content) ?? answerOfServer(request, content);
+  if (answer) return Object.assign(await answer, { url: request.url });
+  checkReferences(request, content);
+  return follow(request, bytesOf(content));
 }
 
 /**
