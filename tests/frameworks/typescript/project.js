@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -16,6 +16,15 @@ const env = {
 
 export const folder = mkdtempSync(join(target, 'frameworks/typescript/project-'));
 process.on('exit', () => rmSync(folder, { recursive: true }));
+
+/** Returns the folder that `manes setup js` has installed. */
+export function toolchain() {
+  const tools = join(env.MANES_HOME, 'tools');
+  return join(
+    tools,
+    readdirSync(tools).find((name) => name.startsWith('componentize-qjs')),
+  );
+}
 
 export function write(files) {
   for (const [path, text] of Object.entries(files)) {

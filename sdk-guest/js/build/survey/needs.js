@@ -1,0 +1,150 @@
+// Collects what a program needs from its manifest, and what stands in its way.
+
+import { isBuiltin } from 'node:module';
+import { FAILS_ON_USE, packageOf } from '../program/packages.js';
+import { checkModule } from '../program/secrets.js';
+import { takesRequest } from './inputs.js';
+import { kindOf, productOf } from './kinds.js';
+import { loadedBy } from './modules.js';
+import { constantOf, declaredBy, exportsOf, fieldOf, originOf, valueOf } from './names.js';
+import { serversOf } from './servers.js';
+import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } from './syntax.js';
+
+/** @typedef {import('./syntax.js').Node} Node */
+/** @typedef {import('./modules.js').Module} Module */
+
+const MAY_NAME_MODEL = /^(?=.*[\d/-])(?!https?:)[a-z][\w.:/@-]{1,99}$/i;
+const VARIABLE = /^[A-Z][A-Z\d]*(_[A-Z\d]+)+$/;
+/** The client of a provider, whose name is in the group. */
+const PROVIDER =
+  /^@(?:ai-sdk|langchain|openrouter)\/(anthropic|cerebras|deepseek|fireworks|google(?:-genai)?|groq|mistral(?:ai)?|ollama|openai|together(?:ai)?|xai):/;
+const OWN_ADDRESS =
+  /^(baseURL|basePath|Azure(Chat)?OpenAI\w*|ChatBedrock\w*|(create)?(azure|(amazon)?bedrock))$/i;
+const ASKS =
+  /^(interrupt|interruptOn|humanInTheLoopMiddleware|needsApproval|toolApproval|require(Tool)?Approval)$/;
+const LACKING = ['Intl', 'WebAssembly'];
+
+/** @type {<Item>(items: Array<Item | undefined>) => Item[]} */
+const distinct = (items) => [...new Set(items)].filter((item) => item !== undefined);
+
+/** @type {(main: Module, name: string) => object} */
+export function needsOf(main, name) {
+  const modules = loadedBy(main);
+  const nodes = modules.flatMap((module) => module.nodes);
+  const names = distinct(nodes.map((node) => (node.type === 'Identifier' ? node.name : undefined)));
+  const texts = distinct(nodes.filter((node) => !specifierOf(node.parent)).map(textOf));
+  const packages = distinct(
+    modules.flatMap(({ links }) =>
+      [...links].map(([path, { module }]) =>
+        module || isBuiltin(path) || /^[./#]/.test(path) ? undefined : packageOf(path),
+      ),
+    ),
+  );
+  const usesGraphs = packages.some((one) =>
+    /^(@langchain\/langgraph|langchain$|deepagents$)/.test(one),
+  );
+  const usesModels = modules.filter(({ links }) =>
+    [...links.keys()].some((path) => /openai|anthropic|ai-sdk|langchain|^ai$/.test(path)),
+  );
+  const provided = new Map(nodes.filter(isCall).flatMap(providedModel));
+  const stops = (/** @type {Node} */ node) =>
+    /^interrupt(Before|After)$/.test(keyOf(node) ?? '') &&
+    valueOf(node.value)?.elements?.length !== 0;
+  return {
+    texts: distinct([
+      ...provided.values(),
+      ...texts.filter((text) => MAY_NAME_MODEL.test(text) && !provided.has(text)),
+    ]),
+    packages,
+    variables: variablesOf(nodes, texts),
+    urls: distinct(nodes.map(urlOf)),
+    has_own_address: usesModels.some((module) =>
+      module.nodes.some((node) => OWN_ADDRESS.test(node.name ?? '')),
+    ),
+    remembers:
+      takesTurns(main, name) ||
+      names.includes('MemorySaver') ||
+      packages.includes('@mastra/memory'),
+    uses_store: names.some(
+      (one) =>
+        one === 'workingMemory' ||
+        (usesGraphs && /^(store|getStore|InMemoryStore|StoreBackend)$/.test(one)),
+    ),
+    asks: names.some((one) => ASKS.test(one)) || nodes.some(stops),
+    mcp: serversOf(modules),
+    obstacles: obstaclesOf(modules),
+  };
+}
+
+/** @type {(call: Node) => Array<[string, string]>} Returns a name with its provider, as for `anthropic('x')`. */
+function providedModel({ callee, arguments: [first] }) {
+  const client = valueOf(isMember(callee) ? callee.object : callee);
+  const [, provider] = originOf(isCall(client) ? client.callee : client).match(PROVIDER) ?? [];
+  if (!provider) return [];
+  const options = valueOf(first);
+  const name = constantOf(fieldOf(options, 'model') ?? fieldOf(options, 'modelName') ?? options);
+  const usual = provider.replace(/^google.*/, 'gemini').replace(/(?<=mistral|together)ai$/, '');
+  return name && /^\S{1,80}$/.test(name) ? [[name, `${usual}:${name}`]] : [];
+}
+
+/** @type {(nodes: Node[], texts: string[]) => string[]} */
+function variablesOf(nodes, texts) {
+  const read = nodes.flatMap((node) => {
+    if (isMember(node) && dotted(node.object) === 'process.env') return [keyOf(node)];
+    return node.id?.properties && dotted(node.init) === 'process.env'
+      ? node.id.properties.map(keyOf)
+      : [];
+  });
+  // A computed name is probably among the texts.
+  return distinct([
+    ...read,
+    ...(read.includes(undefined) ? texts.filter((text) => VARIABLE.test(text)) : []),
+  ]);
+}
+
+/** @type {(node: Node) => string | undefined} Of a template, it returns the beginning if that has the whole host. */
+function urlOf(node) {
+  const whole = textOf(node);
+  if (whole !== undefined) return whole.match(/^https?:\/\/\S+$/)?.[0];
+  return node.quasis?.[0].value.cooked?.match(/^https?:\/\/[^\s/]+\/\S*$/)?.[0];
+}
+
+/** @type {(main: Module, name: string) => boolean} Whether the entry gets the earlier turns of its thread. */
+function takesTurns(main, name) {
+  const [root] = name.split(/[.(]/);
+  const declared = new Map(main.nodes[0].body.flatMap(declaredBy));
+  const value = valueOf(exportsOf(main).get(root) ?? declared.get(root));
+  const [first] = value?.params ?? [];
+  return (
+    Boolean(kindOf(value) ?? productOf(value)) ||
+    root === 'POST' ||
+    takesRequest(value) ||
+    first?.name === 'messages'
+  );
+}
+
+/** @type {(modules: Module[]) => string[]} */
+function obstaclesOf(modules) {
+  /** @type {Map<string, string>} The first place of each problem. */
+  const places = new Map();
+  /** @type {(node: Node, problem: string) => unknown} */
+  const note = ({ module, loc }, problem) =>
+    places.has(problem) || places.set(problem, `${module.path}:${loc.start.line}`);
+  const messages = [];
+  for (const { path, nodes, links, error } of modules) {
+    for (const { node, problem, isMissing } of links.values()) {
+      if (problem) note(node, isMissing && !isCall(node) ? problem : `${problem}. ${FAILS_ON_USE}`);
+    }
+    for (const node of nodes) {
+      if (LACKING.includes(node.name) && isReference(node))
+        note(node, `the sandbox does not have ${node.name}, so this line fails if it runs`);
+    }
+    try {
+      checkModule(path, modules[0].path);
+    } catch (/** @type {any} */ found) {
+      messages.push(found.message);
+    }
+    messages.push(error);
+  }
+  return distinct([...messages, ...[...places].map(([problem, place]) => `${place}: ${problem}`)]);
+}

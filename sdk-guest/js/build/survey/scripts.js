@@ -1,0 +1,67 @@
+// Tells a script from a module that only defines things.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { productOf } from './kinds.js';
+import { loadedBy } from './modules.js';
+import { exportsOf, valueOf } from './names.js';
+import { dotted, isCall, isFunction, within } from './syntax.js';
+
+/** @typedef {import('./syntax.js').Node} Node */
+
+const GUARD = /require\.main|import\.meta\.(main|url|filename)|process\.argv\[1\]/;
+const READS_INPUT =
+  /process\.(argv(?!\[1\])|stdin)|['"](node:)?readline|\bparseArgs\b|['"](commander|yargs)|readFileSync\(0/;
+const PRINTS = /^(console\.log|process\.stdout\.write)$/;
+const STARTS =
+  /\.(invoke|stream|generate|question|parseAsync)$|^(run|generateText|streamText)$|^(program|cli|\?)\.parse$|^rl\.on$/;
+const LISTENS = /\.listen$|^(Bun\.|Deno\.)?serve$|^server\.connect$/;
+
+/** @type {(statement: Node) => Node[]} Returns the calls that it makes itself. */
+const callsOf = (statement) =>
+  within(statement, (node) => !isFunction(node) && !node.type.startsWith('Class')).filter(isCall);
+
+/** @type {(statement: Node) => boolean} */
+function acts(statement) {
+  const defines = statement.type.endsWith('Declaration');
+  return callsOf(statement).some(({ callee }) => {
+    if (STARTS.test(dotted(callee))) return !statement.type.startsWith('Export');
+    const called = valueOf(callee);
+    const isOwn =
+      isFunction(called) &&
+      !productOf(called) &&
+      (called.async || /^main$|^run/.test(callee.name) || exportsOf(statement.module).size === 0);
+    return !defines && (isOwn || PRINTS.test(dotted(callee)));
+  });
+}
+
+/**
+ * Returns the statements with which a module does its work, unless it is no script or starts a server.
+ *
+ * @param {import('./modules.js').Module} module
+ */
+export function scriptOf(module) {
+  /** @type {Node[]} */
+  const body = module.nodes[0]?.body ?? [];
+  /** @type {(statement: Node) => boolean} */
+  const isGuard = ({ test }) => {
+    const condition = valueOf(test);
+    return (
+      Boolean(condition) && GUARD.test(condition.module.text.slice(condition.start, condition.end))
+    );
+  };
+  const statements = body.filter((statement) => isGuard(statement) || acts(statement));
+  const listens = module.nodes.some((node) => isCall(node) && LISTENS.test(dotted(node.callee)));
+  if (statements.length === 0 || listens) return undefined;
+  const readsInput = loadedBy(module).some(({ text }) => READS_INPUT.test(text));
+  return { statements, readsInput, isGuarded: statements.every(isGuard) };
+}
+
+/** @param {string} path Returns whether `package.json` starts this file, or what is compiled from it. */
+export function isScriptOfPackage(path) {
+  if (!existsSync('package.json')) return false;
+  const { bin, main, scripts } = JSON.parse(readFileSync('package.json', 'utf8'));
+  /** @type {(file: string) => string} */
+  const stem = (file) => file.replace(/^(\.\/)?((src|dist|build|lib)\/)?|\.\w+$/g, '');
+  const words = JSON.stringify([bin, main, scripts?.start, scripts?.dev]).split(/[\s"]/);
+  return words.some((word) => word.includes('.') && stem(word) === stem(path));
+}
