@@ -13,6 +13,7 @@ import meteorjson
 import orjson
 import ormsgpack
 import pydantic_core
+import regex
 import rpds
 import uuid_utils
 import xxhash
@@ -48,6 +49,11 @@ def results() -> Iterator[object]:
     validate = pydantic_core.SchemaValidator(core_schema.tuple_schema(schemas)).validate_python
     yield validate([str(2**70), "ø", "https://ø.example"]), error(validate, ["x"]), pydantic_core.to_json(rich)
     yield pydantic_core.SchemaValidator(core_schema.date_schema(now_op="past")).validate_python("2001-01-01")
+    words = regex.compile(r"(?<word>\p{Lu}\p{Ll}+)(?: (?&word))*")
+    found = words.search("in Tromsø Øst 🌊", timeout=60)
+    yield found.capturesdict(), found.regs, found.lastgroup, found[0], found.partial, dict(words.groupindex)
+    yield regex.findall(r"\X", "e\u0301🌊"), regex.sub(rb"(a)", rb"<\1>", b"ban"), list(regex.splititer(",", "a,b"))
+    yield regex.fullmatch("(?:oslo){e<=1}", "olo").fuzzy_counts, error(words.match, b"a")
     yield sorted(rpds.HashTrieMap(a=1).insert("b", 2).items()), error(rpds.HashTrieMap().remove, "a")
     yield uuid_utils.uuid5(uuid_utils.NAMESPACE_DNS, "a").int, uuid_utils.uuid4().version, uuid_utils.uuid7().version
     yield uuid_utils.uuid1().version, uuid_utils.uuid6().version, error(uuid_utils.UUID, "x")

@@ -24,12 +24,11 @@ SHOWN_LINES = 15
 ADVICE = {
     r"DO NOT MATCH THE HASHES": "its source does not have the expected hash; check the index that pip uses",
     r"connection broken|Could not fetch URL": "pip cannot reach its index; check the network and `pip config list`",
-    r"No matching distribution": "pip does not find its source or a build tool; check `pip config list`",
+    r"No matching distribution": "pip does not find it or a build tool; check `pip config list`",
     r"spurious network|failed to download|--offline|offline mode": "cargo cannot download crates; check the network",
     r"requires rustc|feature `edition\d+` is required": "it needs a newer Rust; run `rustup update`",
     r"linker `cc` not found": "Rust needs a linker; on Debian and Ubuntu run `sudo apt install gcc`",
     r"newer than PyO3's maximum": f"this version does not support Python {PYTHON}; install a newer one",
-    r"could not compile `mac_address`": "this version does not support WebAssembly; install a newer one",
     r"No space left": "the disk is full; make room, or set TMPDIR to another disk",
 }
 OTHER_FAILURE = "the build failed; install a version that docs/languages/python-extensions.md lists"
@@ -69,7 +68,7 @@ def _build(release: Release, compiler: Compiler, work: Path, cache: store.Store)
         crates = compiler.compile(release.recipe, source, unfinished / store.LIBRARY)
     except Failed as failure:
         log.write_text(f"{failure}\n", "utf-8")
-        raise Unavailable(f"{_explain(str(failure))}\nThe whole output is in {log}") from None
+        raise Unavailable(f"{explain(str(failure))}\nThe whole output is in {log}") from None
     (unfinished / store.LICENCES).write_text(licences.collect(source, crates), "utf-8")
     (unfinished / store.SOURCE_HASH).write_text(hashlib.sha256(archive.read_bytes()).hexdigest())
     for file in unfinished.iterdir():
@@ -80,7 +79,8 @@ def _build(release: Release, compiler: Compiler, work: Path, cache: store.Store)
     log.unlink(missing_ok=True)
 
 
-def _explain(output: str) -> str:
+def explain(output: str) -> str:
+    """Returns advice for the output of pip or cargo, and the end of that output."""
     advice = next((advice for pattern, advice in ADVICE.items() if re.search(pattern, output)), OTHER_FAILURE)
     end = "\n".join(line[:200] for line in output.splitlines()[-SHOWN_LINES:])
     return f"{advice}\n{textwrap.indent(end, '    ')}"

@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
-from .recipes import PYTHON, C, Rust
+from .recipes import PYTHON, C, Rust, needs_zig
 from .tools import RUST_TARGET, find_rust, find_zig, run
 
 PYO3_CONFIG = f"""\
@@ -44,11 +44,11 @@ def is_older(lock: str, crate: str, version: tuple[int, int, int]) -> bool:
 
 
 def complete_signatures(code: str) -> str:
-    """Adds the second parameter to METH_NOARGS functions in C that leave it out.
+    """Adds the second parameter to getters and METH_NOARGS functions in C that leave it out.
 
     Python passes two arguments. Processors ignore the extra one, but WebAssembly traps.
     """
-    for name in re.findall(r"(\w+)\s*,\s*METH_NOARGS", code):
+    for name in re.findall(r"(\w+)\s*,\s*METH_NOARGS", code) + re.findall(r"\(getter\)\s*(\w+)", code):
         code = re.sub(rf"(PyObject\s*\*\s*{name}\([^,()]+)\)", r"\1, PyObject *unused)", code)
     return code
 
@@ -61,7 +61,7 @@ class Compiler:
         self._rust = find_rust()
         self._work = work
         (work / "pyo3.txt").write_text(PYO3_CONFIG)
-        if any(isinstance(recipe, C) or recipe.has_c for recipe in recipes):
+        if any(map(needs_zig, recipes)):
             # Build scripts split the variable CC at spaces, so each tool gets a script.
             zig = str(find_zig(home))
             for tool, options in {"cc": C_OPTIONS, "ar": []}.items():

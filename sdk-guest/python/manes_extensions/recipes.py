@@ -31,18 +31,21 @@ class C:
     include: str
 
 
+def needs_zig(recipe: Rust | C) -> bool:
+    return isinstance(recipe, C) or recipe.has_c
+
+
 RECIPES: dict[str, Rust | C] = {
     "jiter": Rust("jiter.jiter", manifest="crates/jiter-python/Cargo.toml"),
     "meteorjson": Rust("meteorjson.meteorjson", has_c=True),
     "orjson": Rust("orjson.orjson", has_c=True),
     "ormsgpack": Rust("ormsgpack.ormsgpack"),
     "pydantic-core": Rust("pydantic_core._pydantic_core"),
+    "regex": C("regex._regex", ("src/_regex.c", "src/_regex_unicode.c"), "src"),
     "rpds-py": Rust("rpds.rpds"),
     "uuid-utils": Rust("uuid_utils._uuid_utils"),
     "xxhash": C("xxhash._xxhash", ("src/_xxhash.c", "deps/xxhash/xxhash.c"), "deps/xxhash"),
 }
-#: Earlier versions compile, but do not link: they declare a function of Python with the wrong parameters.
-OLDEST = {"ormsgpack": "1.13"}
 
 
 @dataclass(frozen=True)
@@ -57,8 +60,6 @@ class Release:
         # The version comes from the project, and becomes part of a path and of a requirement.
         if not re.fullmatch(r"[0-9][0-9A-Za-z.!+]*", self.version):
             raise Unavailable(f"{self.name} has the invalid version {self.version!r}; install it again")
-        if (oldest := OLDEST.get(self.name)) and _numbers(self.version) < _numbers(oldest):
-            raise Unavailable(f"{self} does not work in WebAssembly; install '{self.name}>={oldest}'")
 
     def __str__(self) -> str:
         return f"{self.name} {self.version}"
@@ -73,18 +74,17 @@ class Release:
         return f"{self.recipe.module.replace('.', '/')}.{ABI}.so"
 
 
-def _numbers(version: str) -> list[int]:
-    return [int(number) for number in re.findall(r"\d+", version)]
-
-
 def normalise(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()
 
 
+def metadata_folders(site_packages: Path, name: str) -> list[Path]:
+    return sorted(each for each in site_packages.glob("*.dist-info") if normalise(each.stem.rpartition("-")[0]) == name)
+
+
 def installed(site_packages: Path, name: str) -> Release | None:
     """Returns the installed release of a package. Nothing in the environment is run."""
-    stems = (folder.stem.rpartition("-") for folder in site_packages.glob("*.dist-info"))
-    versions = sorted(version for found, _, version in stems if normalise(found) == name)
+    versions = [folder.stem.rpartition("-")[2] for folder in metadata_folders(site_packages, name)]
     if len(versions) > 1:
         raise Unavailable(f"{site_packages} has {name} {' and '.join(versions)}; create the environment again")
     return Release(name, versions[0]) if versions else None

@@ -2,6 +2,8 @@
 
 import os
 import sys
+import tempfile
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -36,6 +38,22 @@ class Store:
 
     def versions(self, name: str) -> list[str]:
         return [entry.name.removeprefix(f"{name}-") for entry in self.root.glob(f"{GENERATION}/{name}-[0-9]*")]
+
+
+def fill_once(folder: Path, fill: Callable[[Path], None]) -> Path:
+    """Creates a folder with ``fill`` unless it exists. It gets its name when it is complete, so no lock is needed."""
+    if not folder.is_dir():
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
+            unfinished = Path(work, "unfinished")
+            unfinished.mkdir()
+            fill(unfinished)
+            try:
+                unfinished.rename(folder)
+            except OSError:
+                if not folder.is_dir():
+                    raise
+    return folder
 
 
 def manes_home() -> Path:

@@ -9,10 +9,12 @@ from collections.abc import Container, Iterable
 from importlib.metadata import PathDistribution
 from pathlib import Path
 
+import manes_extensions
+
 from manes_program import editable
 
 #: ``manes._program.absent`` has stand-ins for these packages.
-REPLACED = {"tiktoken", "truststore"}
+REPLACED = {"truststore"}
 
 _NATIVE = re.compile(r"\.(so(\.[\d.]+)?|dylib|pyd)$")
 _UNUSED = re.compile(
@@ -75,7 +77,9 @@ class Package:
     def requirements(self, extra: str) -> list[tuple[str, str]]:
         """Returns the names and extras that an extra needs. The empty extra is the package itself."""
         found = []
-        for line in PathDistribution(self._info).requires or []:
+        # A port in Python needs no other package.
+        is_ported = self.name in manes_extensions.PORTS
+        for line in [] if is_ported else PathDistribution(self._info).requires or []:
             wanted = re.match(r"([\w.-]+)\s*(?:\[(.*?)\])?", line)
             extras = re.findall(r"extra\s*==\s*[\"'](.+?)[\"']", line) or [""]
             if wanted and extra in map(_normal, extras):

@@ -6,11 +6,12 @@ import os
 import sys
 import tarfile
 import venv
+import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from manes_extensions import KNOWN, Unavailable, builder, compiler, licences, provide, sources, store, tools
+from manes_extensions import KNOWN, Unavailable, builder, compiler, licences, obstacles, provide, sources, store, tools
 from manes_extensions.recipes import Release
 
 RPDS = Release("rpds-py", "1.0")
@@ -113,13 +114,60 @@ def test_unknown_and_absent_packages_are_left_out() -> None:
     [
         ("rpds_py-2.0", "rpds-py 1.0 and 2.0"),
         ("jiter-1 @ x", "jiter has the invalid version"),
-        ("ormsgpack-1.9.1", "install 'ormsgpack>=1.13'"),
     ],
 )
 def test_unusable_versions_are_refused(folder: str, message: str) -> None:
     write(SITE / f"{folder}.dist-info/METADATA")
     with pytest.raises(Unavailable, match=message):
         provide(SITE, KNOWN)
+    assert message in obstacles(SITE, KNOWN)[0]
+
+
+def publish_wheel(name: str, version: str) -> None:
+    module = name.replace("-", "_")
+    file = Path(f"{module}-{version}-py3-none-any.whl").absolute()
+    with zipfile.ZipFile(file, "w") as wheel:
+        for path in (f"{module}/__init__.py", f"{module}/native.so", "../outside.py"):
+            wheel.writestr(path, version)
+        info = f"{module}-{version}.dist-info"
+        wheel.writestr(f"{info}/METADATA", f"Metadata-Version: 2.1\nName: {name}\nVersion: {version}\n")
+        wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\n")
+    write(f"index/{name}/index.html", f'<!DOCTYPE html><a href="{file.as_uri()}">{file.name}</a>')
+
+
+def test_a_release_that_is_too_old_gets_a_successor(capsys: pytest.CaptureFixture[str]) -> None:
+    write(SITE / "ormsgpack-1.9.1.dist-info/METADATA")
+    library = install_prebuilt(SITE, Release("ormsgpack", "1.13.1"))
+    with pytest.raises(Unavailable, match="cannot download ormsgpack 1.13.1: pip"):
+        provide(SITE, ["ormsgpack"])
+    publish_wheel("ormsgpack", "1.13.1")
+    files = provide(SITE, ["ormsgpack"])
+    assert files.pop("ormsgpack/ormsgpack.cpython-314-wasm32-wasi.so") == library
+    assert files.pop("ormsgpack/__init__.py").read_text() == "1.13.1"
+    assert "Version: 1.13.1" in files.pop("ormsgpack-1.9.1.dist-info/METADATA").read_text()
+    assert not files
+    assert capsys.readouterr().out.count("ormsgpack 1.13.1 instead of 1.9.1") == 1
+
+
+@pytest.mark.parametrize(("version", "added"), [("1.10.2", 0), ("2.10.6", 2), ("2.12.0", 0)])
+def test_a_successor_keeps_the_major_version_and_brings_what_it_needs(version: str, added: int) -> None:
+    write(SITE / f"pydantic-{version}.dist-info/METADATA")
+    for folder in ("pydantic-2.12.5", "typing-inspection-0.4.2"):
+        write(f"home/python-extensions/wheels/{folder}/{folder}.py")
+    assert len(provide(SITE, ["pydantic"])) == added
+
+
+def test_all_obstacles_are_named_without_a_build() -> None:
+    assert obstacles(SITE, KNOWN) == []
+    for folder in ("xxhash-3.0.0", "jiter-1 @ x", "ormsgpack-1.12.2"):
+        write(SITE / f"{folder}.dist-info/METADATA")
+    install_prebuilt(SITE, Release("ormsgpack", "1.13.1"))
+    Path("rust/bin/cargo").unlink()
+    version, rust, zig = obstacles(SITE, KNOWN)
+    assert "jiter has the invalid version" in version
+    assert "cannot build rpds-py 1.0, xxhash 3.6.0 for WASI: Rust is not installed" in rust
+    assert "cannot build xxhash 3.6.0 for" in zig and "manes setup zig" in zig
+    assert not Path("home").exists()
 
 
 @pytest.mark.parametrize("place", ["site", "tool/lib/python3.12/site-packages", "own"])
@@ -235,6 +283,7 @@ def test_only_short_methods_without_arguments_get_a_parameter() -> None:
     rest = 'PyObject *b(T *self, PyObject *_); PyObject *c(T *self); {"a", a, METH_NOARGS}, {"b", b, METH_NOARGS}'
     completed = compiler.complete_signatures(f"PyObject *a(T *self); {rest}")
     assert completed == f"PyObject *a(T *self, PyObject *unused); {rest}"
+    assert "d(T *self, PyObject *unused)" in compiler.complete_signatures('PyObject* d(T *self); {"d", (getter)d}')
 
 
 def test_licences_cover_crates_and_bundled_c() -> None:

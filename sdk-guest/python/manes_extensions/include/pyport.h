@@ -1,0 +1,1 @@
+/* Python.h declares what the recipes need from this header. */
