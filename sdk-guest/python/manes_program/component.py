@@ -10,22 +10,9 @@ from typing import Any
 import manes_build
 import manes_extensions
 
-from manes_program import Problem, libraries, native
+from manes_program import Problem, interpreter, libraries, native
 from manes_program.outline import Import, Need
 from manes_program.packages import Installed, Package
-
-_ENTRY = """\
-# The entry module of the component. Written by `manes build`.
-import sys
-
-folder = __file__.rpartition("/")[0]
-sys.pycache_prefix = f"{folder}/bytecode"
-
-from pathlib import Path
-from manes._program import snapshot
-
-globals().update(snapshot.prepare(Path(folder)))
-"""
 
 _CHANGED = (
     "Manes adapts this library, and the installed version has changed what it adapts. "
@@ -155,7 +142,7 @@ class Component:
                 raise Problem(str(error)) from None
             for path, file in built.items():
                 (site / path).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(file, site / path)
+                shutil.copy2(file, site / path)
         return packages
 
     def _run(self, is_trial: bool) -> Any:
@@ -174,24 +161,15 @@ class Component:
             "left_out": [*left_out, *sorted(reasons.keys() & native.LACKING)],
         }
         (folder / "plan.json").write_text(json.dumps(plan))
-        (folder / "manes_entry.py").write_text(_ENTRY)
         report = folder / "report.json"
         report.unlink(missing_ok=True)
-        world = ["-q", "-d", self._wit, "-w", "component", "--full-names"]
         try:
-            manes_build._run(
-                [*world, "componentize", "-p", folder, "manes_entry", "-o", self._out],
-                VIRTUAL_ENV=str(self._work),
-            )
-        except SystemExit as end:
-            if "fuel allocated for hostcalls" in str(end):
-                raise Problem(
-                    f"the libraries {', '.join(sorted(self._names))} need more than the 128 MiB that a "
-                    "snapshot can have; import fewer of them, or split the program into several agents"
-                ) from None
+            site = self._work / "lib/site-packages"
+            self._out.write_bytes(interpreter.snapshot(self._wit, folder, site))
+        except interpreter.Stopped as end:
             # The interpreter ends itself after a trial, and after a failed import.
             if not report.is_file() or not json.loads(report.read_text())["has_stopped"]:
-                raise
+                raise Problem(f"the import of the libraries has crashed:\n{end}") from None
         return json.loads(report.read_text())
 
     def _is_required(self, wanted: Import) -> bool:

@@ -1,12 +1,11 @@
-"""The build of an existing program, with a simulated componentize-py."""
+"""The build of an existing program, with a simulated interpreter."""
 
 import json
 import subprocess
 
-import manes_build
 import pytest
 from manes._program import withheld
-from manes_program import Problem, commands
+from manes_program import Problem, commands, interpreter
 
 ANSWER = "\ndef answer(data): ...\n"
 
@@ -28,7 +27,7 @@ class Project:
         own[f"{name}-1.dist-info/METADATA"] = "".join(f"Requires-Dist: {r}\n" for r in requires)
         self.write({f".venv/lib/python3.10/site-packages/{k}": v for k, v in own.items()})
 
-    def componentize(self, arguments, **environment):
+    def snapshot(self, wit, folder, site):
         work = self.folder / ".manes/out.work"
         plan = json.loads((work / "entry/plan.json").read_text())
         self.imported = list(plan["imports"])
@@ -37,7 +36,7 @@ class Project:
         report |= {"placeholders": self.placeholders, "broken": self.placeholders}
         (work / "entry/report.json").write_text(json.dumps(report))
         self.snapshots += not plan["is_trial"]
-        arguments[-1].touch()
+        return b""
 
     def build(self, text, source="agent.py", function="answer"):
         self.write({source: text})
@@ -51,7 +50,7 @@ def project(tmp_path, monkeypatch):
     project = Project(tmp_path)
     monkeypatch.delenv("VIRTUAL_ENV", raising=False)
     monkeypatch.setenv("MANES_HOME", str(tmp_path / ".home"))
-    monkeypatch.setattr(manes_build, "_run", project.componentize)
+    monkeypatch.setattr(interpreter, "snapshot", project.snapshot)
     return project
 
 

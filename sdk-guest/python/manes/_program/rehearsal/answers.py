@@ -10,8 +10,8 @@ _Json = dict[str, Any]
 #: Both the arguments of the tool and the text of the answer.
 _TEXT = '{"word": "a"}'
 _CALL = "call_rehearsed"
-#: componentize-py cannot take a snapshot of more memory.
-_SNAPSHOT_MIB = 128
+#: A component has at most 256 MiB, and its code takes a part of them.
+_SNAPSHOT_MIB = 216
 NO_ROOM = "the snapshot has no room left"
 
 

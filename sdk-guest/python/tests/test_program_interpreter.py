@@ -1,0 +1,85 @@
+"""The snapshot, with a small component in place of Python."""
+
+import os
+
+import manes_build
+import pytest
+import wasmtime
+from manes_program import interpreter, wasm
+
+LARGE = 160 << 20
+#: "Python" grows the memory and marks its end. "libc" traps unless the file gets the final state.
+COMPONENT = """
+(component
+  (import "wasi:random/random@0.2.0" (instance $random (export "get-random-u64" (func (result u64)))))
+  (import "local:host/api" (instance (export "thing" (type (sub resource))) (export "call" (func))))
+  (core func $random (canon lower (func $random "get-random-u64")))
+  (core module $main (memory (export "memory") 1) (data (i32.const 8) "old"))
+  (core instance $main (instantiate $main))
+  (core instance $bundle (export "shared" (memory $main "memory")) (export "random" (func $random)))
+  (core module $python
+    (import "env" "shared" (memory 0))
+    (import "env" "random" (func $random (result i64)))
+    (func (export "malloc") (param i32) (result i32) (i32.const 100))
+    (func (export "PyGILState_Ensure") (result i32) (i32.wrap_i64 (call $random)))
+    (func (export "PyGILState_Release") (param i32))
+    (func (export "PyRun_SimpleString") (param i32) (result i32)
+      (drop (memory.grow (i32.const {pages})))
+      (i32.store8 (i32.const {last}) (i32.const 1))
+      (i32.const {code}))
+    (func $count (i32.store8 (i32.const {last}) (i32.add (i32.load8_u (i32.const {last})) (i32.const 1))))
+    (export "reset_adapter_state" (func $count))
+    (export "__wasilibc_reset_preopens" (func $count))
+    (func (export "fopen") (param i32 i32) (result i32) (call $count) (i32.const 1))
+    (func (export "fwrite") (param $at i32) (param $size i32) (param i32 i32) (result i32)
+      (i32.and
+        (i32.eq (local.get $size) (i32.const {size}))
+        (i32.eq (i32.load8_u (i32.add (local.get $at) (i32.const {last}))) (i32.const 3))))
+    (func (export "fclose") (param i32) (result i32) (i32.const 0)))
+  (core instance (instantiate $python (with "env" (instance $bundle)))))
+"""
+
+
+def component(code=0):
+    text = COMPONENT.format(pages=(LARGE >> 16) - 1, size=LARGE, last=LARGE - 1, code=code)
+    return bytes(wasmtime.wat2wasm(text))
+
+
+def test_the_whole_memory_is_written_as_it_is_after_the_imports(tmp_path):
+    (tmp_path / "memory").write_bytes(b"written")
+    assert interpreter.run(component(), tmp_path, {}, tmp_path) == b"written"
+
+
+def test_a_failure_of_python_stops_the_snapshot(tmp_path):
+    with pytest.raises(interpreter.Stopped, match="unreachable"):
+        interpreter.run(component(code=-1), tmp_path, {}, tmp_path)
+
+
+def test_a_component_starts_with_a_memory_of_more_than_128_mib():
+    memory = bytearray(LARGE)
+    for at in (64, 8191, 20_000, LARGE - 1):
+        memory[at] = 7
+    changed = wasm.with_memory(component(), bytes(memory))
+    assert len(changed) < 10_000
+    store = wasmtime.Store()
+    main = next(content for kind, content in wasm._Reader(changed).sections() if kind == wasm._MODULE)
+    module = wasmtime.Module(store.engine, main)
+    assert wasmtime.Instance(store, module, []).exports(store)["memory"].read(store) == memory
+
+
+def test_programs_with_the_same_extensions_share_a_bare_interpreter(tmp_path, monkeypatch):
+    builds = []
+    monkeypatch.setattr(manes_build, "_run", lambda *arguments, **variables: builds.append(arguments))
+    monkeypatch.setattr(interpreter, "KEPT", 2)
+    (tmp_path / "world.wit").touch()
+
+    def bare(program, extension):
+        (tmp_path / program).mkdir()
+        (tmp_path / program / "library.py").write_text(program)
+        (tmp_path / program / "fast.so").write_text(extension)
+        return interpreter._bare(tmp_path / "world.wit", tmp_path / program, tmp_path / "cache")
+
+    first = bare("a", "1")
+    assert bare("b", "1") == first and len(builds) == 1
+    os.utime(first, (0, 0))
+    assert {bare("c", "2"), bare("d", "3")} == set((tmp_path / "cache").iterdir())
