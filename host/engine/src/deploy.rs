@@ -169,7 +169,7 @@ impl Deployment {
     }
 }
 
-/// The environment of a guest with these settings and granted variables.
+/// The environment of a guest with these settings and granted variables. A granted variable replaces a setting.
 pub(crate) fn variables(
     config: &ComponentConfig,
     granted: &[(String, String)],
@@ -180,7 +180,9 @@ pub(crate) fn variables(
             value.clone(),
         ))
     });
-    set.chain(granted.iter().cloned()).collect()
+    set.filter(|(name, _)| granted.iter().all(|(other, _)| other != name))
+        .chain(granted.iter().cloned())
+        .collect()
 }
 
 /// The body of a deployment record.

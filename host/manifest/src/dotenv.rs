@@ -1,6 +1,7 @@
-//! Credentials in the file `.env` beside a manifest. They never enter the environment, so no child process inherits them.
+//! Credentials and variables in the file `.env` beside a manifest. They never enter the environment, so no child process inherits them.
 
 use crate::text_file;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// The value of a variable of this process, or else its last value in the `.env` of `folder`.
@@ -16,16 +17,24 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
         Err(_) if !file.is_file() => return Err(unset),
         Err(_) => {}
     }
-    let text = text_file::read(&file)
-        .map_err(|error| format!("{unset}, and .env cannot be read: {error}"))?;
-    let find = |text: &str| {
-        let entries = dotenvy::from_read_iter(text.as_bytes()).filter_map(Result::ok);
-        entries
-            .filter(|(key, _)| key == name)
-            .last()
-            .map(|(_, value)| value)
-    };
-    // An open quote, as in NAME=Bob's, swallows the lines after it.
-    let value = find(&text).or_else(|| text.lines().rev().find_map(find));
-    value.ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))
+    variables(&file)
+        .map_err(|why| format!("{unset}, and {why}"))?
+        .remove(name)
+        .ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))
+}
+
+/// The last value of each variable in a file. A missing file has none.
+///
+/// # Errors
+/// The file cannot be read.
+pub fn variables(file: &Path) -> Result<BTreeMap<String, String>, String> {
+    if !file.is_file() {
+        return Ok(BTreeMap::new());
+    }
+    let name = file.file_name().unwrap_or_default().display();
+    let text = text_file::read(file).map_err(|error| format!("{name} cannot be read: {error}"))?;
+    // An open quote, as in NAME=Bob's, swallows the lines after it. So each line also counts alone.
+    let parts = text.lines().chain([text.as_str()]);
+    let entries = parts.flat_map(|part| dotenvy::from_read_iter(part.as_bytes()));
+    Ok(entries.filter_map(Result::ok).collect())
 }

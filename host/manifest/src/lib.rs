@@ -200,16 +200,14 @@ pub struct Manifest {
     text: String,
 }
 
-/// Reads settings. Agents get all of them as text.
+/// Reads settings. Agents get all of them as text, and lists and tables as JSON.
 fn shared<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ComponentConfig, D::Error> {
     let mut config = BTreeMap::new();
     for (key, value) in BTreeMap::<String, toml::Value>::deserialize(deserializer)? {
         let text = match value {
             toml::Value::String(text) => text,
-            toml::Value::Array(_) | toml::Value::Table(_) => {
-                return Err(D::Error::custom(format!(
-                    "the setting {key} must be a text, a number or a boolean"
-                )));
+            nested @ (toml::Value::Array(_) | toml::Value::Table(_)) => {
+                serde_json::to_string(&nested).map_err(D::Error::custom)?
             }
             plain => plain.to_string(),
         };
@@ -237,10 +235,34 @@ pub struct AgentSection {
     #[schemars(extend("examples" = ["main.py"]))]
     pub source: Option<PathBuf>,
     /// Runs an [existing program](programs.md) in Python, JavaScript or TypeScript: this function in `source` gets the data of
-    /// each event, and its result is an event on TOPIC.done. `__main__` runs the file as a script.
+    /// each event, and its result is an event on TOPIC.done. It can also name a graph, an agent of a framework or a web app.
+    /// `NAME()` is a factory of one of these, and `__main__` runs the file as a script.
     #[serde(default)]
     #[schemars(extend("examples" = ["answer"]))]
     pub function: Option<String>,
+    /// Runs `function` as a [command](programs.md#entries) with these arguments. `{text}`, `{user}` and `{thread}` stand for
+    /// those of the event.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["--task={text}"]]))]
+    pub args: Option<Vec<String>>,
+    /// The method and the path of the request that `function` gets, if it is a [web app or a handler](programs.md#entries).
+    #[serde(default)]
+    #[schemars(extend("examples" = ["POST /chat"]))]
+    pub route: Option<String>,
+    /// The [data](programs.md#entries) that `function` gets instead of a plain text. `{text}`, `{user}` and `{thread}` stand
+    /// for those of the event.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "topic": "{text}" }]))]
+    pub input: Option<serde_json::Map<String, serde_json::Value>>,
+    /// Shares the [store](programs.md#conversations-and-the-store) of a graph between all users, below this key of the memory.
+    #[serde(default)]
+    #[schemars(extend("examples" = ["shared/shop/"]))]
+    pub store: Option<String>,
+    /// A file with values for the variables in `env` that the host's environment lacks, for an agent with `function`. These
+    /// values are recorded with the deployment.
+    #[serde(default)]
+    #[schemars(extend("examples" = [".env"]))]
+    pub env_file: Option<PathBuf>,
     /// The model of the manifest for each [name of a model](programs.md#names-of-models) in the program of `function`, as in
     /// `{ "gpt-5-mini" = "cheap" }`. `*` stands for all other names.
     #[serde(default)]
@@ -303,7 +325,8 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["$0.50 per flow", "3 calls of bank/pay per flow"]]))]
     pub budget: Vec<Budget>,
-    /// Settings that `context.config` returns, by key. The component gets each value as text.
+    /// Settings that `context.config` returns, by key. The component gets each value as text, and a list or a table as JSON. A graph
+    /// of LangGraph gets them as its context and in `configurable`.
     #[serde(default, deserialize_with = "shared")]
     #[schemars(schema_with = "schema::config", extend("examples" = [{ "greeting": "Hello" }]))]
     pub config: ComponentConfig,
@@ -412,6 +435,11 @@ impl AgentSection {
             source: None,
             build: None,
             function: None,
+            args: None,
+            route: None,
+            input: None,
+            store: None,
+            env_file: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
             subscribe: vec![name.parse().map_err(|error| invalid(&error))?],

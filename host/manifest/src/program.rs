@@ -1,17 +1,22 @@
-//! Agents that are existing programs: the keys `function` and `model_names` of `[agent.NAME]`.
+//! Agents that are existing programs: the key `function` of `[agent.NAME]`, and the keys that belong to it.
 
-use super::{AgentSection, Manifest, ModelSection, add_result};
+pub(crate) mod setting;
+
+use self::setting::{PROGRAM_SETTING, ProgramSetting};
+use super::{AgentSection, Manifest, ModelSection, add_result, dotenv};
 use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::limits::Limits;
 use manes_policy::classifier::DEFAULT_MODEL;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
-use toml::de::DeTable;
 
 /// The setting that tells the SDK which model of the manifest each name in the program means, as a JSON object.
 pub const MODELS_SETTING: &str = "manes.models";
 /// The key of that object for all other names.
 const OTHERS: &str = "*";
+/// The model that takes its place for embeddings.
+const EMBEDDINGS: &str = "embeddings";
 /// The size from which a component would leave too little of the usual memory for its work, in MiB.
 const LARGE_MIB: u64 = 24;
 
@@ -40,6 +45,11 @@ impl AgentSection {
             source: None,
             build: None,
             function: None,
+            args: None,
+            route: None,
+            input: None,
+            store: None,
+            env_file: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
             ..self
@@ -49,8 +59,9 @@ impl AgentSection {
     /// Lets the agent publish the results of its function.
     fn publish_results(&mut self, function: &str) -> Result<(), Invalid> {
         let is_part = |c: char| c.is_alphanumeric() || c == '_' || c == '$';
-        if function.is_empty() || !function.chars().all(is_part) {
-            let why = "`function` is the name of a function in the source file, such as \"answer\", or \"__main__\" for a script";
+        let mut names = function.strip_suffix("()").unwrap_or(function).split('.');
+        if names.any(|name| name.is_empty() || !name.chars().all(is_part)) {
+            let why = "`function` is the name of a function in the source file, such as \"answer\", or \"make_graph()\" for a factory, or \"__main__\" for a script";
             return Err(("function", why.to_owned()));
         }
         for topic in &self.subscribe {
@@ -70,6 +81,34 @@ impl AgentSection {
         Ok(())
     }
 
+    /// The first key that only a program can have.
+    fn key_of_program(&self) -> Option<&'static str> {
+        let keys = [
+            ("model_names", !self.model_names.is_empty()),
+            ("args", self.args.is_some()),
+            ("route", self.route.is_some()),
+            ("input", self.input.is_some()),
+            ("store", self.store.is_some()),
+            ("env_file", self.env_file.is_some()),
+        ];
+        keys.into_iter()
+            .find_map(|(key, is_set)| is_set.then_some(key))
+    }
+
+    /// Sets the granted variables that `env_file` defines. A missing file defines none, as on a server.
+    fn read_env_file(&mut self, folder: &Path) -> Result<(), Invalid> {
+        let Some(file) = &self.env_file else {
+            return Ok(());
+        };
+        let variables = dotenv::variables(&folder.join(file)).map_err(|why| ("env_file", why))?;
+        let granted = variables
+            .into_iter()
+            .filter(|(name, _)| self.env.contains(name))
+            .map(|(name, value)| (format!("{VARIABLE_SETTINGS}{name}"), value));
+        Arc::make_mut(&mut self.config).extend(granted);
+        Ok(())
+    }
+
     /// The model for each name that the program may use.
     fn model_table(
         &self,
@@ -79,32 +118,27 @@ impl AgentSection {
         if let Some(name) = self.model_names.values().find(is_unknown) {
             return Err(("model_names", format!("the manifest has no [model.{name}]")));
         }
-        let mut table = BTreeMap::new();
-        if !self.model_names.contains_key(OTHERS) {
-            let is_granted = |name: &str| self.models.iter().any(|rule| rule.matches(name));
-            let mut granted: Vec<_> = models.iter().filter(|(name, _)| is_granted(name)).collect();
-            // If several sections use one model, the default wins.
-            granted.sort_by_key(|(name, _)| *name == DEFAULT_MODEL);
-            for (name, section) in &granted {
-                table.extend(
-                    section
-                        .uses
-                        .split_once('/')
-                        .map(|(_, used)| (used.to_owned(), (*name).clone())),
-                );
-            }
-            table.extend(
-                granted
-                    .iter()
-                    .map(|(name, _)| ((*name).clone(), (*name).clone())),
-            );
-            let others = match granted.as_slice() {
-                [(only, _)] if !is_granted(DEFAULT_MODEL) => only,
+        let is_granted = |name: &str| self.models.iter().any(|rule| rule.matches(name));
+        let has_others = self.model_names.contains_key(OTHERS);
+        let mut granted: Vec<_> = models.iter().filter(|(name, _)| is_granted(name)).collect();
+        granted.retain(|(name, _)| !has_others || *name == EMBEDDINGS);
+        // If several sections use one model, the default wins.
+        granted.sort_by_key(|(name, _)| *name == DEFAULT_MODEL);
+        let used = granted
+            .iter()
+            .filter_map(|(name, section)| Some((section.uses.split_once('/')?.1, name.as_str())));
+        let names = granted.iter().map(|(name, _)| name.as_str());
+        let mut pairs: Vec<_> = used.chain(names.clone().map(|name| (name, name))).collect();
+        if !has_others {
+            let others = match *Vec::from_iter(names.filter(|name| *name != EMBEDDINGS)) {
+                [only] if !is_granted(DEFAULT_MODEL) => only,
                 _ => DEFAULT_MODEL,
             };
-            table.retain(|_, model| model != others);
-            table.insert(OTHERS.to_owned(), others.to_owned());
+            // The second pair tells the SDK that the manifest has not chosen this model itself.
+            pairs.extend([(OTHERS, others), (others, others)]);
         }
+        let owned = |(name, model): (&str, &str)| (name.to_owned(), model.to_owned());
+        let mut table: BTreeMap<_, _> = pairs.into_iter().map(owned).collect();
         table.extend(self.model_names.clone());
         Ok(table)
     }
@@ -116,23 +150,19 @@ impl Manifest {
     /// # Errors
     /// The place of an invalid key, and the reason.
     pub(super) fn add_programs(&mut self, text: &str) -> Result<(), ([String; 3], String)> {
-        let written = DeTable::parse(text).ok();
-        let agents = written.as_ref().and_then(|all| all.get_ref().get("agent"));
+        let written: Option<toml::Value> = toml::from_str(text).ok();
         for (name, agent) in &mut self.agent {
-            let path = [name, "limits", "memory_mib"];
-            let memory = agents.and_then(|all| {
-                path.iter()
-                    .try_fold(all, |table, key| table.get_ref().get(*key))
-            });
+            let key = |key: &str| written.as_ref()?.get("agent")?.get(name)?.get(key);
+            let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
             agent.memory_is_default = memory.is_none();
             let at = |(key, why): Invalid| (["agent", name, key].map(str::to_owned), why);
             let Some(function) = agent.function.clone() else {
-                if agent.model_names.is_empty() {
+                let Some(key) = agent.key_of_program() else {
                     continue;
-                }
+                };
                 return Err(at((
-                    "model_names",
-                    "`model_names` is for an agent with `function`".to_owned(),
+                    key,
+                    format!("`{key}` is for an agent with `function`"),
                 )));
             };
             agent.publish_results(&function).map_err(at)?;
@@ -152,6 +182,12 @@ impl Manifest {
                         format!("secret:{secret}"),
                     );
                 }
+            }
+            agent.read_env_file(&self.folder).map_err(at)?;
+            let setting = ProgramSetting::new(name, agent, key("config"), &self.mcp).map_err(at)?;
+            if setting != ProgramSetting::default() {
+                let setting = serde_json::json!(setting).to_string();
+                Arc::make_mut(&mut agent.config).insert(PROGRAM_SETTING.to_owned(), setting);
             }
             let table = serde_json::json!(agent.model_table(&self.model).map_err(at)?);
             Arc::make_mut(&mut agent.config).insert(MODELS_SETTING.to_owned(), table.to_string());

@@ -121,7 +121,7 @@ fn sections(schema: &mut Schema, names: Schema) {
 pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",
-        "additionalProperties": { "type": ["string", "number", "boolean"] },
+        "additionalProperties": { "type": ["string", "number", "boolean", "array", "object"] },
         "default": {}
     })
 }

@@ -1,6 +1,7 @@
 //! Writes sections of a manifest from deployment records.
 
 use super::{ATTEMPTS_RETRY, ComponentFiles, built_component};
+use crate::program::setting::{PROGRAM_SETTING, ProgramSetting};
 use manes_engine::deploy::{DESCRIPTIONS_SETTING, DeploymentBody, READS_SETTING};
 use manes_policy::grants::{FlowRules, Grants};
 use manes_policy::toml::quoted;
@@ -55,8 +56,16 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
             .and_then(|json| serde_json::from_str::<Json>(&json).ok());
         text.extend(value.map(|value| line(key, &value)));
     }
+    let mut typed = None;
     if let Some(function) = files.function {
         text += &line("function", &function);
+        let program: ProgramSetting = config
+            .remove(PROGRAM_SETTING)
+            .and_then(|json| serde_json::from_str(&json).ok())
+            .unwrap_or_default();
+        let keys = program.keys();
+        text.extend(keys.map(|(key, value)| unless(value.is_null(), key, &value)));
+        typed = program.config;
         config.retain(|key, _| !key.starts_with(manes_engine::deploy::VARIABLE_SETTINGS));
         let names = config
             .remove(crate::MODELS_SETTING)
@@ -66,7 +75,8 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     text += &list("subscribe", subscribe);
     text += &lines(grants);
     text += &list("repeats", repeats);
-    text += &unless(config.is_empty(), "config", &config);
+    let typed = typed.unwrap_or_else(|| serde_json::json!(config));
+    text += &unless(config.is_empty(), "config", &typed);
     text += &unless(limits.is_empty(), "limits", &limits);
     if role == "agent" {
         text += &unless(body.waiting_is_free, "concurrency", concurrency);

@@ -117,7 +117,7 @@ fn schema_and_parser_reject_invalid_manifests() {
         "capabilities = [\"table\"]",
         "capabilities = [\"a:b/c@x\"]",
         "capabilities = [{ interface = \"a:b/c\", effects = { d = \"none\" } }]",
-        "config = { n = [1] }",
+        "config = [1]",
         "limits = { memory_mib = 0 }",
         "limits = { memory_mib = 1025 }",
         "limits = { log_kib = \"1\" }",
