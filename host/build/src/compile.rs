@@ -156,7 +156,7 @@ pub(crate) async fn build_source(target: &BuildTarget, home: &Path) -> Result<()
     if let Some(function) = &target.function {
         return write(
             &target.component,
-            &program::build(&build, language, function, &target.private, home).await?,
+            &program::build(&build, language, function, target, home).await?,
         );
     }
     let component = match language {

@@ -59,6 +59,8 @@ pub struct BuildTarget {
     pub function: Option<String>,
     /// The paths that must stay out of that program.
     pub(crate) private: Vec<PathBuf>,
+    /// The names in the `.env` of that program, which gets a warning if it misses one of these variables.
+    pub(crate) dotenv: Vec<String>,
     /// The manifest's folder.
     pub folder: PathBuf,
     /// The folder with the sources of this component alone.
@@ -109,6 +111,10 @@ impl BuildTarget {
             private: files
                 .function
                 .map(|_| program::private_paths(manifest))
+                .unwrap_or_default(),
+            dotenv: files
+                .function
+                .map(|_| program::dotenv_names(&[&manifest.folder, &project]))
                 .unwrap_or_default(),
             component: manifest.resolve(files.component),
             method,

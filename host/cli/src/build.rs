@@ -74,7 +74,8 @@ pub(crate) async fn complete(manifest: &Manifest) -> anyhow::Result<()> {
     }
 }
 
-fn can_ask() -> bool {
+/// True if a person can answer a question.
+pub(crate) fn can_ask() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 

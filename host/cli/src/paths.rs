@@ -104,3 +104,12 @@ pub(crate) fn options(global: &Global) -> String {
         None => format!(" --manifest {}", global.manifest.display()),
     }
 }
+
+/// A word of a command that the user can paste into a shell.
+pub(crate) fn shell_word(word: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./".contains(c);
+    match word.chars().all(is_plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', "'\\''")),
+    }
+}

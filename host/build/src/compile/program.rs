@@ -4,17 +4,18 @@
 use super::{SourceBuild, javascript, python};
 use crate::encode;
 use crate::language::Language;
+use crate::sources::BuildTarget;
 use crate::sources::program::OUTPUT;
 use anyhow::{Context as _, Result, bail, ensure};
 use std::os::fd::AsFd as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 
 pub(super) async fn build(
     build: &SourceBuild<'_>,
     language: Language,
     function: &str,
-    private: &[PathBuf],
+    target: &BuildTarget,
     home: &Path,
 ) -> Result<Vec<u8>> {
     let output = build.work.join(OUTPUT).with_extension("wasm");
@@ -36,9 +37,11 @@ pub(super) async fn build(
     };
     // Native extensions take minutes, so the progress appears at once. Standard output is for results.
     let progress = std::io::stderr().as_fd().try_clone_to_owned()?;
-    let private: Vec<_> = private.iter().map(|path| path.to_string_lossy()).collect();
+    let private = target.private.iter().map(|path| path.to_string_lossy());
+    let private: Vec<_> = private.collect();
     command
         .env("MANES_PRIVATE_PATHS", private.join("\n"))
+        .env("MANES_DOTENV_NAMES", target.dotenv.join("\n"))
         .env("MANES_HOME", std::path::absolute(home)?)
         .env("MANES_BINARY", std::env::current_exe()?)
         .stdin(Stdio::null())

@@ -3,7 +3,8 @@
 use super::{BuildTarget, is_inside};
 use crate::language::Language;
 use manes_format::ids::Digest;
-use manes_manifest::{BUILD_FOLDER, Manifest};
+use manes_manifest::{BUILD_FOLDER, Manifest, dotenv};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// The name of the files that the SDK writes for a program, without their endings.
@@ -11,7 +12,7 @@ pub(crate) const OUTPUT: &str = "interpreter";
 const ENVIRONMENTS: [&str; 2] = [".venv", "venv"];
 
 /// The closest folder above a source that has libraries or a list of them, or else the manifest's folder.
-pub(super) fn project_of(source: &Path, manifest_folder: &Path) -> PathBuf {
+pub(crate) fn project_of(source: &Path, manifest_folder: &Path) -> PathBuf {
     let list = Language::of_source(source).and_then(Language::project_file);
     let is_top = |folder: &&Path| {
         *folder == manifest_folder
@@ -44,8 +45,16 @@ pub(super) fn private_paths(manifest: &Manifest) -> Vec<PathBuf> {
     named.chain(super::named_data(manifest)).collect()
 }
 
+/// The names of the variables in the `.env` of these folders.
+pub(super) fn dotenv_names(folders: &[&Path]) -> Vec<String> {
+    let files = folders.iter().map(|folder| folder.join(".env"));
+    let variables = files.flat_map(|file| dotenv::variables(&file).unwrap_or_default());
+    let names: BTreeSet<String> = variables.map(|(name, _)| name).collect();
+    names.into_iter().collect()
+}
+
 impl BuildTarget {
-    /// A digest of the installed libraries, the private paths, and the files that the last build has packed. Git may ignore those.
+    /// A digest of the installed libraries, the private paths, the names in `.env`, and the files that the last build has packed. Git may ignore those.
     pub(super) fn program_inputs(&self) -> Digest {
         let listed = self
             .project
@@ -65,6 +74,7 @@ impl BuildTarget {
             .map(|path| self.relative(path).as_os_str().as_encoded_bytes().to_vec());
         let mut digests: Vec<_> = contents
             .chain(private)
+            .chain(self.dotenv.iter().map(|name| name.as_bytes().to_vec()))
             .map(|bytes| Digest::of(&bytes).0)
             .collect();
         digests.sort_unstable();

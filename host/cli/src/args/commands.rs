@@ -23,11 +23,11 @@ pub(crate) struct NewArgs {
     /// approval, proof or debate
     #[arg(long, value_name = "PATTERN", conflicts_with_all = ["capability", "toolbox", "lang"])]
     pub(crate) pattern: Option<String>,
-    /// Write the manifest for an existing program in Python, JavaScript or TypeScript
-    /// into the current folder; NAME is then only the name of the agent
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["capability", "toolbox", "lang", "pattern", "list"])]
+    /// Write the manifest for an existing project in Python, JavaScript or TypeScript into the
+    /// current folder. PATH is a folder, a langgraph.json or a source file, and NAME names the agent
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["capability", "toolbox", "lang", "pattern", "list"])]
     pub(crate) from: Option<PathBuf>,
-    /// The function in FILE that gets the events [default: the likeliest one]
+    /// The function, graph or agent in PATH that gets the events [default: the likeliest one]
     #[arg(long, value_name = "NAME", requires = "from")]
     pub(crate) function: Option<String>,
     /// List the languages, and the tools that are installed for them

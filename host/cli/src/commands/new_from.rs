@@ -1,52 +1,55 @@
-//! `manes new --from FILE`: writes the manifest for an existing program.
+//! `manes new --from PATH`: writes the manifest for an existing project.
 
 use crate::args::{Global, NewArgs};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::paths;
+use crate::{build, paths, render};
 use anyhow::Context as _;
-use manes_build::existing::ProgramText;
+use manes_build::existing::{self, Draft, Entry, LANGGRAPH_FILE, Surveyor};
 use manes_build::language::Language;
 use manes_build::toolchain::Toolchain;
 use manes_runtime::manifest::Manifest;
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
-use std::path::{Path, absolute};
+use std::path::{Path, PathBuf, absolute};
+
+/// The most entries that a message lists.
+const LISTED_MAX: usize = 12;
 
 pub(super) async fn write_manifest(
     global: &Global,
     args: &NewArgs,
-    file: &Path,
+    from: &Path,
 ) -> anyhow::Result<CommandExit> {
-    let (shown, manifest) = (file.display(), global.manifest.display());
-    let Some(language @ (Language::Python | Language::JavaScript | Language::TypeScript)) =
-        Language::of_source(file)
-    else {
-        return Err(usage(format!(
-            "{shown} is not a file in Python, JavaScript or TypeScript; for other languages, run `manes new NAME --lang LANGUAGE`"
-        )));
-    };
-    let content =
-        std::fs::read(file).map_err(|error| usage(format!("cannot read {shown}: {error}")))?;
-    let program = ProgramText::new(&content);
+    let (shown, manifest) = (from.display(), global.manifest.display());
+    let mut folder = absolute(&global.manifest)?;
+    folder.pop();
+    let place: PathBuf = absolute(from)?.components().collect();
+    if place.extension().is_none_or(|end| end != "json") && !place.is_dir() {
+        language_of(from)?;
+    }
+    std::fs::metadata(from).map_err(|error| usage(format!("cannot read {shown}: {error}")))?;
     let name = args
         .folder
         .as_ref()
-        .map_or_else(|| name_of(file), |name| name.display().to_string());
+        .map_or_else(|| name_of(&place), |name| name.display().to_string());
     manes_runtime::manifest::check_name(&name).map_err(|why| {
         usage(format!(
             "{why}; name the agent, as in `manes new support --from {shown}`"
         ))
     })?;
-    let function = args.function.clone().unwrap_or_else(|| program.function());
-    let (mut folder, source) = (absolute(&global.manifest)?, absolute(file)?);
-    folder.pop();
-    let text = program.manifest(
-        &name,
-        source.strip_prefix(&folder).unwrap_or(&source),
-        &function,
-    );
-    Manifest::parse(&text, &folder).map_err(usage)?;
+    // The project may be in a repository, and the ledger will have its conversations.
+    std::fs::create_dir_all(folder.join(".manes"))?;
+    std::fs::write(folder.join(".manes/.gitignore"), "*\n")?;
+    let project = Project { folder, name };
+    let entry = project.entry(&place, args.function.as_deref()).await?;
+    let language = language_of(&entry.source)?;
+    let survey = project.surveyor(language).await?.survey(&entry).await;
+    let survey = survey.map_err(|error| usage(render::error(&error)))?;
+    let Project { folder, name } = &project;
+    let draft = Draft::new(name, &entry, &survey, folder);
+    let text = draft.text();
+    Manifest::parse(&text, folder).map_err(usage)?;
     match File::create_new(&global.manifest).and_then(|mut new| new.write_all(text.as_bytes())) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             return Err(usage(format!(
@@ -55,27 +58,186 @@ pub(super) async fn write_manifest(
         }
         written => written.with_context(|| format!("cannot write {manifest}"))?,
     }
-    // The project may be in a repository, and the ledger will have its conversations.
-    std::fs::create_dir_all(folder.join(".manes"))?;
-    std::fs::write(folder.join(".manes/.gitignore"), "*\n")?;
     if global.json {
-        print_line!(
-            "{}",
-            serde_json::json!({ "folder": folder, "name": name, "language": language.name(), "function": function })
-        );
+        let created = serde_json::json!({
+            "folder": folder, "name": name, "language": language.name(), "function": entry.function,
+            "source": project.relative(&entry.source), "obstacles": survey.obstacles, "steps": draft.steps,
+        });
+        print_line!("{created}");
         return Ok(CommandExit::Done);
     }
-    print_line!("created {manifest}: the agent {name} runs `{function}` of {shown}");
+    print_line!(
+        "created {manifest}: the agent {name} runs {}",
+        project.describe(&entry)
+    );
+    for obstacle in &survey.obstacles {
+        print_note!("obstacle: {}", render::lines(obstacle));
+    }
+    for step in &draft.steps {
+        print_note!("to do: {}", render::plain(step));
+    }
     if let Err(error) = Toolchain::of(language).find(&paths::home()?).await {
         print_note!("{error}");
     }
-    print_note!("check `function` and the model in {manifest}, then: manes run {name} \"Hello\"");
+    print_note!("check {manifest}, then: manes run {name} \"Hello\"");
     Ok(CommandExit::Done)
 }
 
-/// `Support_Bot.py` gives `support-bot`.
-fn name_of(file: &Path) -> String {
-    let stem = file
+fn language_of(file: &Path) -> anyhow::Result<Language> {
+    match Language::of_source(file) {
+        Some(language @ (Language::Python | Language::JavaScript | Language::TypeScript)) => {
+            Ok(language)
+        }
+        _ => Err(usage(format!(
+            "{} is not a file in Python, JavaScript or TypeScript; for other languages, run `manes new NAME --lang LANGUAGE`",
+            file.display()
+        ))),
+    }
+}
+
+/// The folder of the new manifest, and the name of its agent.
+struct Project {
+    folder: PathBuf,
+    name: String,
+}
+
+impl Project {
+    async fn surveyor(&self, language: Language) -> anyhow::Result<Surveyor> {
+        Surveyor::new(&self.folder, language, &paths::home()?, |line| {
+            print_note!("{line}")
+        })
+        .await
+    }
+
+    async fn entries(&self, language: Language, place: &Path) -> anyhow::Result<Vec<Entry>> {
+        let entries = self.surveyor(language).await?.entries(place).await;
+        entries.map_err(|error| usage(render::error(&error)))
+    }
+
+    /// The entry with this name in a file. The user knows better than the parser that it is one.
+    async fn named(&self, source: &Path, function: &str) -> anyhow::Result<Entry> {
+        let entries = self.entries(language_of(source)?, source).await?;
+        let found = entries.into_iter().find(|entry| entry.is_named(function));
+        Ok(found.unwrap_or_else(|| Entry {
+            source: source.to_owned(),
+            function: function.to_owned(),
+            ..Entry::default()
+        }))
+    }
+
+    /// The entry in a source file, a `langgraph.json` or a folder.
+    async fn entry(&self, place: &Path, function: Option<&str>) -> anyhow::Result<Entry> {
+        let listing = Some(place.join(LANGGRAPH_FILE)).filter(|file| file.is_file());
+        let is_listing = place.is_file() && Language::of_source(place).is_none();
+        let mut entries = Vec::new();
+        if let Some(file) = listing.as_deref().or(is_listing.then_some(place)) {
+            let graphs = existing::graphs(file).map_err(|error| usage(render::error(&error)))?;
+            let wanted = function.unwrap_or(&self.name);
+            if let Some(graph) = graphs.iter().find(|graph| graph.name == wanted) {
+                return self.named(&graph.source, &graph.function).await;
+            }
+            for graph in graphs {
+                let entry = self.named(&graph.source, &graph.function).await?;
+                let about = format!("the graph {} of {LANGGRAPH_FILE}", graph.name);
+                entries.push(Entry {
+                    about,
+                    rank: 0,
+                    ..entry
+                });
+            }
+        } else if place.is_dir() {
+            for language in existing::languages(place) {
+                entries.extend(self.entries(language, place).await?);
+            }
+        } else if let Some(function) = function {
+            return self.named(place, function).await;
+        } else {
+            entries = self.entries(language_of(place)?, place).await?;
+        }
+        entries.retain(|entry| function.is_none_or(|function| entry.is_named(function)));
+        self.choose(entries, place)
+    }
+
+    /// Takes the likeliest entry. If several are as likely, it asks, or lists them.
+    fn choose(&self, mut entries: Vec<Entry>, place: &Path) -> anyhow::Result<Entry> {
+        entries.sort_by_key(|entry| entry.rank);
+        let Some(best) = entries.first() else {
+            return Err(usage(format!(
+                "{} has no graph, agent, web app, function or script that could get an event; name one, as in \
+                 `manes new {} --from FILE --function NAME`",
+                place.display(),
+                self.name
+            )));
+        };
+        let rivals = entries
+            .iter()
+            .filter(|entry| entry.rank == best.rank)
+            .count();
+        if rivals > 1 && build::can_ask() {
+            return self.ask(&entries);
+        }
+        let commands = |entries: &[Entry]| -> String {
+            let command = |entry: &Entry| {
+                let source = self.relative(&entry.source).display().to_string();
+                let [source, function] =
+                    [&source, &entry.function].map(|word| paths::shell_word(&render::plain(word)));
+                format!(
+                    "\n  manes new {} --from {source} --function {function}   # {}",
+                    self.name,
+                    render::plain(&entry.about)
+                )
+            };
+            entries.iter().take(LISTED_MAX).map(command).collect()
+        };
+        // A single source file has always led to a manifest.
+        if rivals > 1 && (place.is_dir() || Language::of_source(place).is_none()) {
+            return Err(usage(format!(
+                "several entries fit; choose one:{}",
+                commands(&entries)
+            )));
+        }
+        if let Some(others @ [_, ..]) = entries.get(1..) {
+            print_note!("other entries:{}", commands(others));
+        }
+        Ok(best.clone())
+    }
+
+    fn ask(&self, entries: &[Entry]) -> anyhow::Result<Entry> {
+        for (number, entry) in (1..).zip(entries) {
+            print_note!("{number:>3}  {}", self.describe(entry));
+        }
+        print_note!("Which entry shall get the events? [1]");
+        let mut answer = String::new();
+        std::io::stdin().read_line(&mut answer)?;
+        let number: Option<usize> = match answer.trim() {
+            "" => Some(1),
+            text => text.parse().ok(),
+        };
+        let chosen = number.and_then(|number| entries.get(number.checked_sub(1)?));
+        chosen
+            .cloned()
+            .ok_or_else(|| usage(format!("answer with a number from 1 to {}", entries.len())))
+    }
+
+    fn relative<'a>(&self, path: &'a Path) -> &'a Path {
+        path.strip_prefix(&self.folder).unwrap_or(path)
+    }
+
+    fn describe(&self, entry: &Entry) -> String {
+        let comma = if entry.about.is_empty() { "" } else { ", " };
+        let source = self.relative(&entry.source).display();
+        render::plain(&format!(
+            "`{}` of {source}{comma}{}",
+            entry.function, entry.about
+        ))
+    }
+}
+
+/// `Support_Bot.py` gives `support-bot`. A `langgraph.json` gives the name of its folder.
+fn name_of(place: &Path) -> String {
+    let named = place.parent().filter(|_| place.ends_with(LANGGRAPH_FILE));
+    let stem = named
+        .unwrap_or(place)
         .file_stem()
         .unwrap_or_default()
         .to_string_lossy()

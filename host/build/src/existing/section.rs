@@ -1,0 +1,222 @@
+//! Writes the manifest for an entry. It grants the models, the memory and the variables, but nothing that reaches the outside.
+
+use super::models::{self, DEFAULT_MODEL, Model};
+use super::survey::{Entry, Survey};
+use super::variables::{Secret, Variables};
+use crate::sources::program::project_of;
+use manes_manifest::check_name;
+use manes_manifest::text::{line, list, table};
+use std::path::Path;
+
+/// A manifest that is not written yet.
+#[derive(Debug, Default)]
+pub struct Draft {
+    /// The lines of `[agent.NAME]`.
+    agent: String,
+    /// The sections after it.
+    others: String,
+    /// What the user has to do before the first run.
+    pub steps: Vec<String>,
+}
+
+fn commented(text: &str) -> String {
+    text.lines().map(|line| format!("# {line}\n")).collect()
+}
+
+impl Draft {
+    /// Drafts the manifest in `folder`, with the agent `name`.
+    #[must_use]
+    pub fn new(name: &str, entry: &Entry, survey: &Survey, folder: &Path) -> Self {
+        let project = project_of(&entry.source, folder);
+        let variables = Variables::read(&project);
+        let relative = |path: &Path| path.strip_prefix(folder).unwrap_or(path).to_owned();
+        let mut draft = Self::default();
+        draft.agent.extend([
+            format!("[agent.{name}]\n"),
+            line("source", &relative(&entry.source)),
+            line("function", &entry.function),
+        ]);
+        draft
+            .agent
+            .extend(entry.args.iter().map(|args| line("args", args)));
+        draft
+            .agent
+            .extend(entry.route.iter().map(|route| line("route", route)));
+        draft
+            .agent
+            .extend(entry.input.iter().map(|input| line("input", input)));
+        draft.agent += &line("subscribe", &[name]);
+        draft.add_models(survey, &variables);
+        let thread = survey.remembers.then_some("thread/*");
+        let store = ["user/store/*", "agent/store/*"].into_iter();
+        let store = store.filter(|_| survey.uses_store);
+        draft.agent += &list(
+            "memory",
+            &thread.into_iter().chain(store).collect::<Vec<_>>(),
+        );
+        draft.add_tools(survey);
+        let (settings, secrets) = variables.sort(survey);
+        if !settings.is_empty() {
+            draft.agent += "# The values of these variables are recorded. A credential belongs in `secrets`.\n";
+            draft.agent += &line("env", &settings);
+            draft.agent += &line("env_file", &relative(&project.join(".env")));
+        }
+        draft.add_secrets(&secrets, &variables);
+        draft.agent += "# The program can do nothing else. If a run is denied something, `manes grants suggest` shows the lines to add.\n\
+                        # budget = [\"200000 tokens per flow\"]\n";
+        draft
+    }
+
+    /// The content of the file.
+    #[must_use]
+    pub fn text(&self) -> String {
+        format!("{}{}", self.agent, self.others)
+    }
+
+    fn add_models(&mut self, survey: &Survey, variables: &Variables) {
+        let found = models::named_in(variables.models().chain(&survey.texts));
+        // A guess must not send prompts to a provider that the program does not use.
+        let is_sure = !survey.has_own_address && !variables.has_own_address();
+        let default = found.first().filter(|model| model.name == DEFAULT_MODEL);
+        let provider = default.filter(|_| is_sure).map(|model| model.provider);
+        // A host does not start without the key of each model.
+        let is_usable = |model: &&Model| {
+            provider.is_some_and(|provider| {
+                model.provider == provider || variables.is_set(&models::key_of(model.provider))
+            })
+        };
+        let (usable, unsure): (Vec<&Model>, Vec<&Model>) = found.iter().partition(is_usable);
+        let further = usable.iter().skip(1).map(|model| model.name.as_str());
+        let names: Vec<&str> = std::iter::once(DEFAULT_MODEL).chain(further).collect();
+        self.agent += &line("models", &names);
+        if let Some(provider) = provider {
+            self.others += "\n# The host reads the usual variable of the provider, such as OPENAI_API_KEY. The program never sees the key.\n\
+                            # A model with a `url` gets no such variable: give it key = \"secret:NAME\", and name the variable in [secret.NAME].";
+            self.others
+                .extend(usable.iter().map(|model| format!("\n{}", model.section())));
+            let key = models::key_of(provider);
+            if provider != "ollama" && !variables.is_set(&key) {
+                self.steps
+                    .push(format!("set {key}, in the environment or in .env"));
+            }
+        } else {
+            let uses = default.map_or("PROVIDER/MODEL", |model| &model.uses);
+            self.others += "\n# Name the model of the program. Until then, a model server on this machine answers, or a script that says so.\n";
+            self.others += &commented(&format!(
+                "[model.default]\n{}url = \"http://localhost:8080/v1\"",
+                line("uses", uses)
+            ));
+            self.steps
+                .push("name the program's model in [model.default]".to_owned());
+        }
+        for model in unsure.iter().filter(|model| model.name != DEFAULT_MODEL) {
+            self.others += "\n# The program also names this model. To use it, set its key and add it to `models`.\n";
+            self.others += &commented(&model.section());
+        }
+    }
+
+    fn add_tools(&mut self, survey: &Survey) {
+        if survey.asks {
+            self.agent += &line("tools", &["people/staff"]);
+            self.others += "\n# The people who answer the interrupts of the graph, with `manes answer`.\n[people.staff]\n";
+        }
+        // The host would start such a server with all the user's rights, so the user decides.
+        for (name, keys) in &survey.mcp {
+            self.others += &format!(
+                "\n# The program connects to this server. To allow that, add \"{name}/*\" to `tools`.\n"
+            );
+            self.others += &commented(&table(&format!("mcp.{name}"), keys));
+            self.steps
+                .push(format!("allow the MCP server in [mcp.{name}]"));
+        }
+    }
+
+    fn add_secrets(&mut self, secrets: &[Secret], variables: &Variables) {
+        let mut granted = Vec::new();
+        for secret in secrets {
+            let (name, variable) = (&secret.name, &secret.variable);
+            let is_new = check_name(name).is_ok() && !granted.contains(&name);
+            // A host does not start without each granted credential, and the program may not need this one.
+            if secret.to.is_some() && is_new && variables.is_set(variable) {
+                granted.push(name);
+                self.others += &format!("\n{}", secret.section());
+                continue;
+            }
+            self.others += &format!(
+                "\n# If the program needs {variable}, set it, check `to`, and add \"{name}\" to `secrets`.\n"
+            );
+            self.others += &commented(&secret.section());
+            self.steps.push(format!(
+                "if the program needs {variable}, complete [secret.{name}]"
+            ));
+        }
+        self.agent += &list("secrets", &granted);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use manes_manifest::Manifest;
+    use serde_json::json;
+
+    fn drafted(files: &[(&str, &str)], survey: serde_json::Value) -> (Manifest, Draft) {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            std::fs::write(folder.path().join(name), text).unwrap();
+        }
+        let entry = Entry {
+            source: folder.path().join("my \"a\".py"),
+            function: "make()".to_owned(),
+            ..Entry::default()
+        };
+        let survey = serde_json::from_value(survey).unwrap();
+        let draft = Draft::new("a", &entry, &survey, folder.path());
+        (
+            Manifest::parse(&draft.text(), folder.path()).unwrap(),
+            draft,
+        )
+    }
+
+    #[test]
+    fn the_manifest_has_the_models_unless_the_program_has_its_own_server() {
+        let texts = ["openai:gpt-4.1", "gpt-4.1-mini", "grok-4"];
+        let (two, draft) = drafted(&[], json!({ "texts": texts }));
+        assert_eq!(two.model["default"].uses, "openai/gpt-4.1");
+        assert_eq!(two.model["gpt-4-1-mini"].uses, "openai/gpt-4.1-mini");
+        assert!(draft.text().contains("# uses = \"xai/grok-4\""));
+        let (own, _) = drafted(&[], json!({ "texts": texts, "has_own_address": true }));
+        assert!(own.model.is_empty());
+        let gateway = [(".env", "OPENAI_BASE_URL=https://gateway.example/v1")];
+        assert!(
+            drafted(&gateway, json!({ "texts": texts }))
+                .0
+                .model
+                .is_empty()
+        );
+    }
+
+    #[test]
+    fn no_credential_becomes_a_recorded_variable() {
+        let set = "DRY_RUN=1\nTAVILY_API_KEY=canary\nSHOP_TOKEN=canary\nQUEUE=amqp://ada:canary@queue\nOPENAI_API_KEY=canary";
+        let files = [
+            (".env", set),
+            (".env.example", "MAX_TOKENS=5\nLANGSMITH_PROJECT=a"),
+        ];
+        let survey = json!({
+            "packages": ["langchain_tavily"], "variables": ["SHOP_TOKEN", "CRM_PASSWORD", "QUEUE"],
+            "urls": ["https://shop.example/help", "https://api.shop.example/orders?id=1"],
+        });
+        let (manifest, draft) = drafted(&files, survey);
+        let agent = &manifest.agent["a"];
+        assert_eq!(agent.env, ["DRY_RUN", "MAX_TOKENS"]);
+        assert_eq!(agent.config["manes.env.DRY_RUN"], "1");
+        assert_eq!(agent.secrets, ["shop-token", "tavily"]);
+        assert_eq!(
+            manifest.secret["shop-token"].to,
+            ["https://api.shop.example/"]
+        );
+        assert!(draft.steps.join("\n").contains("CRM_PASSWORD"));
+        assert!(!format!("{:?}{}", agent.config, draft.text()).contains("canary"));
+    }
+}

@@ -1,0 +1,165 @@
+//! Asks the SDK of a language what a project's sources contain.
+
+use crate::language::Language;
+use crate::sources::program::project_of;
+use crate::toolchain::{InstalledToolchain, Toolchain};
+use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value as Json};
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use tokio::process::Command;
+
+/// Something in a project that can get events. Most fields are keys of `[agent.NAME]`.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct Entry {
+    /// The source file.
+    pub source: PathBuf,
+    /// The name in that file.
+    pub function: String,
+    /// What it is, such as "a graph of LangGraph".
+    pub about: String,
+    /// The entry with the lowest rank is the likeliest one.
+    pub rank: u32,
+    /// The request for a web app.
+    pub route: Option<String>,
+    /// The arguments of a command.
+    pub args: Option<Vec<String>>,
+    /// The data that it gets for a text.
+    pub input: Option<Map<String, Json>>,
+}
+
+impl Entry {
+    /// True if `function` names this entry. A factory can be named without its parentheses.
+    #[must_use]
+    pub fn is_named(&self, function: &str) -> bool {
+        self.function == function || self.function.strip_suffix("()") == Some(function)
+    }
+}
+
+/// What an entry and the local modules that it imports need.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Survey {
+    /// Texts that may be names of models, the likeliest default first.
+    pub(super) texts: Vec<String>,
+    pub(super) packages: Vec<String>,
+    pub(super) variables: Vec<String>,
+    pub(super) urls: Vec<String>,
+    /// A client of a model gets another address than that of its provider.
+    pub(super) has_own_address: bool,
+    pub(super) remembers: bool,
+    pub(super) uses_store: bool,
+    pub(super) asks: bool,
+    /// The keys of a section for each MCP server to which the program connects.
+    pub(super) mcp: BTreeMap<String, Map<String, Json>>,
+    /// What will stop the build, or fail when it is used.
+    pub obstacles: Vec<String>,
+}
+
+/// The parser of one language.
+#[derive(Debug)]
+pub struct Surveyor {
+    /// The manifest's folder.
+    folder: PathBuf,
+    /// The tools for JavaScript. Python needs none but its interpreter.
+    node: Option<InstalledToolchain>,
+}
+
+impl Surveyor {
+    /// Writes the SDK into the manifest's folder, and installs the parser if it is missing. `report` gets a line before that.
+    ///
+    /// # Errors
+    /// A file cannot be written, or the installation failed.
+    pub async fn new(
+        folder: &Path,
+        language: Language,
+        home: &Path,
+        report: impl Fn(&str),
+    ) -> Result<Self> {
+        crate::sdk::write(folder, language)?;
+        let node = match Toolchain::of(language) {
+            Toolchain::Python => None,
+            tools => Some(match tools.find(home).await {
+                Ok(installed) if tools.is_current(&installed) => installed,
+                _ => {
+                    let (languages, download) = (tools.languages(), tools.download());
+                    report(&format!(
+                        "installing the tools for {languages} ({download})"
+                    ));
+                    tools.install(home).await?
+                }
+            }),
+        };
+        let folder = folder.to_owned();
+        Ok(Self { folder, node })
+    }
+
+    /// The entries in a file or a folder. All paths are absolute.
+    ///
+    /// # Errors
+    /// A source cannot be parsed.
+    pub async fn entries(&self, place: &Path) -> Result<Vec<Entry>> {
+        let (project, file) = match place.is_dir() {
+            true => (place.to_owned(), None),
+            false => (project_of(place, &self.folder), Some(place)),
+        };
+        let file = file.map(|file| file.strip_prefix(&project)).transpose()?;
+        let file = file.map(Path::as_os_str);
+        let mut entries: Vec<Entry> = self.ask("entries", &project, file.as_slice()).await?;
+        for entry in &mut entries {
+            entry.source = project.join(&entry.source);
+        }
+        Ok(entries)
+    }
+
+    /// What an entry needs.
+    ///
+    /// # Errors
+    /// A source cannot be parsed.
+    pub async fn survey(&self, entry: &Entry) -> Result<Survey> {
+        let project = project_of(&entry.source, &self.folder);
+        let source = entry.source.strip_prefix(&project)?;
+        let arguments = [source.as_os_str(), entry.function.as_ref()];
+        self.ask("survey", &project, &arguments).await
+    }
+
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        question: &str,
+        project: &Path,
+        arguments: &[&OsStr],
+    ) -> Result<T> {
+        let sdk = self.folder.join(crate::sdk::FOLDER);
+        let (program, mut command) = match &self.node {
+            Some(tools) => {
+                let mut command = tools.command("node");
+                let script = sdk.join("js/build/survey.js");
+                command.args([&script, tools.folder()]).arg(question);
+                ("node", command)
+            }
+            None => {
+                let mut command = Command::new("python3");
+                let script = sdk.join("python/manes_build.py");
+                command.arg("-B").arg(script).arg(question).arg(project);
+                ("python3", command)
+            }
+        };
+        command
+            .args(arguments)
+            .current_dir(project)
+            .stdin(Stdio::null());
+        let ended = command.output().await;
+        let ended = ended.with_context(|| format!("cannot run {program} to read the sources"))?;
+        ensure!(
+            ended.status.success(),
+            "{}",
+            String::from_utf8_lossy(&ended.stderr).trim()
+        );
+        serde_json::from_slice(&ended.stdout).context("the SDK described the sources wrongly")
+    }
+}

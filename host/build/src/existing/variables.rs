@@ -1,0 +1,197 @@
+//! Sorts the variables of a program into settings, whose values are recorded, and credentials, which it never sees.
+
+use super::models;
+use super::survey::Survey;
+use manes_manifest::dotenv;
+use manes_manifest::text::line;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+/// The files in which a project lists its variables.
+const EXAMPLES: [&str; 4] = [
+    ".env.example",
+    ".env.sample",
+    ".env.template",
+    "env.example",
+];
+/// Words in the name of a credential.
+const SECRET_WORDS: [&str; 14] = [
+    "KEY",
+    "APIKEY",
+    "TOKEN",
+    "SECRET",
+    "PASSWORD",
+    "PASSWD",
+    "PASS",
+    "PWD",
+    "PAT",
+    "AUTH",
+    "CREDENTIAL",
+    "CREDENTIALS",
+    "DSN",
+    "WEBHOOK",
+];
+/// The first words of variables that the SDK sets, or that only configure tracing.
+const OF_THE_SDK: [&str; 9] = [
+    "HOME",
+    "USER",
+    "PATH",
+    "NODE",
+    "LANGSMITH",
+    "LANGCHAIN",
+    "LOGFIRE",
+    "OTEL",
+    "MANES",
+];
+/// Services that agents often use through a library: the first word of the variable, the address, and the header.
+const SERVICES: [(&str, &str, &str); 7] = [
+    ("TAVILY", "https://api.tavily.com/", "authorization"),
+    ("SERPER", "https://google.serper.dev/", "x-api-key"),
+    ("EXA", "https://api.exa.ai/", "x-api-key"),
+    (
+        "BRAVE",
+        "https://api.search.brave.com/",
+        "x-subscription-token",
+    ),
+    ("FIRECRAWL", "https://api.firecrawl.dev/", "authorization"),
+    ("GITHUB", "https://api.github.com/", "authorization"),
+    ("SLACK", "https://slack.com/api/", "authorization"),
+];
+
+/// A section `[secret.NAME]`.
+#[derive(Debug)]
+pub(super) struct Secret {
+    pub(super) name: String,
+    pub(super) variable: String,
+    /// Where it may go, if that is known.
+    pub(super) to: Option<String>,
+    header: Option<&'static str>,
+}
+
+impl Secret {
+    pub(super) fn section(&self) -> String {
+        let to = self.to.as_deref().unwrap_or("https://HOST/");
+        let header = self.header.map(|header| line("header", header));
+        let keys = line("env", &self.variable) + &line("to", &[to]) + &header.unwrap_or_default();
+        format!("[secret.{}]\n{keys}", self.name)
+    }
+}
+
+/// The variables that a project lists or sets.
+#[derive(Debug)]
+pub(super) struct Variables {
+    /// Those of `.env`.
+    set: BTreeMap<String, String>,
+    examples: BTreeMap<String, String>,
+}
+
+impl Variables {
+    pub(super) fn read(project: &Path) -> Self {
+        let read = |name: &str| dotenv::variables(&project.join(name)).unwrap_or_default();
+        Self {
+            set: read(".env"),
+            examples: EXAMPLES.into_iter().flat_map(read).collect(),
+        }
+    }
+
+    /// True if the host would find a value.
+    pub(super) fn is_set(&self, name: &str) -> bool {
+        let value = std::env::var(name).ok();
+        let value = value.as_ref().or(self.set.get(name));
+        value.is_some_and(|value| !value.is_empty())
+    }
+
+    /// The values of the variables that name a model. An example counts only if `.env` lacks the variable.
+    pub(super) fn models(&self) -> impl Iterator<Item = &String> {
+        let examples = self.examples.iter();
+        let examples = examples.filter(|(name, _)| !self.set.contains_key(*name));
+        let all = self.set.iter().chain(examples);
+        all.filter(|(name, _)| name.contains("MODEL") && !self.is_secret(name))
+            .map(|(_, value)| value)
+    }
+
+    /// True if `.env` sends the requests of a provider's client elsewhere.
+    pub(super) fn has_own_address(&self) -> bool {
+        let ends = [
+            "OPENAI_BASE_URL",
+            "OPENAI_API_BASE",
+            "OPENAI_ENDPOINT",
+            "ANTHROPIC_BASE_URL",
+        ];
+        let mut names = self.set.keys().filter(|name| self.is_set(name));
+        names.any(|name| ends.iter().any(|end| name.ends_with(end)))
+    }
+
+    fn is_secret(&self, name: &str) -> bool {
+        let has_login = |value: &String| value.contains("://") && value.contains(['@', '?']);
+        let upper = name.to_uppercase();
+        upper.split('_').any(|word| SECRET_WORDS.contains(&word))
+            || ["DATABASE_URL", "_URI", "CONNECTION_STRING"]
+                .iter()
+                .any(|end| upper.ends_with(end))
+            || self
+                .set
+                .get(name)
+                .into_iter()
+                .chain(self.examples.get(name))
+                .any(has_login)
+    }
+
+    /// The settings and the credentials of a program.
+    pub(super) fn sort(&self, survey: &Survey) -> (Vec<String>, Vec<Secret>) {
+        let first_word = |name: &str| name.split('_').next().unwrap_or_default().to_uppercase();
+        let is_in = |name: &str, text: &str| {
+            let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());
+            words.any(|word| word.eq_ignore_ascii_case(&first_word(name)))
+        };
+        let is_of_library = |name: &str| survey.packages.iter().any(|each| is_in(name, each));
+        let is_read = |name: &str| survey.variables.iter().any(|read| read == name);
+        let usual = SERVICES.map(|(word, ..)| format!("{word}_API_KEY"));
+        let usual = usual.iter().filter(|name| is_of_library(name));
+        let listed = self.set.keys().chain(self.examples.keys());
+        let names: BTreeSet<&String> = listed.chain(&survey.variables).chain(usual).collect();
+        let names = names.into_iter().filter(|name| {
+            name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+                && !name.is_empty()
+                && !models::is_key(name)
+                && !OF_THE_SDK.iter().any(|own| match *own {
+                    "HOME" | "USER" | "PATH" => *name == own,
+                    _ => first_word(name) == *own,
+                })
+        });
+        let (secrets, settings): (Vec<_>, Vec<_>) = names.partition(|name| self.is_secret(name));
+        let secrets = secrets
+            .into_iter()
+            .filter(|name| is_read(name) || is_of_library(name));
+        let secrets = secrets.map(|variable| {
+            let service = SERVICES
+                .iter()
+                .find(|(word, ..)| *word == first_word(variable));
+            let origins = survey.urls.iter().filter_map(|url| origin(url));
+            let own = origins.filter(|origin| is_in(variable, origin));
+            Secret {
+                name: variable
+                    .to_lowercase()
+                    .trim_end_matches("_api_key")
+                    .trim_matches('_')
+                    .replace('_', "-"),
+                variable: variable.clone(),
+                to: service
+                    .map(|(_, to, _)| (*to).to_owned())
+                    .or_else(|| own.min_by_key(|origin| !origin.contains("api"))),
+                header: service
+                    .map(|(.., header)| *header)
+                    .filter(|header| *header != "authorization"),
+            }
+        });
+        (settings.into_iter().cloned().collect(), secrets.collect())
+    }
+}
+
+/// `https://example.com/` for an address there.
+fn origin(url: &str) -> Option<String> {
+    let (scheme, rest) = url.split_once("://")?;
+    let host = rest.split(['/', '?', '#']).next()?;
+    let is_host = |c: char| c.is_ascii_alphanumeric() || ".-:".contains(c);
+    (!host.is_empty() && host.chars().all(is_host)).then(|| format!("{scheme}://{host}/"))
+}
