@@ -10,7 +10,7 @@ use http::{Method, Request, Response, StatusCode};
 use http_body_util::BodyExt as _;
 use manes_api::{
     ApiError, ApplyReply, BehaviorView, ChangeMemoryRequest, CompactRequest, CompactionStep,
-    DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary, FlowsQuery,
+    DashboardLink, DecisionRequest, DeploymentsView, DriftReply, FlowSummary, FlowView, FlowsQuery,
     ForgetReply, ForgetRequest, ForkRequest, KeyReply, KeySignature, LoadReply, LoadRequest,
     RecordView, RecordsQuery, RequeueRequest, RotateRequest, ScoreRequest, SubmitReply,
     SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery, UnloadReply,
@@ -74,6 +74,11 @@ impl HostClient {
     /// Lists the newest flows that match.
     pub(crate) async fn flows(&self, query: &FlowsQuery) -> anyhow::Result<Vec<FlowSummary>> {
         self.get(&with_query("/v1/flows", query)?).await
+    }
+
+    /// One flow with all its calls.
+    pub(crate) async fn flow(&self, flow: FlowId) -> anyhow::Result<FlowView> {
+        self.get(&format!("/v1/flows/{flow}")).await
     }
 
     /// Runs an attempt again from one of its calls.

@@ -2,6 +2,7 @@
 
 mod data;
 mod interrupt;
+mod warnings;
 
 use crate::args::{EmitArgs, EventArgs, Global, RunArgs};
 use crate::client::{Changing, HostClient, HostGone};
@@ -81,6 +82,7 @@ pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<Comman
         }
     };
     let outcome = outcome(&submitted)?;
+    warnings::print(global, &host, submitted.flow).await;
     print(global, submitted.new, outcome)?;
     let _others =
         Progress::begin("waiting for attempts of other flows; Ctrl-C leaves them to the next host");
