@@ -114,6 +114,8 @@ function run(started, prints) {
   } catch (error) {
     if (!exited) throw error;
   }
+  if (!exited?.code && !prints)
+    log.warn('the program has called process.exit before it had an answer, so the result is empty');
   if (!exited?.code) return exited?.output;
   const reason = exited.output && `: ${exited.output}`;
   throw new Reject(`${program.source} ended with the exit code ${exited.code}${reason}`);

@@ -97,6 +97,12 @@ test('each usual kind of entry is found', () => {
       { function: '__main__' },
     ],
     [
+      'a.ts',
+      `import { Agent, run } from '@openai/agents'; import { createInterface } from 'node:readline/promises';
+      const desk = new Agent({}); async function chat() { for (;;) await run(desk, await createInterface(process.stdin).question('>')); } chat();`,
+      { function: 'desk' },
+    ],
+    [
       'a.js',
       `import { parseArgs } from 'node:util'; console.log(parseArgs({ options: { debug: {}, task: {} } }));`,
       { function: '__main__', args: ['--task={text}'] },

@@ -42,7 +42,7 @@ export async function bundleLibraries(tools, libraries) {
     minifyIdentifiers: true,
     lineLimit: 500,
   };
-  const { code } = await esbuild.transform(withEngineGenerators(outputFiles[0].text), {
+  const { code } = await esbuild.transform(withVersion(withEngineGenerators(outputFiles[0].text)), {
     ...LOWERING,
     ...shorter,
   });
@@ -59,6 +59,14 @@ export async function bundleLibraries(tools, libraries) {
  */
 const withEngineGenerators = (code) =>
   code.replace(/async function\* ?\(\) \{\n\s*\}/g, '(0, eval)("(async function* () {})")');
+
+/**
+ * Without `process.versions.node`, packages choose their code for the web. Those that parse it without asking get one.
+ *
+ * @param {string} code
+ */
+const withVersion = (code) =>
+  code.replace(/(?<![\w$.'"`])process\d*\.versions\.node(?=\.split\("\."\))/g, '"22.0.0"');
 
 /** @type {(libraries: Library[], isServer: boolean) => string} */
 function entryText(libraries, isServer) {

@@ -97,8 +97,8 @@ export async function findModule(build, { path, kind, resolveDir }, isServer) {
       : { problem: `${name} is not installed; run: npm install ${name}`, isMissing: true };
   }
   if (found.namespace !== 'file') return {};
-  // The entries of LangChain for browsers lack AsyncLocalStorage, which `interrupt` needs.
-  if (path === '@langchain/langgraph' || path === 'langchain') {
+  // The entries of LangChain for browsers lack AsyncLocalStorage, which `interrupt` needs, and files.
+  if (['@langchain/langgraph', 'langchain', 'deepagents'].includes(path)) {
     return { file: join(dirname(found.path), kind === 'require-call' ? 'index.cjs' : 'index.js') };
   }
   // Version 2 of the MCP SDK refuses the standard streams in its entry for workers.

@@ -82,29 +82,24 @@ function offersOf(module) {
   const hidden = declared.filter(
     ([name, value]) => !exported.has(name) && (kindOf(value) || (!script && USUAL_NAME.test(name))),
   );
-  const offers = [
-    ...[...exported].flatMap(([name, value]) => offersFor(module, name, valueOf(value))),
-    ...hidden.flatMap(([name, value]) =>
-      offersFor(module, name, valueOf(value)).map((offer) =>
-        script ? { ...offer, rank: RANK.helper } : offer,
-      ),
-    ),
-  ];
+  const offers = [...exported, ...hidden].flatMap(([name, value]) =>
+    offersFor(module, name, valueOf(value)).map((offer) => {
+      // A script runs before each call of another entry of its file. A chat only waits for its user then, and
+      // its agent can remember the thread.
+      const isAside = script?.isChat
+        ? offer.about === FUNCTION
+        : script && (!exported.has(name) || (script.readsInput && !script.isGuarded));
+      return isAside ? { ...offer, rank: RANK.helper } : offer;
+    }),
+  );
   if (!script) return offers;
 
-  const { statements: roots, readsInput, isGuarded } = script;
-  const rank = !readsInput
-    ? RANK.demo
-    : isScriptOfPackage(module.path)
-      ? RANK.script
-      : RANK.otherScript;
-  const about = readsInput ? 'a script' : 'a script that reads no input';
-  // Such a script would also run before each call of another entry.
-  const least = readsInput && !isGuarded ? RANK.helper : 0;
-  return [
-    { function: '__main__', about, rank, args: argsOfScript(module.nodes), roots },
-    ...offers.map((offer) => ({ ...offer, rank: Math.max(offer.rank, least) })),
-  ];
+  const { statements: roots, readsInput } = script;
+  const rank = isScriptOfPackage(module.path) ? RANK.script : RANK.otherScript;
+  const entry = readsInput
+    ? { about: 'a script', rank }
+    : { about: 'a script that reads no input', rank: RANK.demo };
+  return [{ function: '__main__', ...entry, args: argsOfScript(module.nodes), roots }, ...offers];
 }
 
 /** @type {(module: Module, name: string, value: Node) => Offer[]} */

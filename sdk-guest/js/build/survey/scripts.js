@@ -16,22 +16,24 @@ const STARTS =
   /\.(invoke|stream|generate|question|parseAsync)$|^(run|generateText|streamText)$|^(program|cli|\?)\.parse$|^rl\.on$/;
 const LISTENS = /\.listen$|^(Bun\.|Deno\.)?serve$|^server\.connect$/;
 
-/** @type {(statement: Node) => Node[]} Returns the calls that it makes itself. */
-const callsOf = (statement) =>
-  within(statement, (node) => !isFunction(node) && !node.type.startsWith('Class')).filter(isCall);
+/** @type {(statement: Node) => Node[]} Leaves out the functions that it defines. */
+const ownNodesOf = (statement) =>
+  within(statement, (node) => !isFunction(node) && !node.type.startsWith('Class'));
 
 /** @type {(statement: Node) => boolean} */
 function acts(statement) {
   const defines = statement.type.endsWith('Declaration');
-  return callsOf(statement).some(({ callee }) => {
-    if (STARTS.test(dotted(callee))) return !statement.type.startsWith('Export');
-    const called = valueOf(callee);
-    const isOwn =
-      isFunction(called) &&
-      !productOf(called) &&
-      (called.async || /^main$|^run/.test(callee.name) || exportsOf(statement.module).size === 0);
-    return !defines && (isOwn || PRINTS.test(dotted(callee)));
-  });
+  return ownNodesOf(statement)
+    .filter(isCall)
+    .some(({ callee }) => {
+      if (STARTS.test(dotted(callee))) return !statement.type.startsWith('Export');
+      const called = valueOf(callee);
+      const isOwn =
+        isFunction(called) &&
+        !productOf(called) &&
+        (called.async || /^main$|^run/.test(callee.name) || exportsOf(statement.module).size === 0);
+      return !defines && (isOwn || PRINTS.test(dotted(callee)));
+    });
 }
 
 /**
@@ -53,7 +55,11 @@ export function scriptOf(module) {
   const listens = module.nodes.some((node) => isCall(node) && LISTENS.test(dotted(node.callee)));
   if (statements.length === 0 || listens) return undefined;
   const readsInput = loadedBy(module).some(({ text }) => READS_INPUT.test(text));
-  return { statements, readsInput, isGuarded: statements.every(isGuard) };
+  const waits = statements
+    .flatMap(ownNodesOf)
+    .some((node) => node.await || node.type === 'AwaitExpression');
+  const isChat = [...module.links.keys()].some((path) => path.includes('readline')) && !waits;
+  return { statements, readsInput, isChat, isGuarded: statements.every(isGuard) };
 }
 
 /** @param {string} path Returns whether `package.json` starts this file, or what is compiled from it. */

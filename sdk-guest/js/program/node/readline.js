@@ -3,7 +3,7 @@
 
 import { EventEmitter } from 'node:events';
 import { warnOnce } from '../activation.js';
-import { stdin } from '../stdio.js';
+import { stdin, stdout } from '../stdio.js';
 
 /** @type {string[] | undefined} */
 let lines;
@@ -22,7 +22,8 @@ export class Interface extends EventEmitter {
 
   constructor() {
     super();
-    setImmediate(() => this.#emitLines());
+    // If `function` names the agent of a chat, the chat itself waits for its user forever.
+    if (stdout.isResult) setImmediate(() => this.#emitLines());
   }
 
   #emitLines() {
@@ -42,6 +43,7 @@ export class Interface extends EventEmitter {
   question(...given) {
     const callback = given.at(-1);
     return new Promise((resolve) => {
+      if (!stdout.isResult) return;
       setImmediate(() => {
         const line = nextLine();
         if (line !== undefined)
