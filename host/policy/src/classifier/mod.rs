@@ -52,7 +52,7 @@ pub(crate) use facts::{excerpt, origin};
 pub use handle::{HandleFacts, RequestFacts, RequestPart};
 pub use http::request_facts;
 pub use memory::{MEMORY, SCHEDULES};
-pub use relay::TOKEN_LIMITS;
+pub use relay::{FurtherFormat, TOKEN_LIMITS, camel_case};
 pub(crate) use relay::extras;
 pub use target::normal_path;
 pub(crate) use target::{method_of, path_of};

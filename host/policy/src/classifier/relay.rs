@@ -3,6 +3,10 @@
 //! Such a request can make the provider search the web, call a server, load an address, read stored data or ask another
 //! model. Providers and gateways keep adding fields for this. So the lists here name what is harmless, and all else is an extra.
 
+mod further;
+
+pub use further::{FurtherFormat, camel_case};
+
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeSet;
 
@@ -40,8 +44,13 @@ fn is_in(list: &str, word: &str) -> bool {
 pub(super) fn arguments(model: &str, betas: &str, body: &str) -> Json {
     // The provider of models refuses a body that is no object.
     let mut fields: Map<String, Json> = serde_json::from_str(body).unwrap_or_default();
+    let further = FurtherFormat::take(&mut fields);
+    let betas = further.map_or_else(|| betas.to_owned(), |format| format.betas(&fields));
     let mut extras = BTreeSet::new();
     for (name, value) in fields.iter().filter(|(_, value)| !value.is_null()) {
+        if further.is_some_and(|format| format.add_extras(name, value, &mut extras)) {
+            continue;
+        }
         match name.as_str() {
             "tools" => add_tools(value, &mut extras),
             "previous_response_id" | "conversation" => extras.extend([STORED.to_owned()]),
@@ -54,6 +63,9 @@ pub(super) fn arguments(model: &str, betas: &str, body: &str) -> Json {
             name if is_in(SETTINGS, name) || TOKEN_LIMITS.contains(&name) => {}
             name => extras.extend([name.to_owned()]),
         }
+    }
+    if let Some(format) = further {
+        format.add_usual_names(&mut fields);
     }
     let limit = TOKEN_LIMITS
         .iter()
