@@ -7,7 +7,7 @@ use crate::model::{FIRST_WAIT, TRIES_MAX};
 use crate::received::TOKEN_BYTES;
 use crate::setup::{LOCAL_CONCURRENCY, at, credentials, price};
 use manes_engine::embedding::{EmbedError, Embedder};
-use manes_engine::gate::Gate;
+use manes_engine::gate::{Gate, GatePass};
 use manes_engine::provider::{BoxFuture, GuestContext};
 use manes_engine::spending::CallCost;
 use manes_format::ids::Digest;
@@ -16,6 +16,9 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
+
+/// Why a section cannot be an embedding model.
+pub(crate) const UNFIT: &str = "this provider makes no embeddings; use openai, gemini, ollama, or a server that is compatible with OpenAI";
 
 /// Creates embedding models from `[model.NAME]`.
 #[derive(Debug)]
@@ -51,12 +54,7 @@ impl EmbeddingModel {
             .model
             .get(name)
             .ok_or_else(|| at(name, "the section is missing"))?;
-        let unfit = || {
-            at(
-                name,
-                "this provider makes no embeddings; use openai, gemini, ollama, or a server that is compatible with OpenAI",
-            )
-        };
+        let unfit = || at(name, UNFIT);
         if section.uses.starts_with("script") {
             return Err(unfit());
         }
@@ -112,15 +110,43 @@ impl EmbeddingModel {
                 &guest.host.quotas.descriptors,
             )
             .await;
+        let retries = Retries {
+            breaker: &self.breaker,
+            patience: self.patience,
+        };
+        let send = || self.endpoint.embed(self.path, texts);
+        retries
+            .run(&mut pass, estimate, tokens, send)
+            .await
+            .map_err(|error| EmbedError {
+                reason: error.with_advice(),
+                is_refusal: !error.may_pass && matches!(error.status, Some(400 | 413 | 422)),
+            })
+    }
+}
+
+/// Repeats a request for embeddings after errors that may pass.
+pub(crate) struct Retries<'a> {
+    pub(crate) breaker: &'a Breaker,
+    /// The time for one request, and the longest wait before the next one.
+    pub(crate) patience: Duration,
+}
+
+impl Retries<'_> {
+    /// Adds what the requests have used to `tokens`. `estimate` stands for a request that the server does not count.
+    pub(crate) async fn run<T, F: Future<Output = Result<(T, u64), EndpointError>>>(
+        &self,
+        pass: &mut GatePass,
+        estimate: u64,
+        tokens: &mut u64,
+        send: impl Fn() -> F,
+    ) -> Result<T, EndpointError> {
         let mut tries = 0;
         loop {
-            self.breaker.check().map_err(|reason| EmbedError {
-                reason,
-                is_refusal: false,
-            })?;
+            self.breaker.check().map_err(EndpointError::unavailable)?;
             let before = *tokens;
             *tokens = before.saturating_add(estimate);
-            let error = match timeout(self.patience, self.endpoint.embed(self.path, texts)).await {
+            let error = match timeout(self.patience, send()).await {
                 Ok(Ok((vectors, counted))) => {
                     self.breaker.succeeded();
                     pass.answered();
@@ -148,10 +174,7 @@ impl EmbeddingModel {
                 || tries == TRIES_MAX
                 || wait > self.patience
             {
-                return Err(EmbedError {
-                    reason: error.with_advice(),
-                    is_refusal: !error.may_pass && matches!(error.status, Some(400 | 413 | 422)),
-                });
+                return Err(error);
             }
             sleep(wait).await;
         }

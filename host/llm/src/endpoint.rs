@@ -8,6 +8,7 @@ mod other;
 
 use crate::dialect::{Dialect, Format};
 use crate::error::EndpointError;
+use crate::formats::bedrock::BedrockStream;
 use crate::formats::{Reader, WireRequest};
 use crate::frames::Frames;
 use crate::listener::Listener;
@@ -155,14 +156,19 @@ impl Endpoint {
         let known = *remembered.lock().unwrap_or_else(PoisonError::into_inner);
         let mut dialect = known;
         loop {
-            let listener = Listener {
-                takes_events: guests == Some(dialect.format),
-                ..listener
-            };
             let prompt = Prompt::new(&self.service.model, request, settings, dialect);
             let mut answer = Received::new(&prompt);
+            let for_bedrock = relayed
+                .filter(|_| self.service.is_bedrock())
+                .and_then(|relayed| relayed.for_bedrock(&prompt));
+            let listener = Listener {
+                takes_events: guests == Some(dialect.format) || for_bedrock.is_some(),
+                ..listener
+            };
             let mut wire = WireRequest::of(&prompt);
-            if let Some(relayed) = relayed {
+            if for_bedrock.is_some() {
+                wire = for_bedrock;
+            } else if let Some(relayed) = relayed {
                 relayed
                     .complete(&prompt, wire.as_mut())
                     .map_err(|why| EndpointError::refused(self.cleaned(&why)))?;
@@ -238,9 +244,9 @@ impl Connection {
         answer: &mut Received,
         listener: Listener<'_>,
     ) -> Result<(), EndpointError> {
-        let read = request.read;
+        let (read, binary) = (request.read, request.is_binary.then(BedrockStream::default));
         let response = self.post(request).await?;
-        self.receive(response, read, answer, listener).await
+        self.receive(response, read, binary, answer, listener).await
     }
 
     /// Sends a request, and returns the beginning of a successful response.
@@ -289,6 +295,7 @@ impl Connection {
         &self,
         mut response: Response,
         read: Reader,
+        mut binary: Option<BedrockStream>,
         answer: &mut Received,
         listener: Listener<'_>,
     ) -> Result<(), EndpointError> {
@@ -322,7 +329,8 @@ impl Connection {
                 }
             }
             size += bytes.len();
-            for frame in frames.push(&bytes) {
+            let lines = binary.as_mut().map(|stream| stream.push(&bytes));
+            for frame in frames.push(lines.as_ref().map_or(&bytes, String::as_bytes)) {
                 add(&frame, read, answer, listener)?;
             }
             if answer.bytes().max(frames.bytes()) > ANSWER_BYTES_MAX || size > STREAM_BYTES_MAX {

@@ -1,6 +1,9 @@
 //! The models of a host: retries, fallbacks and time limits.
 
 mod cost;
+mod embeddings;
+
+pub(crate) use embeddings::Embedded;
 
 use crate::answer;
 use crate::breaker::Breaker;
@@ -165,6 +168,14 @@ impl ModelSet {
         first.into_iter().chain(fallbacks).collect()
     }
 
+    /// The error for a name that no model has.
+    pub(crate) fn unknown(&self, name: &str) -> ChatError {
+        let known = Vec::from_iter(self.0.keys().map(String::as_str)).join(", ");
+        ChatError::Invalid(format!(
+            "the manifest has no model {name:?}; it has: {known}"
+        ))
+    }
+
     /// Answers a request.
     pub(crate) async fn complete(
         &self,
@@ -173,11 +184,7 @@ impl ModelSet {
     ) -> Result<Reply, ChatError> {
         let chain = self.chain(&request.model);
         if chain.is_empty() {
-            let known: Vec<&str> = self.0.keys().map(String::as_str).collect();
-            let (name, known) = (&request.model, known.join(", "));
-            return Err(ChatError::Invalid(format!(
-                "the manifest has no model {name:?}; it has: {known}"
-            )));
+            return Err(self.unknown(&request.model));
         }
         let schema = request.schema.as_deref().map(answer::schema);
         // The provider of a relayed request may know a schema that the host cannot check, and the guest's library checks too.

@@ -1,10 +1,10 @@
 //! Answers the calls of `manes:llm/chat`.
 
 use crate::listener::Listener;
-use crate::model::{ModelCall, ModelSet};
-use crate::relay::{RelayArguments, Relayed, RelayedAnswer};
+use crate::model::{Embedded, ModelCall, ModelSet};
+use crate::relay::{EmbeddingRequest, RelayArguments, RelayedAnswer, Work};
 use crate::types::{Attachment, ChatError, Message, Request, Turn};
-use manes_engine::gate::Gate;
+use manes_engine::gate::{Gate, GatePass};
 use manes_engine::interface::Interface;
 use manes_engine::kept::TURN_STATES;
 use manes_engine::live_text::{DraftSource, LiveText};
@@ -88,10 +88,16 @@ impl ProviderFactory for ModelCapability {
     }
 
     fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
-        let request = request(args);
-        request.map_or(CostRange::NOTHING, |(request, _)| {
-            self.models.cost(&request)
-        })
+        match work(args) {
+            Ok(Work::Answer(request, _)) => self.models.cost(&request),
+            Ok(Work::Embeddings(request)) => {
+                let model = self.models.0.get(&request.model);
+                model.map_or(CostRange::NOTHING, |model| {
+                    model.cost_of_embeddings(&request)
+                })
+            }
+            Err(_) => CostRange::NOTHING,
+        }
     }
 }
 
@@ -104,28 +110,24 @@ struct ModelInstance {
 }
 
 /// The request in the arguments of `ask`, `complete` or `relay`.
-fn request(args: &[Value]) -> Result<(Request, Option<Box<Relayed>>), String> {
+fn work(args: &[Value]) -> Result<Work, String> {
     let unread = |error| format!("the request cannot be read: {error}");
-    let (mut request, relayed) = match args {
+    let mut request = match args {
         [Value::String(model), Value::String(prompt)] => {
-            (Request::from_prompt(model.clone(), prompt.clone()), None)
+            Request::from_prompt(model.clone(), prompt.clone())
         }
         [request] if request.field("body").is_some() => {
             let arguments: RelayArguments =
                 serde_json::from_value(request.to_json()).map_err(unread)?;
-            let (request, relayed) = arguments.into_request()?;
-            (request, Some(relayed))
+            return arguments.into_work();
         }
-        [request] => (
-            serde_json::from_value(request.to_json()).map_err(unread)?,
-            None,
-        ),
+        [request] => serde_json::from_value(request.to_json()).map_err(unread)?,
         _ => return Err("the arguments have other types".to_owned()),
     };
     if request.model.is_empty() {
         DEFAULT_MODEL.clone_into(&mut request.model);
     }
-    Ok((request, relayed))
+    Ok(Work::Answer(request, None))
 }
 
 /// Names a translated turn, because the guest's format has no place for its state. Some servers repeat the ids of calls, and
@@ -158,6 +160,28 @@ impl ModelInstance {
         }
     }
 
+    async fn embed(&self, request: &EmbeddingRequest, pass: Option<GatePass>) -> Embedded {
+        let Some(model) = self.models.0.get(&request.model) else {
+            let body = Err(self.models.unknown(&request.model));
+            return Embedded {
+                body,
+                notes: json!({}),
+                cost: CallCost::NOTHING,
+            };
+        };
+        let pass = match pass {
+            Some(pass) => pass,
+            None => {
+                self.guest
+                    .journal
+                    .subject()
+                    .enter(&model.gate, &self.guest.host.quotas.descriptors)
+                    .await
+            }
+        };
+        model.embed(request, pass).await
+    }
+
     async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
         let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
         let function = self
@@ -172,7 +196,20 @@ impl ModelInstance {
                 .map(Some)
                 .map_err(|error| trap(&error.to_string()))
         };
-        let (mut request, relayed) = match request(&call.args) {
+        let (mut request, relayed) = match work(&call.args) {
+            Ok(Work::Answer(request, relayed)) => (request, relayed),
+            Ok(Work::Embeddings(request)) => {
+                let Embedded { body, notes, cost } = self.embed(&request, call.pass).await;
+                let json = body.map_or_else(
+                    |error| json!({ "err": error }),
+                    |body| json!({ "ok": body }),
+                );
+                return Ok(ProviderAnswer {
+                    outcome: typed(json),
+                    notes: Some(notes),
+                    cost: Some(cost),
+                });
+            }
             Err(why) if call.function.name == RELAY => {
                 let outcome = typed(json!({ "err": ChatError::Invalid(why) }));
                 return Ok(ProviderAnswer {
@@ -181,7 +218,7 @@ impl ModelInstance {
                     cost: Some(CallCost::NOTHING),
                 });
             }
-            request => request.map_err(|why| trap(&why))?,
+            Err(why) => return Err(trap(&why)),
         };
         drop(call.args);
         self.add_kept(&mut request);

@@ -75,6 +75,11 @@ impl Service {
         }
     }
 
+    /// True if the server takes Bedrock's Converse at its plain address.
+    pub(crate) fn is_bedrock(&self) -> bool {
+        self.kind == AdapterKind::BedrockApi && !self.model.contains("::")
+    }
+
     /// The variables that usually have the credential, the best known one first.
     pub(crate) fn variables(&self) -> Vec<&'static str> {
         let own = (self.kind == AdapterKind::OpenRouter).then_some("OPENROUTER_API_KEY");

@@ -1,14 +1,20 @@
 //! One request for embeddings, in the format of OpenAI. Ollama and Gemini have it at paths of their own.
 
-use super::{ANSWER_BYTES_MAX, Endpoint, too_large};
+use super::Endpoint;
 use crate::dialect::Format;
 use crate::error::EndpointError;
 use crate::formats::{WireRequest, count};
+use crate::relay::EmbeddingRequest;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
+/// The largest answer. A server writes a thousand long vectors in about 70 MiB.
+const ANSWER_BYTES_MAX: usize = 128 << 20;
+
+/// An answer. Gemini's own format differs only in the names.
 #[derive(Deserialize)]
 struct Answer {
+    #[serde(alias = "embeddings")]
     data: Vec<Item>,
     #[serde(default)]
     usage: Json,
@@ -18,10 +24,15 @@ struct Answer {
 struct Item {
     #[serde(default)]
     index: usize,
-    embedding: Vec<f32>,
+    #[serde(alias = "values")]
+    embedding: Vec<f64>,
 }
 
 impl Endpoint {
+    pub(crate) fn format(&self) -> Format {
+        self.service.format()
+    }
+
     /// `None` if the provider has no embeddings in this format.
     pub(crate) fn embeddings_path(&self) -> Option<&'static str> {
         match self.service.format() {
@@ -38,9 +49,39 @@ impl Endpoint {
         path: &str,
         texts: &[String],
     ) -> Result<(Vec<Vec<f32>>, u64), EndpointError> {
-        let body = self
-            .fetch(path, json!({ "model": self.service.model, "input": texts }))
-            .await;
+        let body = json!({ "model": self.service.model, "input": texts });
+        let (vectors, tokens) = self
+            .vectors(WireRequest::without_stream(path, body), texts.len())
+            .await?;
+        let narrowed = |vector: Vec<f64>| vector.into_iter().map(|x| x as f32).collect();
+        Ok((vectors.into_iter().map(narrowed).collect(), tokens))
+    }
+
+    /// Like `embed`, for the request of a guest.
+    pub(crate) async fn embed_relayed(
+        &self,
+        path: &str,
+        request: &EmbeddingRequest,
+    ) -> Result<(Vec<Vec<f64>>, u64), EndpointError> {
+        let wire = request
+            .wire(self.format(), &self.service.model, path)
+            .map_err(EndpointError::refused)?;
+        let (vectors, tokens) = self.vectors(wire, request.inputs.len()).await?;
+        if !request.is_passed_on(self.format()) {
+            request.check(&vectors).map_err(|why| EndpointError {
+                may_have_cost: true,
+                ..EndpointError::refused(why)
+            })?;
+        }
+        Ok((vectors, tokens))
+    }
+
+    async fn vectors(
+        &self,
+        request: WireRequest,
+        inputs: usize,
+    ) -> Result<(Vec<Vec<f64>>, u64), EndpointError> {
+        let body = self.fetch(request).await;
         let body = body.map_err(|error| EndpointError {
             reason: self.cleaned(&error.reason),
             ..error
@@ -48,12 +89,12 @@ impl Endpoint {
         let is_vector = |item: &Item| {
             item.embedding
                 .iter()
-                .map(|x| x * x)
+                .map(|x| (x * x) as f32)
                 .sum::<f32>()
                 .is_normal()
         };
         let is_whole =
-            |answer: &Answer| answer.data.len() == texts.len() && answer.data.iter().all(is_vector);
+            |answer: &Answer| answer.data.len() == inputs && answer.data.iter().all(is_vector);
         let mut answer = serde_json::from_slice(&body)
             .ok()
             .filter(is_whole)
@@ -70,17 +111,15 @@ impl Endpoint {
         ))
     }
 
-    async fn fetch(&self, path: &str, body: Json) -> Result<Vec<u8>, EndpointError> {
-        // The answer is no stream, so there are no frames to read.
-        let mut response = self
-            .connection
-            .post(WireRequest::new(path, body, |_, _| Ok(())))
-            .await?;
+    async fn fetch(&self, request: WireRequest) -> Result<Vec<u8>, EndpointError> {
+        let mut response = self.connection.post(request).await?;
         let mut body = Vec::new();
         while let Some(bytes) = self.connection.within_stall(response.chunk()).await? {
             body.extend_from_slice(&bytes);
             if body.len() > ANSWER_BYTES_MAX {
-                return Err(too_large());
+                return Err(EndpointError::interrupted(
+                    "the answer is larger than 128 MiB",
+                ));
             }
         }
         Ok(body)

@@ -140,7 +140,7 @@ fn result(result: &SentResult, ids: &CallIds) -> Json {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "all readers have one type")]
-fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
+pub(super) fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
     let index = event.get("index").and_then(Json::as_i64);
     match (
         text(event, "/type"),

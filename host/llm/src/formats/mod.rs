@@ -4,6 +4,7 @@
 //! `just check-providers` validates the requests against the types of the providers' own SDKs.
 
 mod anthropic;
+pub(crate) mod bedrock;
 mod chat;
 mod gemini;
 mod ollama;
@@ -30,6 +31,8 @@ pub(crate) struct WireRequest {
     pub(crate) betas: String,
     pub(crate) body: Json,
     pub(crate) read: Reader,
+    /// True if the answer has the frames of Bedrock.
+    pub(crate) is_binary: bool,
 }
 
 /// Adds one frame to an answer.
@@ -46,7 +49,13 @@ impl WireRequest {
             betas: String::new(),
             body: present(body),
             read,
+            is_binary: false,
         }
+    }
+
+    /// A request whose answer is no stream, so that there are no frames to read.
+    pub(crate) fn without_stream(path: impl Into<String>, body: Json) -> Self {
+        Self::new(path, body, |_, _| Ok(()))
     }
 
     /// Writes a request. `None` for [`Format::Other`].

@@ -8,7 +8,7 @@ use manes_manifest::ModelPrice;
 use std::time::Duration;
 
 /// Bytes that count as one token before a request is sent. Few texts have shorter tokens.
-const TOKEN_BYTES_MIN: u64 = 2;
+pub(super) const TOKEN_BYTES_MIN: u64 = 2;
 /// Anthropic and OpenAI charge this multiple of the price for input when they write it into their cache.
 const CACHE_WRITE_FACTOR: f64 = 1.25;
 /// The same for Anthropic's cache of one hour.

@@ -2,11 +2,12 @@
 
 use super::document::{self, Identity};
 use super::events::Events;
-use super::{Relayed, at};
+use super::{GuestFormat, Relayed, at, converse};
 use crate::types::{Reply, Stop, Turn, Usage};
 use manes_engine::json_text::restored;
 use manes_engine::provider::PieceSender;
 use serde_json::Value as Json;
+use std::borrow::Cow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -22,6 +23,7 @@ pub(crate) struct RelayedAnswer<'a> {
     identity: Identity,
     /// True if the host may still correct the text of a translated answer.
     has_schema: bool,
+    since: Instant,
     state: Mutex<State>,
 }
 
@@ -53,6 +55,7 @@ impl<'a> RelayedAnswer<'a> {
             request,
             identity: Identity { id, time },
             has_schema,
+            since: Instant::now(),
             state: Mutex::new(State {
                 pieces,
                 ..State::default()
@@ -113,7 +116,7 @@ impl<'a> RelayedAnswer<'a> {
         };
         state
             .events
-            .add(self.request.format, document, false, false);
+            .add(self.request.format, &self.for_guest(document), false, false);
         let new = state.events.written.get(state.sent..);
         if let Some(new) = new.filter(|new| state.events.have_text && !new.is_empty()) {
             pieces.send(new.to_owned());
@@ -138,6 +141,15 @@ impl<'a> RelayedAnswer<'a> {
         document::of_reply(self.request.format, &self.identity, &reply)
     }
 
+    fn for_guest<'d>(&self, document: &'d Json) -> Cow<'d, Json> {
+        match self.request.format {
+            GuestFormat::Converse => {
+                Cow::Owned(converse::of_message(document, self.since.elapsed()))
+            }
+            _ => Cow::Borrowed(document),
+        }
+    }
+
     /// The whole body of the response.
     pub(crate) fn body(&self, reply: &Reply) -> String {
         let Relayed { format, body, .. } = self.request;
@@ -154,6 +166,7 @@ impl<'a> RelayedAnswer<'a> {
         }
         let document =
             document.unwrap_or_else(|| document::of_reply(*format, &self.identity, reply));
+        let document = self.for_guest(&document);
         if *at(body, "/stream") != true {
             return restored(&document.to_string()).into_owned();
         }

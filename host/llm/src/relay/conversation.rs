@@ -1,7 +1,7 @@
 //! Reads the messages and tools of a relayed request. The three formats give different names to different things, so one
 //! reader serves all of them.
 
-use super::{GuestFormat, Losses, at};
+use super::{GuestFormat, Losses, at, items};
 use crate::formats::{list, text};
 use crate::received::arguments;
 use crate::types::{Attachment, Message, Request, Tool, ToolCall, ToolResult, Turn};
@@ -48,7 +48,7 @@ pub(super) fn take(
     };
     let (instructions, messages) = match format {
         GuestFormat::Responses => ("/instructions", "/input"),
-        GuestFormat::Chat | GuestFormat::Messages => ("/system", "/messages"),
+        _ => ("/system", "/messages"),
     };
     reader.content("system", &super::take(body, instructions));
     match super::take(body, messages) {
@@ -142,7 +142,7 @@ impl Reader<'_> {
 
     fn content(&mut self, role: &str, content: &Json) {
         let first = self.messages.len();
-        for part in parts(content) {
+        for part in items(content) {
             self.note_losses(part);
             match (text(part, "/type"), text_in(part)) {
                 (_, Some(words)) if role == "assistant" => self.answer(words, None),
@@ -199,7 +199,7 @@ impl Reader<'_> {
             text: mark.to_owned(),
             pictures: Vec::new(),
         };
-        for part in parts(content) {
+        for part in items(content) {
             match (text_in(part), file_in(part).filter(Attachment::is_picture)) {
                 (Some(words), _) => add_paragraph(&mut result.text, words),
                 (_, Some(picture)) => result.pictures.push(picture),
@@ -217,14 +217,6 @@ fn add_paragraph(text: &mut String, more: &str) {
         "\n\n"
     };
     text.extend([gap, more]);
-}
-
-fn parts(content: &Json) -> &[Json] {
-    match content {
-        Json::Null => &[],
-        Json::Array(parts) => parts,
-        one => std::slice::from_ref(one),
-    }
 }
 
 fn text_in(part: &Json) -> Option<&str> {

@@ -1,5 +1,7 @@
 //! A whole answer in the format of the guest. It is put together from the events of a server that has this format, so it keeps
 //! the fields that the host does not know. For any other server, it is written from the reply.
+//!
+//! The document for Converse is one of Messages, until the guest gets it.
 
 use super::{GuestFormat, at, set, take, with};
 use crate::formats::{append, chat_call, count, list, present, text};
@@ -11,6 +13,8 @@ use serde_json::{Value as Json, json};
 /// The texts of a message in Chat Completions that arrive in pieces.
 pub(super) const CHAT_TEXTS: [&str; 4] = ["reasoning_content", "reasoning", "content", "refusal"];
 pub(super) const MESSAGE: &str = "/choices/0/message";
+/// The parts of an answer of Gemini.
+pub(super) const PARTS: &str = "/candidates/0/content/parts";
 
 /// What tells an answer from all others. Libraries replace a message if another one has its id.
 #[derive(Debug)]
@@ -91,7 +95,27 @@ pub(super) fn of_reply(
                 },
             })
         }
-        GuestFormat::Messages => {
+        GuestFormat::Gemini => {
+            let calls = turn.calls.iter().map(|call| json!({ "functionCall": { "id": call.id, "name": call.name, "args": input_of(&call.arguments) } }));
+            let parts: Json = words
+                .map(|words| json!({ "text": words }))
+                .into_iter()
+                .chain(calls)
+                .collect();
+            let reason = match stop {
+                Stop::Done | Stop::Calls => "STOP",
+                Stop::Length => "MAX_TOKENS",
+                Stop::Filtered => "SAFETY",
+            };
+            json!({
+                "candidates": [{ "index": 0, "content": { "role": "model", "parts": parts }, "finishReason": reason }],
+                "usageMetadata": {
+                    "promptTokenCount": input, "candidatesTokenCount": output, "totalTokenCount": total, "cachedContentTokenCount": cached,
+                },
+                "modelVersion": model, "responseId": id,
+            })
+        }
+        GuestFormat::Messages | GuestFormat::Converse => {
             let calls = turn.calls.iter().map(|call| json!({ "type": "tool_use", "id": call.id, "name": call.name, "input": input_of(&call.arguments) }));
             let words = words.map(|words| json!({ "type": "text", "text": words }));
             json!({
@@ -120,7 +144,8 @@ pub(super) fn add_event(format: GuestFormat, document: &mut Json, event: &Json) 
     match format {
         GuestFormat::Chat => add_chunk(document, event),
         GuestFormat::Responses => add_response_event(document, event),
-        GuestFormat::Messages => add_message_event(document, event),
+        GuestFormat::Messages | GuestFormat::Converse => add_message_event(document, event),
+        GuestFormat::Gemini => add_gemini_chunk(document, event),
     }
 }
 
@@ -128,8 +153,17 @@ pub(super) fn add_event(format: GuestFormat, document: &mut Json, event: &Json) 
 pub(super) fn finish(format: GuestFormat, identity: &Identity, document: &mut Json, reply: &Reply) {
     let own = of_reply(format, identity, reply);
     let mut paths = Vec::new();
-    if format != GuestFormat::Messages && count(document, "/usage/total_tokens") == 0 {
-        paths.push("/usage");
+    for (usage, total) in [
+        ("/usage", "/total_tokens"),
+        ("/usageMetadata", "/totalTokenCount"),
+    ] {
+        if count(at(document, usage), total) == 0 && at(&own, usage).pointer(total).is_some() {
+            paths.push(usage);
+        }
+    }
+    // Gemini has no candidate for a prompt that it has blocked.
+    if !text(document, "/promptFeedback/blockReason").is_empty() {
+        take(document, "/candidates");
     }
     if format == GuestFormat::Responses && list(document, "/output").is_empty() {
         paths.push("/output");
@@ -231,6 +265,35 @@ fn add_chunk(document: &mut Json, chunk: &Json) {
                 .iter()
                 .for_each(|item| push(message, "/annotations", item)),
             _ => update(message, "", &json!({ name: value }), &[]),
+        }
+    }
+}
+
+fn add_gemini_chunk(document: &mut Json, chunk: &Json) {
+    update(document, "", chunk, &["candidates"]);
+    update(
+        document,
+        "/candidates/0",
+        at(chunk, "/candidates/0"),
+        &["content"],
+    );
+    let Some(Json::Array(parts)) = document.pointer_mut(PARTS) else {
+        return;
+    };
+    for part in list(chunk, PARTS) {
+        // A signature ends the text that it belongs to.
+        let is_continued = |last: &&mut Json| {
+            last.get("text").is_some()
+                && last.get("thoughtSignature").is_none()
+                && last.get("thought") == part.get("thought")
+        };
+        match (part.get("text"), parts.last_mut().filter(is_continued)) {
+            (Some(Json::String(more)), Some(last)) => {
+                append(last, "text", more);
+                update(last, "", part, &["text"]);
+            }
+            _ if *part == json!({ "text": "" }) => {}
+            _ => parts.push(part.clone()),
         }
     }
 }

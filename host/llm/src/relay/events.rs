@@ -2,8 +2,8 @@
 //!
 //! Calls of tools wait until the answer is whole. Otherwise a program could act on an answer that then breaks off.
 
-use super::document::{CHAT_TEXTS, MESSAGE};
-use super::{GuestFormat, at, take, with};
+use super::document::{CHAT_TEXTS, MESSAGE, PARTS};
+use super::{GuestFormat, at, set, take, with};
 use crate::formats::{list, present, text};
 use manes_engine::json_text::restored;
 use serde_json::{Value as Json, json};
@@ -39,6 +39,8 @@ impl Events {
             GuestFormat::Chat => self.chat(document, is_whole, wants_usage),
             GuestFormat::Responses => self.response(document, is_whole),
             GuestFormat::Messages => self.message(document, is_whole),
+            GuestFormat::Gemini => self.gemini(document, is_whole),
+            GuestFormat::Converse => self.converse(document, is_whole),
         }
     }
 
@@ -184,6 +186,118 @@ impl Events {
                 ),
             );
             self.event("message_stop", json!({}));
+        }
+    }
+
+    fn gemini(&mut self, document: &Json, is_whole: bool) {
+        let parts = list(document, PARTS);
+        let mut new = Vec::new();
+        while let Some(part) = parts.get(self.ended) {
+            let grows = !is_whole && self.ended + 1 == parts.len();
+            let Some(mut words) = part.get("text").and_then(Json::as_str).map(str::chars) else {
+                if !is_whole {
+                    break;
+                }
+                new.push(part.clone());
+                self.ended += 1;
+                continue;
+            };
+            if grows {
+                // The last chunk must not be empty, or Google's SDKs leave the whole turn out of a chat's history.
+                words.next_back();
+                let known = json!({ "text": words.as_str() });
+                let more = self.new_text(&known, "text");
+                new.extend(
+                    more.map(|more| {
+                        present(json!({ "text": more, "thought": part.get("thought") }))
+                    }),
+                );
+                break;
+            }
+            let more = self.new_text(part, "text").unwrap_or_default();
+            new.push(with(part, json!({ "text": more })));
+            self.ended += 1;
+        }
+        let mut chunk = document.clone();
+        if !is_whole {
+            if new.is_empty() {
+                return;
+            }
+            chunk = with(
+                document,
+                json!({ "candidates": [{ "index": 0, "content": { "role": "model" } }] }),
+            );
+            take(&mut chunk, "/usageMetadata");
+        }
+        if !new.is_empty() {
+            set(&mut chunk, PARTS, new.into());
+        }
+        self.data(&chunk);
+    }
+
+    /// Bedrock's events are binary. The SDK of the guest puts each of these into such a frame.
+    fn converse_event(&mut self, kind: &str, data: &Json) {
+        self.written.extend(["event: ", kind, "\n"]);
+        self.data(data);
+    }
+
+    fn converse(&mut self, document: &Json, is_whole: bool) {
+        if self.count == 0 {
+            self.converse_event("messageStart", &json!({ "role": "assistant" }));
+        }
+        let blocks = list(document, "/output/message/content");
+        while let Some(block) = blocks.get(self.ended) {
+            let (index, grows) = (self.ended, !is_whole && self.ended + 1 == blocks.len());
+            let reasoning = at(block, "/reasoningContent");
+            let mut deltas = Vec::new();
+            if let Some(call) = block.get("toolUse") {
+                if !is_whole {
+                    return;
+                }
+                let mut call = call.clone();
+                let input = restored(&take(&mut call, "/input").to_string()).into_owned();
+                self.converse_event(
+                    "contentBlockStart",
+                    &json!({ "contentBlockIndex": index, "start": { "toolUse": call } }),
+                );
+                deltas.push(json!({ "toolUse": { "input": input } }));
+            } else if let Some(thought) = reasoning.get("reasoningText") {
+                deltas.extend(
+                    self.new_text(thought, "text")
+                        .map(|new| json!({ "reasoningContent": { "text": new } })),
+                );
+                deltas.extend((!grows).then(
+                    || json!({ "reasoningContent": { "signature": at(thought, "/signature") } }),
+                ));
+            } else if reasoning.is_null() {
+                deltas.extend(
+                    self.new_text(block, "text")
+                        .map(|new| json!({ "text": new })),
+                );
+            } else {
+                deltas.extend((!grows).then(|| block.clone()));
+            }
+            for delta in deltas {
+                self.converse_event(
+                    "contentBlockDelta",
+                    &json!({ "contentBlockIndex": index, "delta": delta }),
+                );
+            }
+            if grows {
+                return;
+            }
+            self.converse_event("contentBlockStop", &json!({ "contentBlockIndex": index }));
+            self.ended += 1;
+        }
+        if is_whole {
+            self.converse_event(
+                "messageStop",
+                &json!({ "stopReason": at(document, "/stopReason") }),
+            );
+            self.converse_event(
+                "metadata",
+                &json!({ "usage": at(document, "/usage"), "metrics": at(document, "/metrics") }),
+            );
         }
     }
 

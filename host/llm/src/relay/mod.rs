@@ -3,27 +3,35 @@
 //! Such a request becomes an ordinary [`Request`], so it has the same retries, fallbacks and costs. A server that has its format
 //! gets the original body, and any other server a translation.
 //!
+//! The enum of the interface is released, so a body names any further format itself: see [`FurtherFormat`].
+//!
 //! | module | responsibility |
 //! |---|---|
 //! | `conversation` | translates messages and tools |
 //! | `settings` | translates everything else, or says that it cannot |
+//! | `gemini`, `converse` | rewrite these two formats as one that the modules above read |
+//! | `embeddings` | requests for embeddings, and their answers |
 //! | `answer` | the answer of one call, and the times at which the guest gets pieces of it |
 //! | `document` | the whole answer in the guest's format |
 //! | `events` | that document as server-sent events |
 
 mod answer;
 mod conversation;
+mod converse;
 mod document;
+mod embeddings;
 mod events;
+mod gemini;
 mod settings;
 
 pub(crate) use answer::RelayedAnswer;
+pub(crate) use embeddings::EmbeddingRequest;
 
 use crate::dialect::Format;
-use crate::formats::{WireRequest, count, list, text};
+use crate::formats::{WireRequest, bedrock, count, list, text};
 use crate::prompt::Prompt;
 use crate::types::{RelayedWork, Request};
-use manes_policy::classifier::TOKEN_LIMITS;
+use manes_policy::classifier::{DEFAULT_MODEL, FurtherFormat, TOKEN_LIMITS};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 use settings::Settings;
@@ -36,6 +44,8 @@ pub(crate) enum GuestFormat {
     Chat,
     Responses,
     Messages,
+    Gemini,
+    Converse,
 }
 
 impl From<GuestFormat> for Format {
@@ -43,7 +53,8 @@ impl From<GuestFormat> for Format {
         match format {
             GuestFormat::Chat => Self::Chat,
             GuestFormat::Responses => Self::Responses,
-            GuestFormat::Messages => Self::Anthropic,
+            GuestFormat::Messages | GuestFormat::Converse => Self::Anthropic,
+            GuestFormat::Gemini => Self::Gemini,
         }
     }
 }
@@ -57,12 +68,21 @@ pub(crate) struct RelayArguments {
     body: String,
 }
 
+/// What a call asks of its model.
+#[derive(Debug)]
+pub(crate) enum Work {
+    Answer(Request, Option<Box<Relayed>>),
+    Embeddings(EmbeddingRequest),
+}
+
 /// What a relayed request has beyond an ordinary one.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Relayed {
     pub(crate) format: GuestFormat,
     pub(crate) losses: Losses,
     body: Json,
+    /// The request of Converse from which `body` was written.
+    converse: Option<Json>,
     betas: String,
     settings: Settings,
 }
@@ -76,15 +96,79 @@ pub(crate) struct Losses {
     pub(crate) left_out: BTreeSet<&'static str>,
 }
 
+impl Losses {
+    /// Refuses the fields of an object that have a value.
+    fn refuse_fields(&mut self, object: &Json) {
+        let given = object
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(_, value)| !is_empty(value));
+        self.refused.extend(given.map(|(name, _)| name.clone()));
+    }
+
+    /// Fails if a translation would change the request. The server's format lacks the settings `missing`, and `provider` has the
+    /// format of the guest.
+    fn check(&self, missing: &[&str], provider: &str) -> Result<(), String> {
+        let refused = Vec::from_iter(
+            self.refused
+                .iter()
+                .map(String::as_str)
+                .chain(missing.iter().copied()),
+        );
+        if refused.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "the provider has another format, which cannot express {}; change the request, or name a model with uses = \"{provider}/…\"",
+            refused.join(", ")
+        ))
+    }
+}
+
 impl RelayArguments {
     /// Reads the body.
     ///
     /// # Errors
     /// No server could answer the request.
-    pub(crate) fn into_request(self) -> Result<(Request, Box<Relayed>), String> {
-        let fields: Map<String, Json> = serde_json::from_str(&self.body)
+    pub(crate) fn into_work(mut self) -> Result<Work, String> {
+        let mut fields: Map<String, Json> = serde_json::from_str(&self.body)
             .map_err(|error| format!("the body is not a JSON object: {error}"))?;
-        let body = Json::Object(fields);
+        if self.model.is_empty() {
+            DEFAULT_MODEL.clone_into(&mut self.model);
+        }
+        let Some(further) = FurtherFormat::take(&mut fields) else {
+            return self.into_answer(fields.into());
+        };
+        self.betas = further.betas(&fields);
+        let body = fields.into();
+        match further {
+            FurtherFormat::Gemini => Self {
+                format: GuestFormat::Gemini,
+                ..self
+            }
+            .into_answer(body),
+            FurtherFormat::Converse => Self {
+                format: GuestFormat::Converse,
+                ..self
+            }
+            .into_answer(body),
+            FurtherFormat::Embeddings => {
+                EmbeddingRequest::of_openai(self.model, body).map(Work::Embeddings)
+            }
+            FurtherFormat::GeminiEmbeddings => {
+                EmbeddingRequest::of_gemini(self.model, body).map(Work::Embeddings)
+            }
+        }
+    }
+
+    fn into_answer(self, mut body: Json) -> Result<Work, String> {
+        let (mut losses, mut converse) = (Losses::default(), None);
+        if self.format == GuestFormat::Converse {
+            converse::take_settings_of_bedrock(&mut body, &mut losses)?;
+            let messages = converse::as_messages(body.clone())?;
+            converse = Some(std::mem::replace(&mut body, messages));
+        }
         if !at(&body, "/n").is_null() && *at(&body, "/n") != 1 {
             return Err("`n` is not supported; send a request for each answer".to_owned());
         }
@@ -111,19 +195,22 @@ impl RelayArguments {
             model: self.model,
             ..Request::default()
         };
-        let (mut rest, mut losses) = (body.clone(), Losses::default());
+        let (format, mut rest) = match self.format {
+            GuestFormat::Gemini => (GuestFormat::Chat, gemini::as_chat(&body, &mut losses)?),
+            GuestFormat::Converse => (GuestFormat::Messages, body.clone()),
+            format => (format, body.clone()),
+        };
         losses
             .left_out
             .extend((!self.betas.is_empty()).then_some("anthropic-beta"));
-        conversation::take(self.format, &mut rest, &mut request, &mut losses);
-        let effort = take(&mut rest, self.format.effort())
-            .as_str()
-            .map(str::to_owned);
-        let settings = Settings::take(self.format, rest, &mut request, &mut losses)?;
+        conversation::take(format, &mut rest, &mut request, &mut losses);
+        let effort = take(&mut rest, format.effort()).as_str().map(str::to_owned);
+        let settings = Settings::take(format, rest, &mut request, &mut losses)?;
         let relayed = Box::new(Relayed {
             format: self.format,
             losses,
             body,
+            converse,
             betas: self.betas,
             settings,
         });
@@ -132,7 +219,7 @@ impl RelayArguments {
             effort,
             thinking_tokens: relayed.thinking_tokens(),
         });
-        Ok((request, relayed))
+        Ok(Work::Answer(request, Some(relayed)))
     }
 }
 
@@ -142,7 +229,8 @@ impl GuestFormat {
         match self {
             Self::Chat => "/reasoning_effort",
             Self::Responses => "/reasoning/effort",
-            Self::Messages => "/output_config/effort",
+            Self::Messages | Self::Converse => "/output_config/effort",
+            Self::Gemini => "/generationConfig/thinkingConfig",
         }
     }
 }
@@ -153,6 +241,21 @@ impl Relayed {
         count(&self.body, "/thinking/budget_tokens")
             .try_into()
             .unwrap_or(u32::MAX)
+    }
+
+    /// The guest's own request, if it has Bedrock's format. Only `genai` knows how each model there takes the effort of a section.
+    pub(crate) fn for_bedrock(&self, prompt: &Prompt) -> Option<WireRequest> {
+        let has_effort = [self.format.effort(), "/thinking"]
+            .iter()
+            .any(|path| !at(&self.body, path).is_null());
+        let body = self
+            .converse
+            .clone()
+            .filter(|_| has_effort || prompt.effort.is_none())?;
+        Some(bedrock::request(
+            &prompt.model,
+            converse::for_bedrock(body, prompt),
+        ))
     }
 
     /// Completes the request that the host has written for `prompt`. `wire` is `None` if a library speaks the server's format.
@@ -178,36 +281,35 @@ impl Relayed {
             Some(wire) => self.settings.write(prompt, &mut wire.body),
             None => self.settings.write(prompt, &mut Json::Null),
         };
-        let refused: Vec<&str> = self
-            .losses
-            .refused
-            .iter()
-            .map(String::as_str)
-            .chain(missing)
-            .collect();
-        if refused.is_empty() {
-            return Ok(());
-        }
         let provider = match self.format {
             GuestFormat::Chat => "openai",
             GuestFormat::Responses => "openai_resp",
-            GuestFormat::Messages => "anthropic",
+            GuestFormat::Messages | GuestFormat::Converse => "anthropic",
+            GuestFormat::Gemini => "gemini",
         };
-        Err(format!(
-            "the provider has another format, which cannot express {}; change the request, or name a model with uses = \"{provider}/…\"",
-            refused.join(", ")
-        ))
+        self.losses.check(&missing, provider)
     }
 
     /// Replaces the host's body by the guest's. The host keeps the choice of the model and of the limit, and reads a stream.
     fn pass_on(&self, wire: &mut WireRequest) {
         let own = std::mem::replace(&mut wire.body, self.body.clone());
         let limits = TOKEN_LIMITS.map(|name| format!("/{name}"));
-        let imposed = ["/model", "/stream", "/stream_options"]
-            .into_iter()
-            .chain(limits.iter().map(String::as_str));
+        let imposed = [
+            "/model",
+            "/stream",
+            "/stream_options",
+            "/generationConfig/maxOutputTokens",
+        ]
+        .into_iter()
+        .chain(limits.iter().map(String::as_str));
         // The section of the model may have these settings.
-        let defaults = ["/temperature", "/thinking", self.format.effort()].into_iter();
+        let defaults = [
+            "/temperature",
+            "/generationConfig/temperature",
+            "/thinking",
+            self.format.effort(),
+        ]
+        .into_iter();
         // Anthropic refuses a temperature beside reasoning.
         let thinks = !["", "disabled"].contains(&text(&self.body, "/thinking/type"));
         let defaults = defaults.filter(|path| !thinks || *path != "/temperature");
@@ -224,6 +326,23 @@ impl Relayed {
 /// The value at a JSON pointer. Null if there is none.
 fn at<'a>(json: &'a Json, path: &str) -> &'a Json {
     json.pointer(path).unwrap_or(&Json::Null)
+}
+
+/// The items of a list. A single value stands for a list with this item.
+fn items(json: &Json) -> &[Json] {
+    match json {
+        Json::Null => &[],
+        Json::Array(items) => items,
+        one => std::slice::from_ref(one),
+    }
+}
+
+fn is_empty(value: &Json) -> bool {
+    match value {
+        Json::Array(items) => items.is_empty(),
+        Json::Object(fields) => fields.values().all(Json::is_null),
+        other => other.is_null(),
+    }
 }
 
 /// Removes the field at a JSON pointer. Null if there is none.

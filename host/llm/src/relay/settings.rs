@@ -1,6 +1,6 @@
 //! The settings of a relayed request. Each known one is taken out of the body, and whatever remains prevents a translation.
 
-use super::{GuestFormat, Losses, at, set, take};
+use super::{GuestFormat, Losses, at, is_empty, set, take};
 use crate::dialect::Format;
 use crate::formats::text;
 use crate::prompt::Prompt;
@@ -131,12 +131,7 @@ impl Settings {
                 || take(body, "/tool_choice/disable_parallel_tool_use") == true,
             choice: take_choice(body).unwrap_or(ToolChoice::Auto),
         };
-        let others = body
-            .as_object()
-            .into_iter()
-            .flatten()
-            .filter(|(_, value)| !is_empty(value));
-        losses.refused.extend(others.map(|(name, _)| name.clone()));
+        losses.refuse_fields(body);
         Ok(settings)
     }
 
@@ -198,14 +193,6 @@ impl ToolChoice {
             (Format::Ollama | Format::Other, _) => return None,
         };
         Some(("/tool_choice", value))
-    }
-}
-
-fn is_empty(value: &Json) -> bool {
-    match value {
-        Json::Array(items) => items.is_empty(),
-        Json::Object(fields) => fields.values().all(Json::is_null),
-        other => other.is_null(),
     }
 }
 

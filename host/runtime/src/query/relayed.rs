@@ -35,12 +35,20 @@ fn add(said: &mut SaidView, data: &Json) {
             .and_then(Json::as_str)
             .unwrap_or_default()
     };
+    let called = [text("/functionCall/name"), text("/toolUse/name")].concat();
     match (data, text("/type")) {
         (Json::String(words), _) => said.text += words,
         (Json::Array(items), _) => items.iter().for_each(|item| add(said, item)),
         (_, "function") => said.tools.push(text("/function/name").to_owned()),
         (_, "function_call" | "tool_use") => said.tools.push(text("/name").to_owned()),
         (_, "text" | "text_delta" | "output_text") => said.text += text("/text"),
+        // The parts of Gemini and Converse have no type.
+        (_, "") if data.get("text").is_some_and(Json::is_string) => {
+            if data.get("thought") != Some(&Json::Bool(true)) {
+                said.text += text("/text");
+            }
+        }
+        (_, "") if !called.is_empty() => said.tools.push(called),
         // The last event of a response repeats all earlier ones.
         (
             _,
@@ -62,6 +70,9 @@ fn add(said: &mut SaidView, data: &Json) {
                 "content",
                 "refusal",
                 "tool_calls",
+                "candidates",
+                "parts",
+                "start",
             ];
             parts
                 .iter()

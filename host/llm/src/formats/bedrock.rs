@@ -1,0 +1,157 @@
+//! Bedrock's ConverseStream, for guests that send this format themselves. Its binary frames become Anthropic's events, as which
+//! the host handles Converse.
+
+use super::{WireRequest, anthropic, count, present, text};
+use manes_engine::json_text::repaired;
+use serde_json::{Value as Json, json};
+
+/// The size of a frame's lengths and their checksum.
+const PRELUDE: usize = 12;
+/// The size of a frame's checksum. TLS has already protected the bytes.
+const CHECKSUM: usize = 4;
+
+/// The request with this body.
+pub(crate) fn request(model: &str, body: Json) -> WireRequest {
+    // The name may be an ARN.
+    let path = format!("model/{}/converse-stream", model.replace('/', "%2F"));
+    WireRequest {
+        is_binary: true,
+        ..WireRequest::new(path, body, anthropic::read)
+    }
+}
+
+/// A stream while it arrives.
+#[derive(Debug, Default)]
+pub(crate) struct BedrockStream {
+    bytes: Vec<u8>,
+    /// The number of blocks that have begun, and Bedrock's index of the last one.
+    blocks: usize,
+    last: Option<u64>,
+}
+
+impl BedrockStream {
+    /// The events of the frames that end in this part of the body, one in each line.
+    pub(crate) fn push(&mut self, bytes: &[u8]) -> String {
+        self.bytes.extend_from_slice(bytes);
+        let mut lines = String::new();
+        while let Some((size, kind, data)) = first_frame(&self.bytes) {
+            self.bytes.drain(..size);
+            lines.extend(
+                self.events(&kind, &data)
+                    .iter()
+                    .map(|event| format!("{event}\n")),
+            );
+        }
+        lines
+    }
+
+    fn events(&mut self, kind: &str, data: &Json) -> Vec<Json> {
+        let tokens = |name| count(data, &format!("/usage/{name}Tokens"));
+        match kind {
+            "contentBlockStart" | "contentBlockDelta" => self.content(data),
+            "contentBlockStop" => vec![json!({ "type": "content_block_stop" })],
+            "messageStop" => vec![
+                json!({ "type": "message_delta", "delta": { "stop_reason": text(data, "/stopReason") } }),
+            ],
+            "metadata" => {
+                let usage = json!({
+                    "input_tokens": tokens("input"), "output_tokens": tokens("output"),
+                    "cache_read_input_tokens": tokens("cacheReadInput"), "cache_creation_input_tokens": tokens("cacheWriteInput"),
+                });
+                vec![
+                    json!({ "type": "message_delta", "usage": usage }),
+                    json!({ "type": "message_stop" }),
+                ]
+            }
+            _ if kind.ends_with("Exception") => {
+                let status = match kind {
+                    "validationException" => 400,
+                    "throttlingException" => 429,
+                    _ => 503,
+                };
+                vec![
+                    json!({ "error": { "code": status, "message": format!("{kind}: {}", text(data, "/message")) } }),
+                ]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Only a call has an event for its beginning.
+    fn content(&mut self, data: &Json) -> Vec<Json> {
+        let thought = json!({ "type": "thinking", "thinking": "", "signature": "" });
+        let call = present(json!({
+            "type": "tool_use", "id": data.pointer("/start/toolUse/toolUseId"), "name": data.pointer("/start/toolUse/name"), "input": {},
+        }));
+        let hidden = json!({ "type": "redacted_thinking", "data": text(data, "/delta/reasoningContent/redactedContent") });
+        let kinds = [
+            (
+                "/delta/text",
+                json!({ "type": "text", "text": "" }),
+                Some(("text_delta", "text")),
+            ),
+            ("/start/toolUse", call.clone(), None),
+            (
+                "/delta/toolUse/input",
+                call,
+                Some(("input_json_delta", "partial_json")),
+            ),
+            (
+                "/delta/reasoningContent/text",
+                thought.clone(),
+                Some(("thinking_delta", "thinking")),
+            ),
+            (
+                "/delta/reasoningContent/signature",
+                thought,
+                Some(("signature_delta", "signature")),
+            ),
+            ("/delta/reasoningContent/redactedContent", hidden, None),
+        ];
+        let Some((path, block, delta)) = kinds
+            .into_iter()
+            .find(|(path, ..)| data.pointer(path).is_some())
+        else {
+            return Vec::new();
+        };
+        let own = Some(count(data, "/contentBlockIndex"));
+        let begins = std::mem::replace(&mut self.last, own) != own;
+        self.blocks += usize::from(begins);
+        let index = self.blocks - 1;
+        let start = begins.then(
+            || json!({ "type": "content_block_start", "index": index, "content_block": block }),
+        );
+        let delta = delta.map(|(kind, field)| json!({ "type": "content_block_delta", "index": index, "delta": { "type": kind, field: text(data, path) } }));
+        start.into_iter().chain(delta).collect()
+    }
+}
+
+/// The size, the kind and the data of the first frame. `None` until it is whole.
+fn first_frame(bytes: &[u8]) -> Option<(usize, String, Json)> {
+    let number =
+        |at: usize| usize::try_from(u32::from_be_bytes(*bytes.get(at..)?.first_chunk()?)).ok();
+    let size = number(0)?;
+    let content = bytes
+        .get(..size)?
+        .get(PRELUDE..size.checked_sub(CHECKSUM)?)?;
+    let (headers, data) = content.split_at_checked(number(4)?)?;
+    Some((
+        size,
+        kind_in(headers).unwrap_or_default(),
+        serde_json::from_str(&repaired(data)).unwrap_or_default(),
+    ))
+}
+
+/// Each header has a name after its length in one byte, a type, and a text after its length in two bytes.
+fn kind_in(mut headers: &[u8]) -> Option<String> {
+    loop {
+        let (length, rest) = headers.split_first()?;
+        let (name, rest) = rest.split_at_checked((*length).into())?;
+        let (length, rest) = rest.get(1..)?.split_first_chunk()?;
+        let (value, rest) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
+        if name == b":event-type" || name == b":exception-type" {
+            return Some(String::from_utf8_lossy(value).into_owned());
+        }
+        headers = rest;
+    }
+}
