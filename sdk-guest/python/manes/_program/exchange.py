@@ -1,19 +1,17 @@
 """Turns the HTTP requests of a program into calls of the host: of a model, or of plain HTTP."""
 
 import asyncio
-import functools
 import json
 import math
-import re
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
-from manes import _host, _started
+from manes import _started
 from manes._call import call
 from manes._failure import Denied, Invalid, Malformed, OverBudget, Unavailable
-from manes._relayed import Call, Format
+from manes._program import activation, bedrock, keys, routes
+from manes._relayed import Call
 
 #: The header with the case of the host's error, in an answer that stands for such an error.
 ERROR_HEADER = "manes-error"
@@ -28,11 +26,8 @@ _ERRORS: dict[type[Exception], tuple[int, str]] = {
 #: What this module raises, besides TimeoutError. Clients raise their own errors from these.
 FAILURES = tuple(_ERRORS)
 
-_FORMATS: dict[str, Format] = {
-    "/chat/completions": "chat",
-    "/responses": "responses",
-    "/v1/messages": "messages",
-}
+#: Headers that show a client of a provider.
+_OF_PROVIDERS = ("x-goog-api-client", "x-stainless-lang")
 #: The host sets these headers. It could not search a compressed answer for secrets.
 _OF_THE_HOST = {"accept-encoding", "connection", "content-length", "host", "transfer-encoding"}
 
@@ -61,16 +56,17 @@ class Answer:
     headers: list[tuple[str, str]]
     first: bytes
     rest: Call | None = None
+    encode: Callable[[str], bytes] = str.encode
 
     def __iter__(self) -> Iterator[bytes]:
         yield self.first
         while self.rest and self.rest.is_open:
-            yield self.rest.read().encode()
+            yield self.encode(self.rest.read())
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         yield self.first
         while self.rest and self.rest.is_open:
-            yield (await self.rest.read_async()).encode()
+            yield self.encode(await self.rest.read_async())
 
     def close(self) -> None:
         """Gives up the rest of the body."""
@@ -80,60 +76,86 @@ class Answer:
 
 def send(request: Request) -> Answer:
     """Sends a request, and waits for the first piece of the answer."""
-    relayed = _relay(request)
+    route = _route(request)
     try:
-        if relayed:
-            return _of_model(relayed, relayed.read())
+        if route:
+            relayed = _start(route)
+            return _of_model(route, relayed, relayed.read())
+        if answer := _own_answer(request):
+            return answer
         call_id = _started.http_calls.start(_plain(request))
         if request.timeout is not None:
             _wait(call_id, request.timeout)
         return _of_server(call(_started.http_calls.finish, call_id))
     except FAILURES as error:
-        return _refusal(error, request, relayed)
+        return _refusal(error, request, route)
 
 
 async def send_async(request: Request) -> Answer:
     """Like ``send``, but other tasks run in the meantime."""
-    relayed = _relay(request)
+    route = _route(request)
     try:
-        if relayed:
-            return _of_model(relayed, await relayed.read_async())
+        if route:
+            relayed = _start(route)
+            return _of_model(route, relayed, await relayed.read_async())
+        if answer := _own_answer(request):
+            return answer
         async with asyncio.timeout(request.timeout):
             return _of_server(await _started.result(_started.http_calls, _plain(request)))
     except FAILURES as error:
-        return _refusal(error, request, relayed)
+        return _refusal(error, request, route)
 
 
-def _relay(request: Request) -> Call | None:
-    """Starts the request if it is one for a model."""
-    path = urlsplit(request.url).path
-    format = next((format for end, format in _FORMATS.items() if path.endswith(end)), None)
-    if request.method != "POST" or format is None:
+def _route(request: Request) -> routes.Route | None:
+    """Returns the route of a request for a model of the host."""
+    if request.method != "POST":
         return None
-    try:
-        text = request.body.decode()
-        body = json.loads(text)
-    except ValueError:
+    route = routes.find(request.url, request.body, request.header("anthropic-beta"))
+    if not route or (route.may_be_plain and keys.has_granted_key(request.headers)):
         return None
-    if not isinstance(body, dict):
+    if route.model is None:
+        activation.warn_once(routes.advice_on_embeddings(route))
         return None
-    deployment = re.search(r"/openai/deployments/([^/]+)/", path)
-    name = unquote(deployment[1]) if deployment else body.get("model")
-    if not isinstance(name, str):
-        return None
-    model = _model_names().get(name, _model_names().get("*", ""))
-    return Call(format, text, model, request.header("anthropic-beta"), body.get("stream") is True)
+    return route
 
 
-@functools.cache
-def _model_names() -> dict[str, str]:
-    return dict(json.loads(_host.config("manes.models", "{}")))
+def _start(route: routes.Route) -> Call:
+    model = route.model or ""
+    routes.note_use(route, model)
+    return Call(route.format, route.body, model, route.betas, route.is_streamed)
+
+
+def _own_answer(request: Request) -> Answer | None:
+    """Answers a plain request that must not leave the sandbox."""
+    count = request.method == "POST" and routes.count(request.url, request.body)
+    if count and not keys.has_granted_key(request.headers):
+        return Answer(200, [("content-type", "application/json")], json.dumps(count).encode())
+    texts = [request.url, *(value for _, value in _sent_headers(request))]
+    if (
+        not any(keys.PLACEHOLDER in text for text in texts)
+        and keys.PLACEHOLDER.encode() not in request.body
+    ):
+        return None
+    route = routes.find(request.url, request.body, "")
+    if route and route.is_for_embeddings:
+        advice = routes.advice_on_embeddings(route)
+    else:
+        advice = keys.advice(request.method, request.url, request.headers)
+    # A framework would show the error only to the model.
+    activation.warn_once(advice)
+    return _error_answer(Denied(advice), request)
+
+
+def _sent_headers(request: Request) -> list[tuple[str, str]]:
+    # No provider has an address without TLS, and a local server answers without a key.
+    needs_key = not request.url.startswith("http:")
+    headers = [(name, value) for name, value in request.headers if name.lower() not in _OF_THE_HOST]
+    return [(name, value) for name, value in headers if needs_key or keys.PLACEHOLDER not in value]
 
 
 def _plain(request: Request) -> Any:
-    headers = [(name, value) for name, value in request.headers if name.lower() not in _OF_THE_HOST]
     url = request.url.partition("#")[0]
-    return _started.http_calls.Request(request.method, url, headers, request.body)
+    return _started.http_calls.Request(request.method, url, _sent_headers(request), request.body)
 
 
 def _wait(call_id: int, seconds: float) -> None:
@@ -145,9 +167,11 @@ def _wait(call_id: int, seconds: float) -> None:
         _started.report(ended)
 
 
-def _of_model(relayed: Call, first: str) -> Answer:
-    kind = "text/event-stream; charset=utf-8" if relayed.is_streamed else "application/json"
-    return Answer(200, [("content-type", kind)], first.encode(), relayed)
+def _of_model(route: routes.Route, relayed: Call, first: str) -> Answer:
+    headers = [("content-type", route.content_type)]
+    if route.kind == "invoke" and not route.is_streamed:
+        headers += bedrock.usage(first)
+    return Answer(200, headers, route.encode(first), relayed, route.encode)
 
 
 def _of_server(response: Any) -> Answer:
@@ -156,12 +180,21 @@ def _of_server(response: Any) -> Answer:
     return Answer(response.status, headers, response.body)
 
 
-def _refusal(error: Exception, request: Request, relayed: Call | None) -> Answer:
+def _refusal(error: Exception, request: Request, route: routes.Route | None) -> Answer:
     """Returns an error as a provider would, or raises it if the request is for another server."""
     # The SDKs of providers would repeat a denied request, and then report only "Connection error".
-    if not relayed and not (isinstance(error, Denied) and request.header("x-stainless-lang")):
+    if not route and not (isinstance(error, Denied) and any(map(request.header, _OF_PROVIDERS))):
         raise error
+    return _error_answer(error, request)
+
+
+def _error_answer(error: Exception, request: Request) -> Answer:
+    """Returns an error in a form that the clients of all providers can read."""
     status, case = _ERRORS[type(error)]
-    body = {"type": "error", "error": {"type": case, "code": case, "message": str(error)}}
-    headers = {"content-type": "application/json", "x-should-retry": "false", ERROR_HEADER: case}
+    details = {"type": case, "code": case, "message": str(error)}
+    body = {"type": "error", "error": details, "message": str(error)}
+    if request.header("x-goog-api-key"):
+        body["error"] = {**details, "code": status, "status": case}
+    headers = {"content-type": "application/json", "x-should-retry": "false"}
+    headers |= {ERROR_HEADER: case, "x-amzn-errortype": bedrock.ERRORS[status]}
     return Answer(status, list(headers.items()), json.dumps(body).encode())

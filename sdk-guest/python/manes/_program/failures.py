@@ -33,7 +33,10 @@ def judge(error: BaseException, own_files: Container[str]) -> Reject | Retry:
     for cause in causes:
         if isinstance(cause, Retry):
             return Retry(text, cause.delay_ms)
-        headers = getattr(getattr(cause, "response", cause), "headers", None)
+        response = getattr(cause, "response", cause)
+        # botocore keeps an answer as a dict.
+        metadata = response.get("ResponseMetadata", {}) if isinstance(response, dict) else {}
+        headers = getattr(response, "headers", metadata.get("HTTPHeaders"))
         if headers and hasattr(headers, "get") and headers.get(ERROR_HEADER) == "unavailable":
             return Unavailable(text)
     return Reject(text)

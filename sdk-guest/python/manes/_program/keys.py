@@ -1,0 +1,77 @@
+"""Placeholders for the keys of providers. Clients refuse to start without a key."""
+
+import os
+from collections.abc import Iterable
+from typing import Any
+from urllib.parse import urlsplit
+
+from manes._program.hooks import patch
+
+PLACEHOLDER = "held-by-the-host"
+
+_PROVIDERS = (
+    "ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GOOGLE GROQ MISTRAL OPENAI "
+    "OPENROUTER TOGETHER XAI"
+)
+_CREDENTIAL_HEADERS = {"api-key", "authorization", "x-api-key", "x-goog-api-key"}
+
+
+def fill() -> None:
+    """Sets the keys that are missing."""
+    for name in _PROVIDERS.split():
+        os.environ.setdefault(f"{name}_API_KEY", PLACEHOLDER)
+    # Google's clients prefer this name, which must not hide a granted key.
+    if os.environ["GEMINI_API_KEY"] != PLACEHOLDER == os.environ["GOOGLE_API_KEY"]:
+        del os.environ["GOOGLE_API_KEY"]
+
+
+def adapt_google(client: Any) -> None:
+    """Keeps Google's client from warning that it has found two placeholders."""
+    client.logger.addFilter(
+        lambda line: (
+            os.environ.get("GEMINI_API_KEY") != PLACEHOLDER
+            or "Both GOOGLE_API_KEY" not in str(line.msg)
+        )
+    )
+
+
+def adapt_botocore(session: Any) -> None:
+    """Gives a session placeholders, unless the manifest grants credentials."""
+    real = session.Session.__init__
+
+    def create(*args: Any, **kwargs: Any) -> None:
+        # Many programs have a default of their own for these variables, so they appear late.
+        os.environ.setdefault("AWS_EC2_METADATA_DISABLED", "true")
+        if "AWS_ACCESS_KEY_ID" not in os.environ:
+            os.environ["AWS_ACCESS_KEY_ID"] = os.environ["AWS_SECRET_ACCESS_KEY"] = PLACEHOLDER
+            os.environ.setdefault("AWS_DEFAULT_REGION", os.environ.get("AWS_REGION", "us-east-1"))
+        real(*args, **kwargs)
+
+    patch(session.Session, __init__=create)
+
+
+def has_granted_key(headers: Iterable[tuple[str, str]]) -> bool:
+    """True if a request has a credential that the manifest has given to the program."""
+    values = (value for name, value in headers if name.lower() in _CREDENTIAL_HEADERS)
+    # A signature of AWS names its key.
+    keys = {
+        value.partition("Credential=")[2].partition("/")[0] or value.rpartition(" ")[2]
+        for value in values
+    }
+    return any(
+        key.startswith("secret:") or key in os.environ.values() for key in keys - {"", PLACEHOLDER}
+    )
+
+
+def advice(method: str, url: str, headers: Iterable[tuple[str, str]]) -> str:
+    """Says how a plain request with a placeholder can get a real credential."""
+    scheme, host, path, _, _ = urlsplit(url)
+    text = f"{method} {host}{path} is no model call, so the host has no key for it; grant it with `http`, and "
+    name, value = next((each for each in headers if PLACEHOLDER in each[1]), ("", ""))
+    # The host can put a secret only into a header, and cannot sign a request.
+    if not name or value.startswith("AWS4"):
+        return text + "grant the variables of its credential with `env`, which records their values"
+    return text + (
+        "grant a [secret.NAME] with `secrets`; it needs the variable of the key in `env`, "
+        f'to = ["{scheme}://{host}/"] and header = "{name.lower()}"'
+    )
