@@ -1,20 +1,16 @@
 // Answers the requests of the providers' SDKs with the models of the host.
 
 import { call, CallError } from '../errors.js';
-import { config } from '../index.js';
+import { warnOnce } from './activation.js';
 import { relay } from './host.js';
-import { rememberAnswer, withoutReferences } from './items.js';
+import { rememberAnswer } from './items.js';
+import { hasGrantedKey, withholdPlaceholder } from './keys.js';
 import { abandon, unwatch, watch } from './loop.js';
+import * as routes from './routes.js';
+import { bytesOf } from './web/blob.js';
 import { Response } from './web/messages.js';
 
 /** @typedef {import('./web/messages.js').Request} Request */
-/** @typedef {{ model: string, format: string, betas: string, body: string, isStreamed: boolean }} ModelRequest */
-
-const FORMATS = Object.entries({
-  chat: '/chat/completions',
-  responses: '/responses',
-  messages: '/v1/messages',
-});
 
 /** @type {Record<string, number>} */
 const STATUS = { invalid: 400, budget: 402, denied: 403, malformed: 502, unavailable: 503 };
@@ -22,55 +18,46 @@ const STATUS = { invalid: 400, budget: 402, denied: 403, malformed: 502, unavail
 /** @type {CallError[]} The errors of this activation that a later attempt may not have. */
 export const outages = [];
 
-/** @type {Map<string, string> | undefined} The manifest's names for the program's models. */
-let names;
-
-/** @type {(request: Request, content: string | Uint8Array) => Promise<Response> | undefined} */
-export function answerOfModel(request, content) {
-  const forModel = modelRequest(request, content);
-  return forModel && askModel(forModel, request.signal);
-}
-
 /**
- * Returns the request for the host, if an HTTP request asks a model.
+ * Answers a request for a model, and one that must not leave the sandbox.
  *
  * @param {Request} request
  * @param {string | Uint8Array} content
- * @returns {ModelRequest | undefined}
+ * @returns {Promise<Response> | Response | undefined}
  */
-function modelRequest({ method, url, headers }, content) {
-  const [path] = url.split(/[?#]/);
-  const [format] = FORMATS.find(([, ending]) => path.endsWith(ending)) ?? [];
-  if (method !== 'POST' || !format) return undefined;
-  const text = typeof content === 'string' ? content : new TextDecoder().decode(content);
-  let json;
-  try {
-    json = JSON.parse(text);
-  } catch {
-    return undefined;
+export function answerOfModel(request, content) {
+  const { method, url, headers } = request;
+  const route =
+    method === 'POST' && routes.routeOf(url, content, headers.get('anthropic-beta') ?? '');
+  const count = method === 'POST' && routes.countOf(url, content);
+  if (count && !hasGrantedKey(request)) return Response.json(count);
+  let onEmbeddings;
+  if (route && !(routes.mayBePlain(route) && hasGrantedKey(request))) {
+    const model = routes.modelOf(route);
+    if (model !== undefined) return askModel(route, model, request);
+    warnOnce((onEmbeddings = routes.adviceOnEmbeddings(route)));
   }
-  const name = path.match(/\/openai\/deployments\/([^/]+)\//)?.[1] ?? json?.model;
-  if (typeof name !== 'string') return undefined;
-  names ??= new Map(Object.entries(JSON.parse(config('manes.models', '{}'))));
-  return {
-    model: names.get(name) ?? names.get('*') ?? '',
-    format,
-    betas: headers.get('anthropic-beta') ?? '',
-    body: format === 'responses' ? withoutReferences(json, text) : text,
-    isStreamed: json?.stream === true,
-  };
+  const onKeys = withholdPlaceholder(request, content);
+  if (!onKeys) return undefined;
+  const message = onEmbeddings ?? onKeys;
+  // A framework would show the error only to the model.
+  warnOnce(message);
+  return refusal({ code: 'denied', message }, headers);
 }
 
 /**
  * Sends a request. The response comes with the first piece, so that an early error has its status.
  *
- * @param {ModelRequest} request
- * @param {Request['signal']} signal
+ * @param {routes.Route} route
+ * @param {string} model
+ * @param {Request} request
  * @returns {Promise<Response>}
  */
-const askModel = ({ isStreamed, ...request }, signal) =>
+const askModel = (route, model, { headers, signal }) =>
   new Promise((resolve, reject) => {
-    const id = relay.start(request);
+    const { format, betas, body, isStreamed, type, encode } = route;
+    routes.noteUse(route, model);
+    const id = relay.start({ model, format, betas, body });
     /** @type {ReadableStreamDefaultController<Uint8Array> | undefined} */
     let stream;
 
@@ -87,16 +74,16 @@ const askModel = ({ isStreamed, ...request }, signal) =>
 
     /** @param {string} text */
     function deliver(text) {
-      if (request.format === 'responses') rememberAnswer(text, isStreamed);
-      if (!isStreamed) return resolve(answer(text, 'application/json'));
+      if (format === 'responses') rememberAnswer(text, isStreamed);
+      if (!isStreamed) return resolve(answer(encode(text), type));
       if (!stream) {
-        const body = new ReadableStream({
+        const pieces = new ReadableStream({
           start: (controller) => void (stream = controller),
           cancel: release,
         });
-        resolve(answer(body, 'text/event-stream'));
+        resolve(answer(pieces, type));
       }
-      if (text) stream?.enqueue(new TextEncoder().encode(text));
+      if (text) stream?.enqueue(bytesOf(encode(text)));
     }
 
     function report() {
@@ -111,7 +98,7 @@ const askModel = ({ isStreamed, ...request }, signal) =>
         if (!(error instanceof CallError)) throw error;
         if (error.code === 'unavailable') outages.push(error);
         if (stream) stream.error(new TypeError(error.message, { cause: error }));
-        else resolve(refusal(error));
+        else resolve(refusal(error, headers));
       }
     }
 
@@ -119,13 +106,21 @@ const askModel = ({ isStreamed, ...request }, signal) =>
     watch(id, report, true);
   });
 
-/** @type {(body: string | ReadableStream, type: string) => Response} */
+/** @type {(body: string | Uint8Array | ReadableStream, type: string) => Response} */
 const answer = (body, type) =>
   new Response(body, { statusText: 'OK', headers: { 'content-type': type } });
 
-/** @type {(error: CallError) => Response} */
-const refusal = ({ code, message }) =>
-  Response.json(
-    { type: 'error', error: { type: code, code, message } },
-    { status: STATUS[code] ?? 500, headers: { 'x-should-retry': 'false' } },
+/**
+ * Returns an error in a form that the clients of all providers can read.
+ *
+ * @param {{ code: string, message: string }} error
+ * @param {Request['headers']} headers
+ */
+function refusal({ code, message }, headers) {
+  const status = STATUS[code] ?? 500;
+  const ofGemini = headers.has('x-goog-api-key') && { code: status, status: code };
+  return Response.json(
+    { type: 'error', error: { type: code, code, message, ...ofGemini }, message },
+    { status, headers: { 'x-should-retry': 'false' } },
   );
+}

@@ -35,3 +35,4 @@ export const relay = {
 };
 
 export const http = relay;
+export const getEnvironment = () => [['OWN_KEY', 'granted']];

@@ -1,0 +1,58 @@
+// Placeholders for the keys of providers. Clients refuse to start without a key.
+
+import { getEnvironment } from './host.js';
+
+/** @typedef {import('./web/messages.js').Request} Request */
+
+export const PLACEHOLDER = 'manes-adds-the-key';
+const PROVIDERS =
+  'ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GOOGLE GOOGLE_GENERATIVE_AI GROQ MISTRAL OPENAI OPENROUTER TOGETHER XAI';
+/** The variables that have the placeholder. */
+export const KEYS = [
+  ...PROVIDERS.split(' ').map((name) => `${name}_API_KEY`),
+  'AWS_BEARER_TOKEN_BEDROCK',
+];
+/** Clients prefer the first variable, so its placeholder would hide a credential in the second. */
+export const PREFERRED = [
+  ['GOOGLE_API_KEY', 'GEMINI_API_KEY'],
+  ['AWS_BEARER_TOKEN_BEDROCK', 'AWS_ACCESS_KEY_ID'],
+];
+const CREDENTIAL_HEADERS = ['api-key', 'authorization', 'x-api-key', 'x-goog-api-key'];
+
+/** @type {string[] | undefined} */
+let granted;
+
+/** @type {(request: Request) => boolean} True if it has a credential that the manifest has given to the program. */
+export const hasGrantedKey = ({ headers }) =>
+  CREDENTIAL_HEADERS.some((name) => {
+    const value = headers.get(name) ?? '';
+    // A signature of AWS names its key.
+    const key = value.match(/^AWS4.* Credential=([^/]+)/)?.[1] ?? value.split(' ').at(-1);
+    if (!key || key === PLACEHOLDER) return false;
+    if (key.startsWith('secret:')) return true;
+    return (granted ??= Object.values(Object.fromEntries(getEnvironment()))).includes(key);
+  });
+
+/**
+ * Keeps the placeholder out of a plain request. Returns advice if the request cannot leave without it.
+ *
+ * @param {Request} request
+ * @param {string | Uint8Array} content
+ */
+export function withholdPlaceholder({ method, url, headers }, content) {
+  const names = [...headers]
+    .filter(([, value]) => value.includes(PLACEHOLDER))
+    .map(([name]) => name);
+  // No provider has an address without TLS, and a local server answers without a key.
+  if (url.startsWith('http:')) for (const name of names.splice(0)) headers.delete(name);
+  const body = typeof content === 'string' ? content : new TextDecoder().decode(content);
+  if (names.length === 0 && !url.includes(PLACEHOLDER) && !body.includes(PLACEHOLDER))
+    return undefined;
+  const { origin, host, pathname } = new URL(url);
+  const text = `${method} ${host}${pathname} is no model call, so the host has no key for it; grant it with \`http\`, and `;
+  // The host can put a secret only into a header.
+  return names.length === 0
+    ? `${text}grant the variables of its credential with \`env\`, which records their values`
+    : `${text}grant a [secret.NAME] with \`secrets\`; it needs the variable of the key in \`env\`, ` +
+        `to = ["${origin}/"] and header = "${names[0]}"`;
+}
