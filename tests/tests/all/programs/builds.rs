@@ -79,20 +79,24 @@ fn versions_of_a_program_share_their_interpreter_and_each_one_replays() {
 
 #[test]
 fn the_manifest_maps_models_and_lets_the_memory_follow_the_component() {
-    let models = "[model.cheap]\nuses = \"openai/mini\"\n[model.large]\nuses = \"openai/max\"";
+    let models = "[model.cheap]\nuses = \"openai/mini\"\n[model.large]\nuses = \"openai/max\"\n\
+                  [model.embeddings]\nuses = \"openai/e\"";
     let agent = |keys: &str| {
         Manifest::parse(&format!("{SECTION}{keys}\n{models}"), Path::new("/"))
             .map(|manifest| manifest.agent["echo"].clone())
     };
     for (keys, table) in [
-        ("models = [\"cheap\"]", json!({ "*": "cheap" })),
+        (
+            "models = [\"cheap\", \"embeddings\"]",
+            json!({ "*": "cheap", "cheap": "cheap", "mini": "cheap", "embeddings": "embeddings", "e": "embeddings" }),
+        ),
         (
             "models = [\"default\", \"cheap\"]\nmodel_names = { a = \"large\" }",
-            json!({ "*": "default", "a": "large", "cheap": "cheap", "mini": "cheap" }),
+            json!({ "*": "default", "a": "large", "default": "default", "cheap": "cheap", "mini": "cheap" }),
         ),
         (
             "models = [\"*\"]\nmodel_names = { \"*\" = \"large\" }",
-            json!({ "*": "large" }),
+            json!({ "*": "large", "embeddings": "embeddings", "e": "embeddings" }),
         ),
     ] {
         assert_eq!(

@@ -5,6 +5,7 @@
 //! `tests/frameworks`.
 
 pub(crate) mod builds;
+mod further;
 mod requests;
 mod streams;
 
