@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { folderOf } from './packages.js';
+import { googleKey } from './patches/google.js';
 import { libSqlStore, mastraStorage } from './patches/mastra.js';
 import { importing, ours } from './patches/patch.js';
 import { privateFields } from './patches/streams.js';
@@ -71,14 +72,10 @@ function gateway(code, path) {
 const messageThreads = (code) =>
   code.replace('_supportsMessageThreads = true', '_supportsMessageThreads = false');
 
-/** @type {Adapter} Google's client would warn that it has found the placeholder in two variables. */
-const googleKeys = (code) =>
-  code.replace('(envGoogleApiKey && envGeminiApiKey', '$& && envGoogleApiKey !== envGeminiApiKey');
-
 /** The adapters by patterns for the paths of their modules, without the ending. */
 const ADAPTERS = {
   '@anthropic-ai/sdk/client': messageThreads,
-  '@google/genai/dist/node/index': googleKeys,
+  '@google/genai/dist/web/index': googleKey,
   '@langchain/core/dist/utils/async_caller': retries,
   '@langchain/core/dist/utils/tiktoken': tokenTables,
   '@langchain/langgraph/dist/interrupt': interrupts,
