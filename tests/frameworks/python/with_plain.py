@@ -10,8 +10,10 @@ from datetime import datetime
 from importlib import metadata
 from typing import Any
 
+import aiohttp
 import httpx
 import requests
+import urllib3
 from pydantic import BaseModel, Field
 
 DICE = random.Random()
@@ -33,6 +35,8 @@ class Stamp(BaseModel):
 
 
 async def echo(url: str, weather: Weather) -> Weather:
+    async with aiohttp.ClientSession() as session, session.post(url, json=weather.model_dump()) as response:
+        weather = Weather(**await response.json())
     async with httpx.AsyncClient() as client:
         return Weather(**(await client.post(url, json=weather.model_dump())).raise_for_status().json())
 
@@ -48,4 +52,5 @@ def answer(data: dict[str, Any]) -> Any:
             with urllib.request.urlopen(url) as response:
                 assert Weather.model_validate_json(response.read()) == weather
             weather = Weather(**requests.post(url, json=weather.model_dump(), timeout=30).json())
+            weather = Weather(**urllib3.request("POST", url, json=weather.model_dump()).json())
             return asyncio.run(echo(url, weather))

@@ -10,8 +10,7 @@ from typing import NoReturn
 
 from manes._program.hooks import replace
 
-_NO_SOCKETS = "the sandbox has no sockets; send requests with httpx, requests or urllib"
-_NO_TIKTOKEN = "tiktoken does not work in the sandbox; use the token counts of the model's answer"
+_NO_SOCKETS = "the sandbox has no sockets; send requests with an HTTP client, such as httpx or aiohttp"
 
 
 def install() -> None:
@@ -22,9 +21,6 @@ def install() -> None:
     replace(socket, getaddrinfo=refuse, gethostbyname=refuse, gethostname=lambda: "manes")
     _add_ssl()
     _add("truststore", SSLContext=_Context, inject_into_ssl=_ignore, extract_from_ssl=_ignore)
-    refuse = _refusal(NotImplementedError, _NO_TIKTOKEN)
-    encoding = type("Encoding", (), {"__init__": refuse})
-    _add("tiktoken", Encoding=encoding, get_encoding=refuse, encoding_for_model=refuse)
 
 
 def _add(name: str, **attributes: object) -> None:
@@ -59,6 +55,7 @@ def _add_ssl() -> None:
     errors = (
         "SSLCertVerification Certificate SSLEOF SSLSyscall SSLWantRead SSLWantWrite SSLZeroReturn"
     )
+    versions = "MINIMUM_SUPPORTED SSLv3 TLSv1 TLSv1_1 TLSv1_2 TLSv1_3 MAXIMUM_SUPPORTED"
     modes = {"CERT_NONE": 0, "CERT_OPTIONAL": 1, "CERT_REQUIRED": 2}
     paths = SimpleNamespace(cafile=None, capath=None, openssl_cafile="", openssl_capath="")
     _add(
@@ -71,12 +68,18 @@ def _add_ssl() -> None:
         OPENSSL_VERSION="OpenSSL is replaced by the host",
         OPENSSL_VERSION_INFO=(3, 0, 0),
         OPENSSL_VERSION_NUMBER=0x30000000,
+        HAS_NEVER_CHECK_COMMON_NAME=True,
+        HAS_SNI=True,
+        OP_NO_COMPRESSION=0x20000,
+        OP_NO_SSLv2=0,
+        OP_NO_SSLv3=0x2000000,
+        OP_NO_TICKET=0x4000,
         VERIFY_X509_STRICT=0x20,
         VERIFY_X509_PARTIAL_CHAIN=0x80000,
         PROTOCOL_TLS=2,
         PROTOCOL_TLS_CLIENT=16,
         Purpose=enum.Enum("Purpose", "SERVER_AUTH CLIENT_AUTH"),
-        TLSVersion=enum.IntEnum("TLSVersion", "TLSv1 TLSv1_1 TLSv1_2 TLSv1_3"),
+        TLSVersion=enum.IntEnum("TLSVersion", versions),
         VerifyMode=int,
         SSLError=error,
         **modes,
