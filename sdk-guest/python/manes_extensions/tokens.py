@@ -5,6 +5,7 @@ no server but the index. Each must have the hash that tiktoken expects. `patches
 """
 
 import base64
+import functools
 import hashlib
 import os
 import tempfile
@@ -28,6 +29,7 @@ CARRIER = Release("litellm", "1.80.0", "fd0009758f4772257048d74bf79bb64318859adb
 CARRIER_FOLDER = "litellm/litellm_core_utils/tokenizers"
 
 
+@functools.cache
 def files(site_packages: Path, cache: store.Store) -> dict[str, Path]:
     """Returns the tables by their paths in site-packages. Most programs need none, so a failure is only a warning."""
     try:

@@ -6,6 +6,7 @@ builds a bare interpreter with the extensions, which programs share. That one im
 
 import hashlib
 import json
+import os
 import re
 import shutil
 import tempfile
@@ -33,7 +34,8 @@ class Stopped(Exception):
 
 def snapshot(wit: Path, folder: Path, site: Path) -> bytes:
     """Runs ``manes._program.snapshot`` on a folder and on the packages in ``site``, and returns the component."""
-    cache = store.manes_home() / "python-interpreters"
+    home = store.manes_home()
+    cache = (home if os.access(home, os.W_OK) else folder.parent.absolute()) / "python-interpreters"
     try:
         bare = _bare(wit, site, cache / "bare")
     except OSError as error:

@@ -230,12 +230,15 @@ enum { PyUnicode_1BYTE_KIND = 1, PyUnicode_2BYTE_KIND = 2, PyUnicode_4BYTE_KIND 
 #define PyUnicode_Check(object) ((Py_TYPE(object)->tp_flags & Py_TPFLAGS_UNICODE_SUBCLASS) != 0)
 #define PyUnicode_CheckExact(object) (Py_TYPE(object) == &PyUnicode_Type)
 #define PyUnicode_GET_LENGTH PyUnicode_GetLength
+#define Py_UNICODE_TOLOWER _PyUnicode_ToLowercase
 #define PyUnicode_READY(object) 0
 #define PyUnicode_1BYTE_DATA(object) ((Py_UCS1 *)PyUnicode_DATA(object))
 
+Py_UCS4 _PyUnicode_ToLowercase(Py_UCS4);
 void *PyUnicode_DATA(PyObject *);
 int PyUnicode_KIND(PyObject *);
 Py_ssize_t PyUnicode_GetLength(PyObject *);
+PyObject *PyUnicode_AsUTF8String(PyObject *);
 PyObject *PyUnicode_Join(PyObject *, PyObject *);
 PyObject *PyUnicode_Substring(PyObject *, Py_ssize_t, Py_ssize_t);
 PyObject *PyUnicode_FromKindAndData(int, const void *, Py_ssize_t);
