@@ -73,9 +73,9 @@ def test_two_matching_sections_are_an_error():
 def test_the_section_in_the_error_matches():
     command, url = [sys.executable, "/a.py", 'say "hi"'], "https://ada:pw@new.invalid/mcp?key=pw"
     for missing, server in [(mcp_sections.missing_command, command), (mcp_sections.missing_url, url)]:
-        advice, _, section = str(missing(server)).partition("\n")
-        [name] = added = tomllib.loads(section)["mcp"]
-        assert f'tools = ["{name}/*"]' in advice and "pw" not in section
+        *section, grant, _ = str(missing(server)).split("`")[1::2]
+        [name] = added = tomllib.loads("\n".join(section))["mcp"]
+        assert grant == f'tools = ["{name}/*"]' and "pw" not in str(section)
         settings.get("mcp").update(added)
     assert (mcp_sections.for_command(command), mcp_sections.for_url(url)) == ("server", "server2")
 
@@ -144,5 +144,5 @@ def test_each_transport_names_its_missing_section(mcp, monkeypatch):
         mcp.client.sse.sse_client("https://other.invalid/sse"),
         mcp.client.streamable_http.streamable_http_client("https://other.invalid/mcp"),
     ):
-        with pytest.raises(Denied, match=r"\[mcp.server\]\n.*other"):
+        with pytest.raises(Denied, match=r"\[mcp.server\].*other"):
             asyncio.run(use(mcp, transport))

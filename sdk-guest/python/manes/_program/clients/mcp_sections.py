@@ -46,18 +46,18 @@ def missing_url(url: str) -> Denied:
     """Returns the error for an address without a section. It omits what may be a credential."""
     parts = urlsplit(url)
     address = f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{parts.path}"
-    note = "  # add the program's query, if the server needs it" if parts.query else ""
-    return _missing([f"url = {json.dumps(address, ensure_ascii=False)}{note}"], "key")
+    note = " (plus the program's query, if the server needs it)" if parts.query else ""
+    return _missing([f"url = {json.dumps(address, ensure_ascii=False)}"], "key", note)
 
 
-def _missing(lines: list[str], key: str) -> Denied:
+def _missing(lines: list[str], key: str, note: str = "") -> Denied:
     names = ("server", *(f"server{number}" for number in range(2, len(_sections()) + 2)))
     name = next(name for name in names if name not in _sections())
-    section = "".join(f"\n  {line}" for line in [f"[mcp.{name}]", *lines])
+    keys = " and ".join(f"`{line}`" for line in lines)
     return Denied(
-        "the program uses an MCP server whose tools the agent may not call. Add "
-        f'`tools = ["{name}/*"]` to the agent\'s section in manes.toml, and this section, with '
-        f"`{key}` if the server needs a credential:{section}\n"
+        "the program uses an MCP server whose tools the agent may not call; in manes.toml, add "
+        f"the section `[mcp.{name}]` with {keys}{note}, and give the agent "
+        f'`tools = ["{name}/*"]`; a credential of the server belongs in `{key}`'
     )
 
 
