@@ -22,4 +22,5 @@ let known;
 export const settings = () => (known ??= JSON.parse(config('manes.program', '{}')));
 
 /** Returns the heading of the agent's section, for advice. */
-export const section = () => `[agent.${settings().agent ?? 'NAME'}]`;
+export const section = () =>
+  settings().agent ? `[agent.${settings().agent}]` : "the agent's section";

@@ -27,6 +27,9 @@ const LACKING = ['Intl', 'WebAssembly'];
 /** @type {<Item>(items: Array<Item | undefined>) => Item[]} */
 const distinct = (items) => [...new Set(items)].filter((item) => item !== undefined);
 
+/** @type {(path: string) => string} In a collection of integrations, only the whole path names the service. */
+const libraryOf = (path) => (path.startsWith('@langchain/community/') ? path : packageOf(path));
+
 /** @type {(main: Module, name: string) => object} */
 export function needsOf(main, name) {
   const modules = loadedBy(main);
@@ -36,7 +39,7 @@ export function needsOf(main, name) {
   const packages = distinct(
     modules.flatMap(({ links }) =>
       [...links].map(([path, { module }]) =>
-        module || isBuiltin(path) || /^[./#]/.test(path) ? undefined : packageOf(path),
+        module || isBuiltin(path) || /^[./#]/.test(path) ? undefined : libraryOf(path),
       ),
     ),
   );

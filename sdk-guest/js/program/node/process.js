@@ -37,6 +37,7 @@ class Process extends EventEmitter {
   version = '';
   /** Without `node` here, libraries choose their code for the web. */
   versions = {};
+  execPath = '/usr/bin/node';
   argv = ['node', '/manes'];
   /** @type {string[]} */
   execArgv = [];
