@@ -1,14 +1,12 @@
 // `process.env`: the granted variables, on top of those that libraries need in the sandbox.
 
+import { warnOnce } from './activation.js';
 import { getEnvironment } from './host.js';
+import { KEYS, PLACEHOLDER, PREFERRED } from './keys.js';
+import { references } from './references.js';
+import { section } from './settings.js';
 import { isBuilding, noteUse } from './snapshot.js';
-import { isServer } from './source.js';
-
-/** Clients refuse to start without a key. The host has the real one. */
-const PLACEHOLDER = 'manes-adds-the-key';
-const PROVIDERS =
-  'ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GROQ MISTRAL OPENAI OPENROUTER TOGETHER XAI';
-const KEYS = PROVIDERS.split(' ').map((name) => `${name}_API_KEY`);
+import { HOME, isServer, program } from './source.js';
 
 /** @type {Record<string | symbol, string | undefined>} */
 const variables = {
@@ -25,24 +23,60 @@ const variables = {
 const WITHOUT_EFFECT =
   /^(NODE_|DOTENV_|DEBUG$|(OPENAI|ANTHROPIC)_BASE_URL$|OPENAI_AGENTS_DISABLE_TRACING$)/;
 
+/** So may it read these, which few programs set. Loading a library in each activation can take seconds. */
+const RARELY_SET =
+  /^(LANG(CHAIN|SMITH)_SANDBOX_|MASTRA_|NEXT_PRIVATE_|(CI|COLORTERM|DEBUG_TAGS|FORCE_COLOR|NO_COLOR|OM_DEBUG|OSTYPE|TERM)$)/;
+/** @type {Set<string>} */
+const takenForUnset = new Set();
+
+/** Tracing is off, so nobody misses these. */
+const OF_TRACING = /^(LANGCHAIN|LANGSMITH)_/;
+
 let isRead = false;
 
 /** @param {string | symbol} [name] The variable that the caller wants, unless it wants all. */
 function current(name) {
   if (isBuilding()) {
     if (name === undefined) noteUse('the environment');
+    else if (typeof name === 'string' && RARELY_SET.test(name)) takenForUnset.add(name);
     else if (typeof name === 'string' && !WITHOUT_EFFECT.test(name))
       noteUse(`the variable ${name}`);
   } else if (!isRead) {
     isRead = true;
     if (isServer()) for (const key of KEYS) delete variables[key];
-    Object.assign(variables, Object.fromEntries(getEnvironment()));
+    else variables.HOME = HOME;
+    const granted = Object.fromEntries(getEnvironment());
+    for (const [first, second] of PREFERRED) if (second in granted) delete variables[first];
+    Object.assign(variables, granted);
+    for (const late of takenForUnset) {
+      if (late in granted)
+        warnOnce(`a library has looked for ${late} in the build, and may not see its value`);
+    }
   }
   return variables;
 }
 
+/** @param {string | symbol} name */
+function read(name) {
+  const value = current(name)[name];
+  if (typeof name !== 'string') return value;
+  if (typeof value === 'string' && value.startsWith('secret:')) references.add(value);
+  if (
+    value === undefined &&
+    program.dotenv.includes(name) &&
+    !WITHOUT_EFFECT.test(name) &&
+    !OF_TRACING.test(name)
+  ) {
+    warnOnce(
+      `the program reads ${name}, but does not see .env; add it to \`env\` in ${section()} with ` +
+        '`env_file = ".env"`, or make it a secret if it is a credential',
+    );
+  }
+  return value;
+}
+
 export const env = new Proxy(variables, {
-  get: (_, name) => current(name)[name],
+  get: (_, name) => read(name),
   set: (_, name, value) => Reflect.set(current(name), name, String(value)),
   has: (_, name) => name in current(name),
   deleteProperty: (_, name) => delete current(name)[name],

@@ -63,7 +63,7 @@ test('a graph warns once if it forgets, or if it can ask nobody', () => {
     }`;
   graph(code, { grants: MEMORY });
   const advice = (...options) => {
-    const { stdout, stderr } = manes('run', '-v', 'ask', ...options);
+    const { stdout, stderr } = manes('run', 'ask', ...options);
     assert.equal(stdout.trim(), '[1,2]', stderr);
     return stderr.match(/use ThreadSaver|metadata\.thread|people\/GROUP/g);
   };
