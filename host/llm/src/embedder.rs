@@ -2,12 +2,11 @@
 
 use crate::breaker::Breaker;
 use crate::endpoint::Endpoint;
-use crate::error::EndpointError;
-use crate::model::{FIRST_WAIT, TRIES_MAX};
+use crate::model::{Retries, UNFIT};
 use crate::received::TOKEN_BYTES;
 use crate::setup::{LOCAL_CONCURRENCY, at, credentials, price};
 use manes_engine::embedding::{EmbedError, Embedder};
-use manes_engine::gate::{Gate, GatePass};
+use manes_engine::gate::Gate;
 use manes_engine::provider::{BoxFuture, GuestContext};
 use manes_engine::spending::CallCost;
 use manes_format::ids::Digest;
@@ -15,10 +14,7 @@ use manes_manifest::{EmbeddingModels, Manifest, ModelPrice};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
-
-/// Why a section cannot be an embedding model.
-pub(crate) const UNFIT: &str = "this provider makes no embeddings; use openai, gemini, ollama, or a server that is compatible with OpenAI";
+use tokio::time::timeout;
 
 /// Creates embedding models from `[model.NAME]`.
 #[derive(Debug)]
@@ -122,62 +118,6 @@ impl EmbeddingModel {
                 reason: error.with_advice(),
                 is_refusal: !error.may_pass && matches!(error.status, Some(400 | 413 | 422)),
             })
-    }
-}
-
-/// Repeats a request for embeddings after errors that may pass.
-pub(crate) struct Retries<'a> {
-    pub(crate) breaker: &'a Breaker,
-    /// The time for one request, and the longest wait before the next one.
-    pub(crate) patience: Duration,
-}
-
-impl Retries<'_> {
-    /// Adds what the requests have used to `tokens`. `estimate` stands for a request that the server does not count.
-    pub(crate) async fn run<T, F: Future<Output = Result<(T, u64), EndpointError>>>(
-        &self,
-        pass: &mut GatePass,
-        estimate: u64,
-        tokens: &mut u64,
-        send: impl Fn() -> F,
-    ) -> Result<T, EndpointError> {
-        let mut tries = 0;
-        loop {
-            self.breaker.check().map_err(EndpointError::unavailable)?;
-            let before = *tokens;
-            *tokens = before.saturating_add(estimate);
-            let error = match timeout(self.patience, send()).await {
-                Ok(Ok((vectors, counted))) => {
-                    self.breaker.succeeded();
-                    pass.answered();
-                    *tokens = before.saturating_add(if counted == 0 { estimate } else { counted });
-                    return Ok(vectors);
-                }
-                Ok(Err(error)) => error,
-                Err(_) => EndpointError::interrupted("no answer within `timeout_s`"),
-            };
-            if !error.may_have_cost {
-                *tokens = before;
-            }
-            if error.is_rate_limit() && pass.refused(error.retry_after).await {
-                continue;
-            }
-            if error.may_pass {
-                self.breaker.failed(&error.reason);
-            }
-            let wait = error.retry_after.unwrap_or(FIRST_WAIT * 2_u32.pow(tries));
-            tries += 1;
-            // The budgets have room for only one request that costs something.
-            if !error.may_pass
-                || error.may_have_cost
-                || error.is_rate_limit()
-                || tries == TRIES_MAX
-                || wait > self.patience
-            {
-                return Err(error);
-            }
-            sleep(wait).await;
-        }
     }
 }
 

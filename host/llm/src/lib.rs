@@ -5,7 +5,7 @@
 //! | `provider` | answers the calls of agents |
 //! | `model` | one model: retries, fallbacks and time limits |
 //! | `model::cost` | prices, and the tokens that a budget leaves to an answer |
-//! | `model::embeddings` | embeddings that a guest asks for |
+//! | `model::embeddings` | embeddings that a guest asks for, and the retries of all embeddings |
 //! | `embedder` | a model that turns texts into vectors |
 //! | `endpoint` | one request to a server |
 //! | `service` | the providers that `uses` can name |

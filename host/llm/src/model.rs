@@ -3,7 +3,7 @@
 mod cost;
 mod embeddings;
 
-pub(crate) use embeddings::Embedded;
+pub(crate) use embeddings::{Embedded, Retries, UNFIT};
 
 use crate::answer;
 use crate::breaker::Breaker;
@@ -28,11 +28,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// Number of requests to one model for one answer.
-pub(crate) const TRIES_MAX: u32 = 4;
+const TRIES_MAX: u32 = 4;
 /// Number of them that may break off, because each one can cost money.
 const BROKEN_MAX: u32 = 2;
 /// Wait before the first retry. Each further wait is twice as long.
-pub(crate) const FIRST_WAIT: Duration = Duration::from_millis(500);
+const FIRST_WAIT: Duration = Duration::from_millis(500);
 /// The longest wait for a model whose fallback could answer instead.
 const WAIT_WITH_FALLBACK_MAX: Duration = Duration::from_secs(60);
 
