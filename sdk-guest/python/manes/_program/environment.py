@@ -2,17 +2,16 @@
 
 import os
 
-_PROVIDERS = (
-    "ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GROQ MISTRAL OPENAI OPENROUTER "
-    "TOGETHER XAI"
-)
+from manes._program import keys
 
 DEFAULTS = {
     "HOME": "/home/agent",
     "USER": "agent",
-    # Clients refuse to start without a key. The host uses its own.
-    **{f"{name}_API_KEY": "held-by-the-host" for name in _PROVIDERS.split()},
     # Telemetry.
+    "ANONYMIZED_TELEMETRY": "false",
+    "CREWAI_DISABLE_TELEMETRY": "true",
+    "CREWAI_DISABLE_VERSION_CHECK": "true",
+    "CREWAI_TRACING_ENABLED": "false",
     "DO_NOT_TRACK": "1",
     "LANGSMITH_TRACING": "false",
     # It has priority over the variables that tutorials set in the program.
@@ -20,6 +19,9 @@ DEFAULTS = {
     "OPENAI_AGENTS_DISABLE_TRACING": "1",
     "OTEL_SDK_DISABLED": "true",
     "PYDANTIC_AI_NO_BANNER": "1",
+    # litellm would download these tables.
+    "LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS": "True",
+    "LITELLM_LOCAL_MODEL_COST_MAP": "True",
     # The host has the time limits and the connections.
     "LANGCHAIN_OPENAI_STREAM_CHUNK_TIMEOUT_S": "0",
     "LANGCHAIN_OPENAI_TCP_KEEPALIVE": "0",
@@ -30,3 +32,4 @@ def fill() -> None:
     """Sets the variables that are missing."""
     for name, value in DEFAULTS.items():
         os.environ.setdefault(name, value)
+    keys.fill()
