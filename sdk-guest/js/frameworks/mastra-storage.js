@@ -36,7 +36,10 @@ export function insteadOfFile(storage) {
 
 /** @type {(this: any, key: string, value: unknown) => unknown} */
 function storable(key, value) {
-  return this[key] instanceof Date ? { $date: value } : withoutItemIds(key, value);
+  if (this[key] instanceof Date) return { $date: value };
+  // The row of a message has its parts as JSON.
+  const hasParts = key === 'content' && 'thread_id' in this && String(value).startsWith('{');
+  return hasParts ? JSON.stringify(JSON.parse(String(value)), withoutItemIds) : value;
 }
 
 /** @type {(key: string, value: any) => unknown} */
