@@ -160,6 +160,9 @@ def tool_for(question: Question) -> str | None:
     """In each turn the model calls one tool, if possible one that the prompt mentions, unless it has to call more."""
     if question.choice in question.tools:
         return question.choice
+    # smolagents reports a result as a message of the user, and needs a call for the answer.
+    if "final_answer" in question.tools and question.prompt.rfind("Observation:") > question.prompt.rfind("New task:"):
+        return "final_answer"
     if not question.tools or question.choice == "none" or (question.results and question.choice == "auto"):
         return None
     words = set(re.findall(r"[a-z]+", question.prompt.lower()))

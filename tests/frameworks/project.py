@@ -65,10 +65,10 @@ class Language:
         if installed.exists() and installed.read_text() == pins.read_text():
             return
         folder.mkdir(parents=True, exist_ok=True)
-        if self is PYTHON:
-            if not NATIVE_PYTHON.exists():
+        if self.sdk == "python":
+            if not (python := folder / self.libraries / "bin/python").exists():
                 subprocess.check_call([sys.executable, "-m", "venv", folder / self.libraries])
-            subprocess.check_call([NATIVE_PYTHON, "-m", "pip", "install", "--quiet", "--requirement", pins])
+            subprocess.check_call([python, "-m", "pip", "install", "--quiet", "--requirement", pins])
         else:
             for file in pins.parent.glob("package*.json"):
                 shutil.copy(file, folder)
@@ -78,6 +78,10 @@ class Language:
 
 PYTHON = Language("python", "python", ".py", "requirements.txt", ".venv")
 TYPESCRIPT = Language("typescript", "js", ".ts", "package.json", "node_modules")
+# These frameworks need other versions of some libraries, or take long to install.
+CREWAI = Language("crewai", "python", ".py", "requirements.txt", ".venv")
+MORE = Language("more", "python", ".py", "requirements.txt", ".venv")
+MASTRA = Language("mastra", "js", ".ts", "package.json", "node_modules")
 NATIVE_PYTHON = WORK / "python/.venv/bin/python"
 
 
@@ -88,7 +92,12 @@ class Sample:
 
     @property
     def library(self) -> str:
-        return "example" if self == EXAMPLE else self.file.stem.removeprefix("with_")
+        return "example" if self == EXAMPLE else self.file.stem.removeprefix("with_").removeprefix("new_")
+
+    @property
+    def is_new(self) -> bool:
+        """True if `manes new` has to write its manifest."""
+        return self.file.name.startswith("new_")
 
     def __str__(self) -> str:
         return f"{self.language.name}/{self.library}"
@@ -100,8 +109,8 @@ EXAMPLE = Sample(PYTHON, ROOT / "examples/langgraph/agent.py")
 def samples() -> list[Sample]:
     return [
         Sample(language, file)
-        for language in (PYTHON, TYPESCRIPT)
-        for pattern in ("with_*", "hosted")
+        for language in (PYTHON, TYPESCRIPT, CREWAI, MORE, MASTRA)
+        for pattern in ("with_*", "hosted", "new_*")
         for file in sorted((HERE / language.name).glob(pattern + language.suffix))
     ] + [EXAMPLE]
 

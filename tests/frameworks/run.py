@@ -17,10 +17,12 @@ import measure
 from checks import PLAIN, WITH_MODELS, Check
 from checks_example import OF_EXAMPLE
 from checks_hosted import hosted
+from checks_new import OF_NEW
 from mock_server import serving
 from project import EXAMPLE, HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
 from running import Host
 
+WITH_LIBRARIES = [f"tests/test_program_{name}.py" for name in ("clients", "frameworks", "graphs", "mcp")]
 Plan = dict[Sample, dict[str, Check]]
 
 
@@ -31,8 +33,9 @@ def matches(name: str, filters: list[str]) -> bool:
 
 def checks_of(sample: Sample, arguments: argparse.Namespace) -> dict[str, Check]:
     if arguments.measure:
-        return {} if sample.library in ("hosted", "example") else {"measure": measure.measure}
+        return {} if sample.is_new or sample.library in ("hosted", "example") else {"measure": measure.measure}
     checks = {"plain": PLAIN, "hosted": hosted(sample.language), "example": OF_EXAMPLE}.get(sample.library, WITH_MODELS)
+    checks = OF_NEW if sample.is_new else checks
     return {name: check for name, check in checks.items() if matches(name, arguments.check)}
 
 
@@ -82,12 +85,12 @@ def failures(host: Host, checks: dict[str, Check], arguments: argparse.Namespace
         project = host.project
         project.create()
         project.manes("setup", project.sample.language.sdk)
-        if project.sample.language is PYTHON:
+        if project.sample.language.sdk == "python":
             # Some native extensions are written in C.
             project.manes("setup", "zig")
         if arguments.sdk:
             project.use_sdk_of_checkout()
-        if not arguments.measure:
+        if not arguments.measure and not project.sample.is_new:
             project.manes("build")
             if project.sample != EXAMPLE:
                 host.prepare()
@@ -129,7 +132,7 @@ def node_tests_pass(arguments: argparse.Namespace) -> bool:
 
 def python_tests_pass() -> bool:
     """Runs the unit tests of the SDK that are skipped without the frameworks."""
-    command = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "tests/test_program_frameworks.py"]
+    command = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", *WITH_LIBRARIES]
     variables = os.environ | {"LANGSMITH_TRACING_V2": "false", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.call([NATIVE_PYTHON, *command], cwd=ROOT / "sdk-guest/python", env=variables) == 0
 
@@ -152,7 +155,7 @@ def main() -> None:
         failed.append("test_mock.py")
     is_whole_run = not (arguments.measure or arguments.check or arguments.sdk)
     if PYTHON in languages and is_whole_run and not python_tests_pass():
-        failed.append("test_program_frameworks.py")
+        failed.append("the unit tests of the SDK")
     if TYPESCRIPT in languages and is_whole_run and not node_tests_pass(arguments):
         failed.append("typescript/*.test.js")
     for sample, checks in plan.items():
