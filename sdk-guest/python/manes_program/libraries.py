@@ -13,18 +13,26 @@ from manes_program.sources import Sources
 FRAMEWORKS = (
     "agents autogen_agentchat crewai google.adk langgraph llama_index pydantic_ai smolagents strands"
 ).split()
-#: Modules that another one needs, although no metadata says so.
+#: Modules that another one loads late, although no metadata says so. The installed ones go into the snapshot.
 _NEEDS = {
+    "autogen_ext.models.anthropic": "anthropic",
+    "autogen_ext.models.openai": "openai",
+    "crewai": "anthropic crewai.hooks crewai.skills google.genai instructor litellm openai",
+    "google.adk": "google.adk.models.google_llm google.adk.runners",
+    "google.adk.models.lite_llm": "litellm",
+    "llama_index.llms.openai": "openai",
     "manes.frameworks.langgraph": "langgraph.graph",
     "manes.frameworks.openai_agents": "agents",
     "manes.frameworks.pydantic_ai": "pydantic_ai",
     "pydantic_ai.models.anthropic": "anthropic",
     "pydantic_ai.models.openai": "openai",
     "pydantic.EmailStr": "email_validator",
+    "smolagents": "litellm openai",
     "zoneinfo": "tzdata",
 }
 #: The frameworks that import a provider for a text such as "openai:gpt-4o", and what they import.
 _LOADERS = {
+    "deepagents": "langchain_{}",
     "langchain": "langchain_{}",
     "langgraph.prebuilt.create_react_agent": "langchain_{}",
     "pydantic_ai": "pydantic_ai.models.{}",
@@ -49,7 +57,8 @@ def imports(sources: Sources, installed: Installed) -> list[Import]:
         print(f"warning: {problem}")
     found = [each for each in sources.imports if _is_present(each, installed)]
     found += map(Import, _providers(sources, installed))
-    found += [Import(other) for module, other in _NEEDS.items() if uses(found, module)]
+    needed = [name for module in _NEEDS if uses(found, module) for name in _NEEDS[module].split()]
+    found += [Import(name) for name in needed if name in installed.modules]
     if uses(found, "anthropic") and any(
         "beta" in each.attributes for each in sources.outlines.values()
     ):
@@ -92,7 +101,9 @@ def _providers(sources: Sources, installed: Installed) -> Iterator[str]:
         for name, start in _MODEL_NAMES.items()
         if any(re.match(start, text) for text in sources.texts)
     }
-    named |= {found[1] for text in sources.texts if (found := re.fullmatch(r"([a-z_]+):\S*", text))}
+    named |= {found[1] for text in sources.texts if (found := re.fullmatch(r"([a-z_]+)[:/]\S*", text))}
+    if any(text.startswith(("gemini-", "google-gla:")) for text in sources.texts):
+        named |= {"google", "google_genai"}
     for framework, pattern in _LOADERS.items():
         if uses(sources.imports, framework):
             chosen = [name for name in sorted(named) if pattern.format(name) in installed.modules]

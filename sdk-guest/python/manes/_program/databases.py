@@ -22,6 +22,9 @@ def adapt(sqlite3: Any) -> None:
         if path in ("", ":memory:") or query.get("mode") == "memory" or "vfs" in query:
             return real(database, *arguments, uri=uri, **options)
         path = os.path.abspath(path)
+        if withheld.has(path) and not settings.folder_of(path) and files.find(path) is None:
+            # A new, empty database in its place would give wrong answers.
+            raise FileNotFoundError(withheld.advice(path))
         if scratch.has(path):
             return real(_in_memory(path, real), *arguments, uri=True, **options)
         if _is_read_only(path):
@@ -34,9 +37,6 @@ def adapt(sqlite3: Any) -> None:
 
 def _in_memory(path: str, connect: Any) -> str:
     address = f"file:{quote(path)}?vfs=memdb"
-    if files.find(path) is None and withheld.has(path):
-        # A new, empty database in its place would give wrong answers.
-        raise FileNotFoundError(withheld.advice(path))
     if path not in _kept or files.find(path) is None:
         scratch.warn_of_loss(path)
         if old := _kept.pop(path, None):

@@ -125,6 +125,19 @@ def _agents(agents: Any) -> None:
         asyncio.run(use(kind("a", import_module("openai").AsyncOpenAI())))
 
 
+def _adk(adk: Any) -> None:
+    """A run imports hundreds of modules, also with a model that only says a word."""
+    models, types = import_module("google.adk.models"), import_module("google.genai.types")
+
+    async def say(*_: object, **options: object) -> Any:
+        yield models.LlmResponse(content=types.ModelContent("a"))
+
+    model = type("Model", (models.BaseLlm,), {"generate_content_async": say, "__module__": __name__})
+    agent = adk.Agent(name="a", model=model(model="a"), tools=[look])
+    runner = import_module("google.adk.runners").InMemoryRunner(agent)
+    asyncio.run(runner.run_debug("a", quiet=True))
+
+
 #: Each scene gets the module.
 BY_MODULE: dict[str, Callable[[Any], object]] = {
     "pydantic": _pydantic,
@@ -141,4 +154,5 @@ BY_MODULE: dict[str, Callable[[Any], object]] = {
     ),
     "pydantic_ai.models.anthropic": lambda module: _pydantic_ai(module.AnthropicModel("claude")),
     "agents": _agents,
+    "google.adk": _adk,
 }
