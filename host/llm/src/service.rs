@@ -83,8 +83,11 @@ impl Service {
     /// The variables that usually have the credential, the best known one first.
     pub(crate) fn variables(&self) -> Vec<&'static str> {
         let own = (self.kind == AdapterKind::OpenRouter).then_some("OPENROUTER_API_KEY");
+        // Google's own clients read this one too.
+        let other = (self.kind == AdapterKind::Gemini).then_some("GOOGLE_API_KEY");
         own.into_iter()
             .chain(self.kind.default_key_env_name())
+            .chain(other)
             .collect()
     }
 

@@ -57,9 +57,15 @@ pub(super) fn key_of(provider: &str) -> String {
 
 /// True if the host holds this key, and gives the program a placeholder.
 pub(super) fn is_key(variable: &str) -> bool {
-    let others = ["azure_openai", "cerebras", "google"];
+    let others = ["azure_openai", "cerebras", "google", "google_generative_ai"];
     let mut providers = PROVIDERS.iter().map(|(name, ..)| *name).chain(others);
-    providers.any(|provider| variable == key_of(provider))
+    let of_aws = [
+        "AWS_ACCESS_KEY_ID",
+        "AWS_BEARER_TOKEN_BEDROCK",
+        "AWS_SECRET_ACCESS_KEY",
+        "AWS_SESSION_TOKEN",
+    ];
+    of_aws.contains(&variable) || providers.any(|provider| variable == key_of(provider))
 }
 
 /// The provider and the model that a text such as `gpt-5`, `openai:gpt-5` or `openai/gpt-5` names.

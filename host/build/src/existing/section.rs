@@ -95,7 +95,8 @@ impl Draft {
             self.others
                 .extend(usable.iter().map(|model| format!("\n{}", model.section())));
             let key = models::key_of(provider);
-            if provider != "ollama" && !variables.is_set(&key) {
+            let has_other = provider == "gemini" && variables.is_set("GOOGLE_API_KEY");
+            if provider != "ollama" && !has_other && !variables.is_set(&key) {
                 self.steps
                     .push(format!("set {key}, in the environment or in .env"));
             }
