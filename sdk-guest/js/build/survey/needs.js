@@ -14,7 +14,7 @@ import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } fro
 /** @typedef {import('./modules.js').Module} Module */
 
 const MAY_NAME_MODEL = /^(?=.*[\d/-])(?!https?:)[a-z][\w.:/@-]{1,99}$/i;
-const VARIABLE = /^[A-Z][A-Z\d]*(_[A-Z\d]+)+$/;
+const VARIABLE = /^(?!ERR_)[A-Z][A-Z\d]*(_[A-Z\d]+)+$/;
 /** The client of a provider, whose name is in the group. */
 const PROVIDER =
   /^@(?:ai-sdk|langchain|openrouter)\/(anthropic|cerebras|deepseek|fireworks|google(?:-genai)?|groq|mistral(?:ai)?|ollama|openai|together(?:ai)?|xai):/;
