@@ -33,8 +33,9 @@ pub fn variables(file: &Path) -> Result<BTreeMap<String, String>, String> {
     }
     let name = file.file_name().unwrap_or_default().display();
     let text = text_file::read(file).map_err(|error| format!("{name} cannot be read: {error}"))?;
-    // An open quote, as in NAME=Bob's, swallows the lines after it. So each line also counts alone.
-    let parts = text.lines().chain([text.as_str()]);
+    // An open quote, as in NAME=Bob's, swallows the lines after it. Then each line also counts alone.
+    let is_broken = dotenvy::from_read_iter(text.as_bytes()).any(|entry| entry.is_err());
+    let parts = text.lines().filter(|_| is_broken).chain([text.as_str()]);
     let entries = parts.flat_map(|part| dotenvy::from_read_iter(part.as_bytes()));
     Ok(entries.filter_map(Result::ok).collect())
 }

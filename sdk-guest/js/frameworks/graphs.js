@@ -3,7 +3,7 @@
 import { warnOnce } from '../program/activation.js';
 import { conversation } from '../program/input.js';
 import { runContext, threadPrefix } from '../program/lending.js';
-import { section, settings } from '../program/settings.js';
+import { settings } from '../program/settings.js';
 import { lendSaver } from './graph-saver.js';
 import { lendStore } from './graph-store.js';
 import { ask, people, TO_ASK } from './people.js';
@@ -32,7 +32,7 @@ function contextFor(graph) {
     (/** @type {any} */ { path, message }) => `${path.join('.')}: ${message}`,
   );
   warnOnce(
-    `the graph gets no context; set its fields with \`config = { … }\` in ${section()} (${fields.join('; ')})`,
+    `the graph gets no context; set its fields with \`config = { … }\` in the agent's section (${fields.join('; ')})`,
   );
   return undefined;
 }

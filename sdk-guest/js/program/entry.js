@@ -7,7 +7,7 @@ import { askRoute } from './handler.js';
 import { filled, inputOf, textOf } from './input.js';
 import { runContext } from './lending.js';
 import { collected } from './result.js';
-import { section, settings } from './settings.js';
+import { settings } from './settings.js';
 import { program } from './source.js';
 
 /** @param {any} root The value of the first name in `function`. */
@@ -51,7 +51,7 @@ export async function answer(entry, event) {
   const ask = agentOf(entry);
   if (ask) return ask(isShaped ? data : (text ?? data), event);
   const advice = entry?.fetch
-    ? `add a line such as \`route = "POST /chat"\` to ${section()}`
+    ? `add a line such as \`route = "POST /chat"\` to the agent's section`
     : 'let `function` name one of these';
   throw new Reject(
     `${program.name} in ${program.source} is neither a function nor a compiled graph nor an agent; ${advice}`,

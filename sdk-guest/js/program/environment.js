@@ -4,7 +4,6 @@ import { warnOnce } from './activation.js';
 import { getEnvironment } from './host.js';
 import { KEYS, PLACEHOLDER, PREFERRED } from './keys.js';
 import { references } from './references.js';
-import { section } from './settings.js';
 import { isBuilding, noteUse } from './snapshot.js';
 import { HOME, isServer, program } from './source.js';
 
@@ -68,7 +67,7 @@ function read(name) {
     !OF_TRACING.test(name)
   ) {
     warnOnce(
-      `the program reads ${name}, but does not see .env; add it to \`env\` in ${section()} with ` +
+      `the program reads ${name}, but does not see .env; add it to \`env\` in the agent's section with ` +
         '`env_file = ".env"`, or make it a secret if it is a credential',
     );
   }

@@ -1,7 +1,7 @@
 // Says where a framework may keep its state in the memory of the host, and warns if it will be forgotten.
 
 import { activation, warnOnce } from './activation.js';
-import { section, settings } from './settings.js';
+import { settings } from './settings.js';
 import { program } from './source.js';
 
 /** Returns the prefix for the conversation, if it can outlast the event. */
@@ -12,7 +12,7 @@ export function threadPrefix() {
   // A chat client sends the earlier turns itself.
   if (!thread && !event.extensions.maneshistory) {
     warnOnce(
-      `the program forgets the conversation after this event; to keep it, add \`memory = ["thread/*"]\` to ${section()}`,
+      `the program forgets the conversation after this event; to keep it, add \`memory = ["thread/*"]\` to the agent's section`,
     );
   }
   return thread;
@@ -25,8 +25,8 @@ export function storePrefix() {
   const prefix = event.user ? settings().user_store : settings().store;
   if (prefix) return prefix;
   const advice = event.user
-    ? `add \`memory = ["user/*"]\` to ${section()}`
-    : `name a user with --user, or add \`memory = ["agent/*"]\` to ${section()}`;
+    ? `add \`memory = ["user/*"]\` to the agent's section`
+    : `name a user with --user, or add \`memory = ["agent/*"]\` to the agent's section`;
   warnOnce(`the program forgets its store after this event; to keep it, ${advice}`);
   return undefined;
 }

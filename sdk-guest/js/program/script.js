@@ -3,7 +3,7 @@
 import { warnOnce } from './activation.js';
 import { filled, textOf } from './input.js';
 import process from './node/process.js';
-import { section, settings } from './settings.js';
+import { settings } from './settings.js';
 import { isScript, program, ROOT } from './source.js';
 import { stdin, stdout } from './stdio.js';
 
@@ -42,7 +42,7 @@ export function reviewScript(event, output, exports, remembers) {
     names.length > 0
       ? `one of its exports (${names.join(', ')})`
       : 'a function, a graph or an agent';
-  const advice = `let \`function\` in ${section()} name ${choice}`;
+  const advice = `let \`function\` in the agent's section name ${choice}`;
   if (!output) {
     warnOnce(
       `${program.source} has printed nothing, so the result is empty; if it only defines things, ${advice}`,
@@ -55,7 +55,7 @@ export function reviewScript(event, output, exports, remembers) {
   if (event.thread && !remembers && !program.usesMemory) {
     warnOnce(
       'a script starts anew for each event, and forgets the conversation; to keep it, ' +
-        `let \`function\` in ${section()} name its agent or graph, and add \`memory = ["thread/*"]\``,
+        `let \`function\` in the agent's section name its agent or graph, and add \`memory = ["thread/*"]\``,
     );
   }
 }

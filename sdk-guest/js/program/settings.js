@@ -4,7 +4,6 @@ import { config } from '../index.js';
 
 /**
  * @typedef {object} Settings
- * @property {string} [agent] Its name.
  * @property {string[]} [args]
  * @property {string} [route]
  * @property {unknown} [input]
@@ -20,7 +19,3 @@ let known;
 
 /** @returns {Settings} */
 export const settings = () => (known ??= JSON.parse(config('manes.program', '{}')));
-
-/** Returns the heading of the agent's section, for advice. */
-export const section = () =>
-  settings().agent ? `[agent.${settings().agent}]` : "the agent's section";

@@ -12,9 +12,9 @@ from manes._program.clients import for_mcp, mcp_sections, mcp_server
 
 SECTIONS = {
     "math": {"command": [".venv/bin/python", "servers/math.py"]},
-    "files": {"command": ["npx", "files-server", "notes"]},
+    "files": {"command": ["npx", "files-server"]},
     "web": {"url": "https://tools.invalid/mcp"},
-    "shop": {"url": "https://shop.invalid/mcp?shop=1"},
+    "shop": {"url": "https://shop.invalid/mcp/*"},
 }
 
 
@@ -44,7 +44,7 @@ def calls(monkeypatch):
         (["npx", "-y", "files-server", "/notes/"], "files"),
         (["python", "math.py"], None),
         (["node", "servers/math.py"], None),
-        (["npx", "files-server", "notes", "secrets"], None),
+        (["npx", "other-server", "notes"], None),
     ],
 )
 def test_a_command_matches_despite_the_paths_of_the_sandbox(command, section):
@@ -55,8 +55,8 @@ def test_a_command_matches_despite_the_paths_of_the_sandbox(command, section):
     ("url", "section"),
     [
         ("https://tools.invalid/mcp/?key=placeholder", "web"),
-        ("https://shop.invalid/mcp?shop=1", "shop"),
-        ("https://shop.invalid/mcp?shop=2", None),
+        ("https://shop.invalid/mcp/placeholder", "shop"),
+        ("https://shop.invalid/mcp2", None),
         ("https://tools.invalid/other", None),
     ],
 )

@@ -199,13 +199,14 @@ mod tests {
 
     #[test]
     fn no_credential_becomes_a_recorded_variable() {
-        let set = "DRY_RUN=1\nTAVILY_API_KEY=canary\nSHOP_TOKEN=canary\nQUEUE=amqp://ada:canary@queue\nOPENAI_API_KEY=canary";
+        let set = "DRY_RUN=1\nTAVILY_API_KEY=canary\nSHOP_TOKEN=canary\nQUEUE=amqp://ada:canary@queue\nOPENAI_API_KEY=canary\n\
+                   PGPASSWORD=canary\nUNKNOWN=canary\nHOOK=https://hooks.example/canary0123456789\nPEM=\"a\ncanary==\"";
         let files = [
             (".env", set),
             (".env.example", "MAX_TOKENS=5\nLANGSMITH_PROJECT=a"),
         ];
         let survey = json!({
-            "packages": ["langchain_tavily"], "variables": ["SHOP_TOKEN", "CRM_PASSWORD", "QUEUE"],
+            "packages": ["langchain_tavily"], "variables": ["DRY_RUN", "SHOP_TOKEN", "CRM_PASSWORD", "QUEUE", "PGPASSWORD", "HOOK"],
             "urls": ["https://shop.example/help", "https://api.shop.example/orders?id=1"],
         });
         let (manifest, draft) = drafted(&files, survey);

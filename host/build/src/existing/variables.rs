@@ -123,9 +123,17 @@ impl Variables {
     }
 
     fn is_secret(&self, name: &str) -> bool {
-        let has_login = |value: &String| value.contains("://") && value.contains(['@', '?']);
+        let is_opaque =
+            |word: &str| word.len() >= 16 && word.contains(|c: char| c.is_ascii_digit());
+        let has_login = |value: &String| {
+            let mut words = value.split(|c: char| !c.is_ascii_alphanumeric());
+            (value.contains("://") && value.contains(['@', '?'])) || words.any(is_opaque)
+        };
         let upper = name.to_uppercase();
         upper.split('_').any(|word| SECRET_WORDS.contains(&word))
+            || ["APIKEY", "API_KEY", "COOKIE", "PASSWORD", "SECRET"]
+                .iter()
+                .any(|part| upper.contains(part))
             || ["DATABASE_URL", "_URI", "CONNECTION_STRING"]
                 .iter()
                 .any(|end| upper.ends_with(end))
@@ -160,9 +168,12 @@ impl Variables {
                 })
         });
         let (secrets, settings): (Vec<_>, Vec<_>) = names.partition(|name| self.is_secret(name));
-        let secrets = secrets
+        let is_needed = |name: &&String| is_read(name) || is_of_library(name);
+        // Nobody has vouched for a variable that only `.env` names. A run warns if the program misses it.
+        let settings = settings
             .into_iter()
-            .filter(|name| is_read(name) || is_of_library(name));
+            .filter(|name| is_needed(name) || self.examples.contains_key(*name));
+        let secrets = secrets.into_iter().filter(is_needed);
         let secrets = secrets.map(|variable| {
             let service = SERVICES
                 .iter()
@@ -184,7 +195,7 @@ impl Variables {
                     .filter(|header| *header != "authorization"),
             }
         });
-        (settings.into_iter().cloned().collect(), secrets.collect())
+        (settings.cloned().collect(), secrets.collect())
     }
 }
 

@@ -38,7 +38,7 @@ pub(crate) struct ProgramSetting {
     /// The access to each granted folder, by its path in the guest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     folders: BTreeMap<String, Json>,
-    /// The command or the address of each MCP server that the agent may use.
+    /// The beginning of the command or the address of each MCP server that the agent may use.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     mcp: BTreeMap<String, Json>,
 }
@@ -71,8 +71,8 @@ impl ProgramSetting {
             })
         };
         let place = |server: &McpSection| match &server.url {
-            Some(url) => json!({ "url": url }),
-            None => json!({ "command": server.command }),
+            Some(url) => json!({ "url": public_url(url) }),
+            None => json!({ "command": public_command(&server.command) }),
         };
         Ok(Self {
             args: agent.args.clone(),
@@ -112,6 +112,45 @@ impl ProgramSetting {
     }
 }
 
+/// A command up to the package or the file of its server. The arguments may be credentials, and the setting is recorded.
+fn public_command(command: &[String]) -> Vec<&String> {
+    let runners = [
+        "bun", "bunx", "deno", "dlx", "docker", "exec", "node", "npm", "npx", "pipx", "pnpm",
+        "run", "tsx", "uv", "uvx",
+    ];
+    let leads = |word: &&String| {
+        let name = word.rsplit('/').next().unwrap_or_default();
+        word.starts_with('-') || name.starts_with("python") || runners.contains(&name)
+    };
+    let words = command
+        .iter()
+        .take(command.iter().take_while(leads).count() + 1);
+    words
+        .take_while(|word| !word.contains('=') && !word.contains("://"))
+        .collect()
+}
+
+/// An address without its login and its query. `*` stands for the rest of a path that may contain a credential.
+fn public_url(url: &str) -> String {
+    let (scheme, rest) = url.split_once("://").unwrap_or_default();
+    let mut parts = rest.split(['?', '#']).next().unwrap_or_default().split('/');
+    let host = parts.next().and_then(|part| part.rsplit('@').next());
+    let mut public = format!("{scheme}://{}", host.unwrap_or_default());
+    for part in parts {
+        let is_word = |c: char| c.is_ascii_lowercase() || "-_.".contains(c);
+        if part.len() > 20
+            || !part
+                .trim_end_matches(|c: char| c.is_ascii_digit())
+                .chars()
+                .all(is_word)
+        {
+            return public + "/*";
+        }
+        public.extend(["/", part]);
+    }
+    public
+}
+
 fn check_entry(agent: &AgentSection) -> Result<(), Invalid> {
     if agent.args.is_some() && (agent.route.is_some() || agent.input.is_some()) {
         let why = "a command with `args` takes neither `route` nor `input`";
@@ -128,5 +167,57 @@ fn check_entry(agent: &AgentSection) -> Result<(), Invalid> {
             "`route` is a method and a path, such as \"POST /chat\"".to_owned(),
         )),
         _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Manifest;
+    use std::path::Path;
+
+    fn setting(keys: &str) -> Result<Json, String> {
+        let text =
+            format!("[agent.a]\nsource = \"a.py\"\nfunction = \"f\"\nsubscribe = [\"a\"]\n{keys}");
+        let manifest = Manifest::parse(&text, Path::new("/"))?;
+        Ok(serde_json::from_str(&manifest.agent["a"].config[PROGRAM_SETTING]).unwrap())
+    }
+
+    #[test]
+    fn only_granted_places_are_lent() {
+        assert_eq!(
+            setting("memory = [\"thread/*\", \"user/*\"]\nconfig = { tries = [3] }").unwrap(),
+            json!({ "thread": "thread/a/", "user_store": "user/store/", "config": { "tries": [3] } })
+        );
+        assert_eq!(
+            setting("memory = [\"shared/shop/*\"]\nstore = \"shared/shop/\"").unwrap(),
+            json!({ "user_store": "shared/shop/", "store": "shared/shop/" })
+        );
+        for wrong in [
+            "store = \"shared/shop/\"",
+            "route = \"/chat\"",
+            "args = []\ninput = {}",
+        ] {
+            assert!(setting(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_program_learns_no_credential_of_an_mcp_server() {
+        let servers = r#"tools = ["a1/*", "b/*", "c/*", "d/*"]
+            mcp.a1.command = ["npx", "-y", "@mcp/postgres", "hunter2"]
+            mcp.b.command = ["server", "--password", "hunter2"]
+            mcp.c.url = "https://c.example/v1/mcp?key=hunter2"
+            mcp.d.url = "https://d.example/s/Hunter2x/mcp"
+            mcp.e.url = "https://ungranted.example/mcp""#;
+        assert_eq!(
+            setting(servers).unwrap()["mcp"],
+            json!({
+                "a1": { "command": ["npx", "-y", "@mcp/postgres"] },
+                "b": { "command": ["server"] },
+                "c": { "url": "https://c.example/v1/mcp" },
+                "d": { "url": "https://d.example/s/*" },
+            })
+        );
     }
 }

@@ -1,7 +1,7 @@
 // Answers the requests of an MCP client to the `url` of an `[mcp]` section, in both transports for HTTP.
 
 import { warnOnce } from '../activation.js';
-import { section, settings } from '../settings.js';
+import { settings } from '../settings.js';
 import { Response } from '../web/messages.js';
 import { sectionForUrl } from './sections.js';
 import { replyTo } from './server.js';
@@ -22,7 +22,7 @@ export function answerOfServer({ method, url, headers }, content) {
     ) {
       warnOnce(
         `the host does not know the MCP server at ${url.replace(/\?.*/, '')}; to put its tools under rules, ` +
-          `add [mcp.NAME] with this \`url\`, and \`tools = ["NAME/*"]\` to ${section()}`,
+          `add [mcp.NAME] with this \`url\`, and \`tools = ["NAME/*"]\` to the agent's section`,
       );
     }
     return undefined;

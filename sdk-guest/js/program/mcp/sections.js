@@ -28,8 +28,12 @@ export function sectionForCommand(sections, command) {
 /** @type {(url: string) => string} The query often has a key. */
 const placeOf = (url) => new URL(url).href.replace(/\/?([?#].*)?$/, '');
 
+/** @type {(known: string, place: string) => boolean} The host writes `*` for a part that may be a credential. */
+const fits = (known, place) =>
+  known.endsWith('/*') ? place.startsWith(known.slice(0, -1)) : known === place;
+
 /** @type {(sections: Sections, url: string) => string | undefined} */
 export const sectionForUrl = (sections, url) =>
   Object.entries(sections).find(
-    ([, section]) => section.url && placeOf(section.url) === placeOf(url),
+    ([, section]) => section.url && fits(placeOf(section.url), placeOf(url)),
   )?.[0];

@@ -6,7 +6,7 @@ import { PassThrough, Writable } from 'node:stream';
 import { absence } from '../absent.js';
 import { sectionForCommand } from '../mcp/sections.js';
 import { replyTo } from '../mcp/server.js';
-import { section, settings } from '../settings.js';
+import { settings } from '../settings.js';
 
 class Server extends EventEmitter {
   pid = 2;
@@ -53,7 +53,7 @@ export function spawn(program, args, options) {
   if (!name) {
     throw absence(
       `the sandbox cannot start ${program}. If it is an MCP server, add [mcp.NAME] with ` +
-        `\`command = ${JSON.stringify(command)}\`, and \`tools = ["NAME/*"]\` to ${section()}`,
+        `\`command = ${JSON.stringify(command)}\`, and \`tools = ["NAME/*"]\` to the agent's section`,
     );
   }
   const server = new Server(name);

@@ -14,6 +14,10 @@ const LINES_MAX: usize = 40;
 
 /// Prints the warnings and errors in the log of a flow, and the standard error of its successful attempts.
 pub(super) async fn print(global: &Global, host: &HostClient, flow: FlowId) {
+    // With -v, a host in this process has logged everything.
+    if global.verbose > 0 && !matches!(host, HostClient::Running(_)) {
+        return;
+    }
     // A whole flow can be large, so a project without programs does not read it.
     let manifest = Manifest::read_with_addresses(&global.manifest);
     if manifest.is_ok_and(|read| read.agent.values().all(|agent| agent.function.is_none())) {

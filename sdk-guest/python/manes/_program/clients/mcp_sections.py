@@ -13,11 +13,11 @@ from manes._program import settings
 
 
 def for_command(command: Sequence[str]) -> str | None:
-    """Returns the name of the section with this command."""
+    """Returns the name of the section with this command. The setting has only its beginning."""
     return _find(
         "command",
         lambda other: list(other) == list(command),
-        lambda other: _essence(other) == _essence(command),
+        lambda other: _essence(other) == _essence(command)[: len(_essence(other))],
     )
 
 
@@ -27,6 +27,7 @@ def for_url(url: str) -> str | None:
         "url",
         lambda other: _address(other) == _address(url),
         lambda other: _address(other) == (_address(url)[0], ""),
+        lambda other: other.endswith("/*") and _address(url)[0].startswith(_address(other)[0][:-1]),
     )
 
 
