@@ -18,6 +18,7 @@ def run(tmp_path, monkeypatch):
         monkeypatch.syspath_prepend(tmp_path)
         monkeypatch.setattr(activation, "own_files", [str(file)])
         monkeypatch.setattr(activation, "is_script", False)
+        monkeypatch.setattr(activation, "has_history", False)
         event = testing.event("ask", data, **attributes)
 
         @agent.on("ask")

@@ -57,6 +57,18 @@ def best(project, source=None):
             "__main__",
             {"args": ["--task={text}"]},
         ),
+        ("a = client.assistants.create()\ndef answer(text): pass", "answer", {}),
+        (
+            "p.add_argument('--system-prompt')\np.add_argument('--max-input', type=int)\np.parse_args()",
+            "__main__",
+            {"args": []},
+        ),
+        (
+            GRAPH
+            + "class S:\n    system_prompt: str\n    text_in: str\ng = StateGraph(S).compile()",
+            "g",
+            {"input": {"text_in": "{text}"}},
+        ),
         ("p.add_argument('question')\np.parse_args()", "__main__", {"args": ["--", "{text}"]}),
         (
             GRAPH

@@ -123,3 +123,36 @@ def test_a_static_interrupt_asks_people(ask, monkeypatch):
     assert ask(program, "yes") == "1"
     with pytest.raises(Reject, match="before reply"):
         ask(program, "no")
+
+
+CALLER = """
+import uuid
+graph = of(count).compile(InMemorySaver())
+def f(messages): return graph.invoke({"messages": messages}, {"thread_id": ID})["messages"][-1].text
+"""
+
+
+def test_a_function_with_the_history_of_a_client_gets_no_turn_twice(ask):
+    history = {
+        "maneshistory": '[{"role": "user", "content": "a"}, {"role": "assistant", "content": "1"}]'
+    }
+    program = CALLER.replace("ID", "'1'")
+    assert [ask(program, thread="a"), ask(program, thread="a", extensions=history)] == ["1", "3"]
+
+
+def test_a_function_that_makes_up_its_thread_gets_a_warning(ask):
+    for _ in range(2):
+        ask(CALLER.replace("ID", "str(uuid.uuid4())"), thread="a")
+    assert "new `thread_id`" in testing.log()[-1].message
+
+
+def test_what_a_factory_puts_into_a_store_does_not_replace_saved_items(ask):
+    program = """
+def add(state, runtime, _):
+    runtime.store.put(("a",), "b", value := {"n": runtime.store.get(("a",), "b").value["n"] + 1})
+    return value["n"]
+def f():
+    (store := InMemoryStore()).put(("a",), "b", {"n": 0})
+    return of(add).compile(store=store)
+"""
+    assert [ask(program, function="f()") for _ in range(2)] == ["1", "2"]

@@ -134,3 +134,10 @@ def test_a_web_app_starts_and_gets_a_request(run):
     ]
     with pytest.raises(Reject, match="answers 422"):
         run(APP, {"status": 422}, "app", setting)
+
+
+def test_a_decorator_may_supply_further_arguments(run):
+    program = (
+        "import functools\ndef g(a, b): return a + b\nf = functools.wraps(g)(lambda a: g(a, '!'))"
+    )
+    assert run(program, "a").data == "a!"

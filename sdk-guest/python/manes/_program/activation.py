@@ -12,10 +12,12 @@ from manes._event import Event
 event: Event | None = None
 #: The paths of the program's own files.
 own_files: Container[str] = ()
-#: True while the top level of the program runs, before its entry gets the event.
+#: True while the top level of the program or its factory runs, before its entry gets the event.
 is_starting = False
 #: True if the entry is a script, whose process would be one conversation.
 is_script = False
+#: True if the entry got the earlier turns from a client, so that its checkpointer must not add them.
+has_history = False
 #: Functions to call when the program has returned, the last one first.
 at_end: list[Callable[[], None]] = []
 

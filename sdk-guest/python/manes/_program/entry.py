@@ -56,7 +56,7 @@ def _steady_cache_key(event: Event) -> None:
 def _find(module: str, name: str) -> Any:
     activation.is_starting = not activation.is_script
     found: Any = importlib.import_module(module)
-    activation.is_starting = False
+    activation.is_starting &= name.endswith("()")
     return functools.reduce(getattr, name.removesuffix("()").split("."), found)
 
 
@@ -113,6 +113,7 @@ async def _use_product(product: Any, name: str, event: Event) -> Any:
             product = await stack.enter_async_context(product)
         elif not _is_object(product) and hasattr(product, "__enter__"):
             product = stack.enter_context(product)
+        activation.is_starting = False
         return await _use(product, name, event)
 
 

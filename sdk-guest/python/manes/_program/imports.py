@@ -22,6 +22,15 @@ broken: dict[str, str] = {}
 _real_import = builtins.__import__
 #: The top modules of the packages with machine code, each with the reason why it would not load.
 _native: dict[str, str] = {}
+#: What a module raises if the platform lacks a constant, a function or a real class.
+_OF_THE_PLATFORM = (
+    AttributeError,
+    ImportError,
+    NotImplementedError,
+    OSError,
+    RuntimeError,
+    TypeError,
+)
 _CATCHING = {"ImportError", "ModuleNotFoundError", "Exception", "BaseException"}
 
 
@@ -105,10 +114,12 @@ def _note(error: Exception, importer: str) -> str | None:
         why = _native[package]
     elif is_standard:
         why = f"Python for WebAssembly lacks the module {missing.lstrip('_')}"
+    elif tops and (absent := reason(missing)):
+        why = absent
     elif isinstance(error, placeholders.NotInSandbox):
         why = error.why
-    elif missing or not tops:
-        # A package is not installed or not in the component, which the build reports or corrects.
+    elif missing or not tops or not isinstance(error, _OF_THE_PLATFORM):
+        # The build reports or adds a missing package. Other errors would also occur outside.
         return None
     else:
         why = f"the import of {culprit} fails with {type(error).__name__}: {str(error)[:200]}"

@@ -61,6 +61,13 @@ def _is_top_of_library(frame: FrameType) -> bool:
     return not code.co_flags & inspect.CO_OPTIMIZED and code.co_filename not in activation.own_files
 
 
+def _compares_values(placeholder: object, other: object) -> bool:
+    is_own = sys._getframe(2).f_code.co_filename in activation.own_files
+    return isinstance(other, _DATA) or (
+        is_own and isinstance(other, _Kind) and other is not placeholder
+    )
+
+
 class _Kind(ABCMeta):
     """A placeholder is a class, because libraries register and check it as one."""
 
@@ -76,7 +83,8 @@ class _Kind(ABCMeta):
 
     def __getattr__(cls, name: str) -> Any:
         # Libraries probe for protocols. A wrong guess would make them use the placeholder.
-        if name.startswith(("_", "model_")) and name != "__version__":
+        is_protocol = name.startswith(("_", "model_")) and name != "__version__"
+        if is_protocol or "_path" not in vars(cls):
             raise AttributeError(name)
         return of(f"{cls._path}.{name}", cls._why)
 
@@ -95,10 +103,10 @@ class _Kind(ABCMeta):
     __ror__ = __or__
 
     def __eq__(cls, other: object) -> bool:
-        return cls._describe(False) if isinstance(other, _DATA) else cls is other
+        return cls._describe(False) if _compares_values(cls, other) else cls is other
 
     def __ne__(cls, other: object) -> bool:
-        return cls._describe(True) if isinstance(other, _DATA) else cls is not other
+        return cls._describe(True) if _compares_values(cls, other) else cls is not other
 
     def __bool__(cls) -> bool:
         return bool(cls._describe(True))

@@ -14,7 +14,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import IO, Any
+from typing import IO, Any, cast
 
 from manes._program import activation, environment, files, settings, withheld
 from manes._program.hooks import replace
@@ -40,7 +40,8 @@ def install() -> None:
         "mkdir": _mkdir,
         "open": _os_open,
         **dict.fromkeys(["chmod", "utime"], _keep),
-        **dict.fromkeys(["remove", "rmdir", "unlink"], _remove),
+        "rmdir": lambda path: _remove(path, is_folder=True),
+        **dict.fromkeys(["remove", "unlink"], _remove),
         **dict.fromkeys(["rename", "replace"], _rename),
     }
     replace(os, **{name: _ByPath(getattr(os, name), own) for name, own in by_path.items()})
@@ -190,8 +191,11 @@ class _Open:
         if not ((flags != os.O_RDONLY or isinstance(file, int)) and has(file)):
             return self.real(file, mode, buffering, encoding, errors, newline, closefd, opener)
         raw = _descriptors[file] if isinstance(file, int) else _File(name, flags)
-        buffered = io.BufferedRandom(raw)
-        return buffered if "b" in mode else io.TextIOWrapper(buffered, encoding, errors, newline)
+        stream: Any = raw if buffering == 0 else io.BufferedRandom(raw)
+        if "b" not in mode:
+            stream = io.TextIOWrapper(stream, encoding, errors, newline, buffering == 1)
+            stream.mode = mode
+        return cast(IO[Any], stream)
 
 
 @dataclass(frozen=True)
@@ -236,10 +240,12 @@ def _keep(path: Any, *_: object) -> None:
         raise _error(errno.ENOENT, path)
 
 
-def _remove(path: Any) -> None:
+def _remove(path: Any, is_folder: bool = False) -> None:
     _keep(path)
     entries, name = _place(path)
-    if isinstance(entries[name], dict) and entries[name]:
+    if isinstance(entries[name], dict) != is_folder:
+        raise _error(errno.ENOTDIR if is_folder else errno.EISDIR, path)
+    if is_folder and entries[name]:
         raise _error(errno.ENOTEMPTY, path)
     del entries[name]
 
@@ -250,5 +256,7 @@ def _rename(path: Any, target: Any) -> None:
         # `shutil.move` then copies.
         raise _error(errno.EXDEV, target)
     (entries, name), (others, other) = _place(path), _place(target)
+    if other in others and others[other] is not entries[name]:
+        _remove(target, is_folder=isinstance(entries[name], dict))
     warn_of_loss(target)
     others[other] = entries.pop(name)

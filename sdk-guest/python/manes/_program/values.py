@@ -15,7 +15,7 @@ from typing import Any
 from manes._agent import decode
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import settings
+from manes._program import activation, settings
 
 
 def data(event: Event) -> Any:
@@ -64,7 +64,9 @@ def arguments(
     ]
     first = next((each for each in parameters[:1] if each.kind < each.KEYWORD_ONLY), None)
     is_input = settings.get("input") is not None and isinstance(value, dict)
-    if needed[bool(first) :] or (is_input and value.keys() <= signature.parameters.keys()):
+    # A decorator may supply the other arguments.
+    is_short = needed[bool(first) :] and not hasattr(function, "__wrapped__")
+    if is_short or (is_input and value.keys() <= signature.parameters.keys()):
         if not isinstance(value, dict):
             template = ", ".join(f'{name} = "{{text}}"' for name in needed)
             raise Reject(
@@ -77,6 +79,7 @@ def arguments(
     kind = first.annotation
     if first.name == "messages" and isinstance(value, str) and kind is not str:
         value = conversation(event, value)
+        activation.has_history = len(value) > 1
     if hasattr(kind, "model_validate"):
         return [kind.model_validate(value)], {}
     if dataclasses.is_dataclass(kind):

@@ -11,6 +11,7 @@ from manes_program.entries.code import Code, Entry, Rank
 from manes_program.outline import parse
 from manes_program.packages import Installed
 from manes_program.sources import Sources, walk
+from manes_program.syntax import Function, is_main_guard, names_in
 
 #: Folders whose programs are seldom the project's agent.
 _ASIDE = {
@@ -77,7 +78,19 @@ def _in_file(project: Path, name: str, code: Code) -> list[Entry]:
     offered = [*objects.find(tree, code), *routes.find(tree, code), *functions.find(tree, code)]
     if commands.runs_when_imported(tree):
         # Each event would run the top level first.
-        offered = [replace(entry, rank=Rank.UNLIKELY) for entry in offered]
+        used = set().union(
+            *(
+                names_in(each)
+                for each in tree.body
+                if not isinstance(each, Function) and not is_main_guard(each)
+            )
+        )
+        offered = [
+            each
+            if each.rank is Rank.NAMED_FUNCTION and each.function not in used
+            else replace(each, rank=Rank.UNLIKELY)
+            for each in offered
+        ]
     elif scripts and sum(entry.rank is Rank.OBJECT for entry in offered) > 1:
         # The script lets several agents work together.
         offered = [

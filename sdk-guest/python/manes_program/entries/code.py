@@ -97,16 +97,18 @@ def _is_needed(default: ast.expr | None) -> bool:
     return default is None
 
 
+def unlikeness(name: str) -> int:
+    """Returns 0 for a usual name of the user's text, 1 for a similar one, and 3 for instructions."""
+    if "system" in name or "instruction" in name:
+        return 3
+    return 0 if name in TEXT_FIELDS else 1 if name.endswith(tuple(TEXT_FIELDS)) else 2
+
+
 def template(fields: dict[str, tuple[str, bool]]) -> dict[str, Any] | None:
     """Returns ``input`` for an object with these fields, or None if none of them takes a text."""
     ids = {name: value for name, value in _ID_FIELDS.items() if name in fields}
     texts = [name for name, (kind, _) in fields.items() if _is_text(kind) and name not in ids]
-    texts.sort(
-        key=lambda name: (
-            name not in TEXT_FIELDS and not name.endswith(tuple(TEXT_FIELDS)),
-            not fields[name][1],
-        )
-    )
+    texts.sort(key=lambda name: (unlikeness(name), not fields[name][1]))
     if "messages" in fields and not (texts and texts[0] in TEXT_FIELDS):
         return {"messages": [{"role": "user", "content": "{text}"}], **ids}
     return {texts[0]: "{text}", **ids} if texts else None

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from manes_program.entries.code import TEXT_FIELDS, Code, Entry, Rank
+from manes_program.entries.code import Code, Entry, Rank, unlikeness
 from manes_program.syntax import Function, calls_in, is_main_guard, keyword, last_name, literal
 
 #: Calls with which the top level of a file does the work, instead of preparing it.
@@ -71,12 +71,13 @@ def _arguments(tree: ast.Module) -> list[str]:
             is_needed = literal(keyword(call, "required")) or not (
                 flag.startswith("-") or is_optional
             )
-            is_text = flag.strip("-").replace("-", "_").endswith(tuple(TEXT_FIELDS))
-            if is_needed or is_text:
-                candidates.append((not is_needed, not is_text, flag))
+            distance = unlikeness(flag.strip("-").replace("-", "_"))
+            if (is_needed or distance < 2) and last_name(keyword(call, "type")) in ("", "str"):
+                # argparse drops a sign after a short option, and click keeps it.
+                joint = "=" if flag.startswith("--") or last_name(call) == "add_argument" else ""
+                candidates.append((not is_needed, distance, flag, joint))
     if candidates:
-        flag = min(candidates, key=lambda each: each[:2])[2]
-        joint = "=" if flag.startswith("--") else ""
+        flag, joint = min(candidates, key=lambda each: each[:2])[2:]
         return [f"{flag}{joint}{{text}}"] if flag.startswith("-") else ["--", "{text}"]
     if any(
         last_name(call) == "Argument" or ast.unparse(call.func) == "typer.run"

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from manes_program.entries.code import TEXT_FIELDS, Code, Entry, Rank, template, variables
+from manes_program.entries.code import Code, Entry, Rank, template, unlikeness, variables
 from manes_program.syntax import Function, assigned, keyword, last_name, literal, names_in, required
 
 _GRAPH = "a graph of LangGraph"
@@ -184,6 +184,6 @@ def _inputs(example: ast.Dict) -> dict[str, Any] | None:
         is_year = any(last_name(each) == "year" for each in ast.walk(value))
         found[str(literal(key))] = str(datetime.date.today().year) if is_year else literal(value)
     texts = [name for name, value in found.items() if value is None or isinstance(value, str)]
-    texts.sort(key=lambda name: (found[name] is not None, not name.endswith(tuple(TEXT_FIELDS))))
+    texts.sort(key=lambda name: (found[name] is not None, unlikeness(name)))
     found |= dict.fromkeys(texts[:1], "{text}")
     return found if texts and None not in found.values() else None

@@ -13,6 +13,7 @@ from typing import Any
 from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
 from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-found]
 
+from manes import memory
 from manes._program import activation, turn
 from manes._program.graphs.store import LentStore
 from manes.frameworks._checkpoints import ThreadSaver
@@ -27,9 +28,17 @@ class _LentSaver(ThreadSaver):
     def _document(self, thread: Any, is_first: bool) -> Document:
         # A script makes up an id for its conversation each time that it starts.
         name = "script" if is_first and activation.is_script else str(thread)
-        return Document(
-            "checkpoints", self._name.removeprefix(self._place), name, below=self._place
-        )
+        saver = self._name.removeprefix(self._place)
+        document = Document("checkpoints", saver, name, below=self._place)
+        if activation.has_history:
+            document.write("")
+        elif is_first and not document.read():
+            if any(memory.scan(f"{self._place}checkpoints/{saver}/")):
+                activation.warn_once(
+                    "the graph forgets the earlier turns, because the program gives it a new "
+                    "`thread_id`; write the graph's name in `function`, or keep the id"
+                )
+        return document
 
 
 def install() -> None:
@@ -41,7 +50,7 @@ def install() -> None:
 def lend(graph: Any) -> Any:
     """Returns the graph with a checkpointer and a store, as far as the manifest grants them."""
     lent = {}
-    if graph.checkpointer in (None, True) and _keep_checkpoints(saver := InMemorySaver()):
+    if graph.checkpointer in (None, True) and _keep_checkpoints(saver := InMemorySaver(), "graph"):
         lent["checkpointer"] = saver
     if graph.store is None and turn.store_place():
         lent["store"] = LentStore()
@@ -65,9 +74,11 @@ def _after_own_init(kind: Any, change: Callable[[Any], object]) -> None:
     kind.__init__ = init
 
 
-def _keep_checkpoints(saver: Any) -> bool:
+def _keep_checkpoints(saver: Any, name: str = "") -> bool:
+    """The program's own checkpointers are told apart by the order of their creation."""
     if place := turn.thread_place():
-        saver.__class__, saver._place, saver._name = _LentSaver, place, f"{place}{next(_numbers)}"
+        saver.__class__, saver._place = _LentSaver, place
+        saver._name = f"{place}{name or next(_numbers)}"
     return bool(place)
 
 

@@ -43,7 +43,9 @@ class Stack:
             and all(map(_is_narrow, first.handlers))
         ):
             first = first.body[0]
-        if _contains(loop.test, line) or (isinstance(first, _SIMPLE) and _contains(first, line)):
+        # The statement runs again from its beginning, so the wait has to be its first call.
+        begins = [loop.test, *([first] if isinstance(first, _SIMPLE) else [])]
+        if any(_contains(each, line) and len(_innermost_calls(each)) == 1 for each in begins):
             return "first"
         return "last" if isinstance(last, ast.Expr) and _contains(last, line) else None
 
@@ -72,3 +74,8 @@ def _is_narrow(handler: ast.ExceptHandler) -> bool:
 
 def _contains(node: ast.expr | ast.stmt, line: int) -> bool:
     return node.lineno <= line <= (node.end_lineno or 0)
+
+
+def _innermost_calls(node: ast.AST) -> list[ast.AST]:
+    inner = [call for child in ast.iter_child_nodes(node) for call in _innermost_calls(child)]
+    return inner or ([node] if isinstance(node, ast.Call) else [])
