@@ -97,6 +97,12 @@ def best(project, source=None):
             "__main__",
             {"args": []},
         ),
+        (AGENTS + "class C:\n    seat: str = ''\na = Agent[C]('a')" + GUARD + "main(a)", "a", {}),
+        (
+            AGENTS + "class C:\n    db: Db\na = Agent[C]('a')" + GUARD + "main(a)",
+            "__main__",
+            {"args": []},
+        ),
         (AGENTS + "a = Agent('a')\nRunner.run_sync(a, 'Hi')", "__main__", {"args": []}),
         (
             "@CrewBase\nclass C: ...\ndef go():\n    inputs = {'size': 2, 'topic': 'AI'}\n    C().kickoff(inputs)",

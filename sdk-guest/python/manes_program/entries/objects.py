@@ -140,9 +140,10 @@ def _parts(code: Code) -> set[str]:
 
 def _needs_more(call: ast.Call, code: Code) -> bool:
     """Returns whether an agent needs objects that only the program can make."""
-    return bool(keyword(call, "deps_type")) or (
-        isinstance(call.func, ast.Subscript) and "agents" == code.origins.get(last_name(call))
-    )
+    if isinstance(call.func, ast.Subscript) and code.origins.get(last_name(call)) == "agents":
+        fields = code.fields(last_name(call.func.slice))
+        return not fields or any(is_needed for _, is_needed in fields.values())
+    return bool(keyword(call, "deps_type"))
 
 
 def _entry(function: str, call: ast.Call, rank: Rank, code: Code) -> Entry:

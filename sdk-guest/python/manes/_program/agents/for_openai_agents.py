@@ -1,9 +1,11 @@
 """An agent of the OpenAI Agents SDK. After a handoff, the next turn goes to the same agent."""
 
+import dataclasses
 import sys
-from typing import Any
+from typing import Any, get_args
 
 from agents import Agent, Runner  # type: ignore[import-not-found]
+from pydantic import TypeAdapter  # type: ignore[import-not-found]
 
 from manes._program import activation
 from manes._program.turn import Turn
@@ -12,9 +14,26 @@ from manes._program.turn import Turn
 async def run(agent: Any, turn: Turn) -> Any:
     state = turn.state or {"items": turn.history, "agent": agent.name}
     items = [*state["items"], {"role": "user", "content": turn.text}]
-    result = await Runner.run(_named(state["agent"], agent), items)
-    turn.keep({"items": result.to_input_list(), "agent": result.last_agent.name})
+    context = _context(agent, state.get("context") or {})
+    result = await Runner.run(_named(state["agent"], agent), items, context=context)
+    turn.keep(
+        {"items": result.to_input_list(), "agent": result.last_agent.name, "context": context}
+    )
     return result.final_output
+
+
+def _context(agent: Any, fields: dict[str, Any]) -> Any:
+    """Makes the context of ``Agent[Context]``, if its fields all have defaults."""
+    [kind] = get_args(getattr(agent, "__orig_class__", None)) or [None]
+    if not (dataclasses.is_dataclass(kind) or hasattr(kind, "model_validate")):
+        return None
+    try:
+        return TypeAdapter(kind).validate_python(fields)
+    except (TypeError, ValueError) as error:
+        activation.warn_once(
+            f"the agent gets no context: {error}; call it in a function that makes one"
+        )
+        return None
 
 
 def _named(name: str, first: Any) -> Any:
