@@ -2,14 +2,25 @@
 
 use crate::text_file;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+/// The `.env` of a folder, or else its `.env.local`, which projects on Next.js have instead.
+#[must_use]
+pub fn file(folder: &Path) -> PathBuf {
+    let (usual, local) = (folder.join(".env"), folder.join(".env.local"));
+    if !usual.is_file() && local.is_file() {
+        local
+    } else {
+        usual
+    }
+}
 
 /// The value of a variable of this process, or else its last value in the `.env` of `folder`.
 ///
 /// # Errors
 /// The variable has no value. The message has no content of the file.
 pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
-    let file = folder.join(".env");
+    let file = file(folder);
     let unset = format!("the variable {name} is not set");
     match std::env::var(name) {
         Ok(value) => return Ok(value),

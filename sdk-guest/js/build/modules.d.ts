@@ -5,6 +5,7 @@ declare module 'wasi:*';
 declare module '*.component.js';
 
 declare module '@noble/hashes/*';
+declare module '@pkgjs/parseargs';
 declare module 'buffer/index.js';
 declare module 'core-js/*';
 declare module 'node-inspect-extracted';
@@ -17,16 +18,16 @@ declare module 'esbuild' {
     filter: RegExp;
     namespace?: string;
   }
+  export interface OnResolveArgs {
+    path: string;
+    importer: string;
+    kind: string;
+    resolveDir: string;
+    pluginData: unknown;
+  }
   export interface PluginBuild {
-    onResolve(
-      filter: Filter,
-      call: (wanted: {
-        path: string;
-        kind: string;
-        resolveDir: string;
-        pluginData: unknown;
-      }) => unknown,
-    ): void;
+    onStart(call: () => unknown): void;
+    onResolve(filter: Filter, call: (wanted: OnResolveArgs) => unknown): void;
     onLoad(filter: Filter, call: (wanted: { path: string }) => unknown): void;
     resolve(
       path: string,

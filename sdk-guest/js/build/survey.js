@@ -21,7 +21,11 @@ try {
     openToolchain(resolve(toolchain)),
     file ? [file] : sourceFiles('.'),
   );
-  if (file && modules[0].error) throw new Error(modules[0].error);
+  // Another file must not take the place of a likely entry that has a mistake.
+  const likely = file
+    ? modules.slice(0, 1)
+    : modules.filter(({ path }) => /^(src\/)?(agent|graph|index|main)\.\w+$/.test(path));
+  for (const { error } of likely) if (error) throw new Error(error);
   console.log(
     JSON.stringify(question === 'entries' ? entriesOf(modules) : needsOf(modules[0], name)),
   );

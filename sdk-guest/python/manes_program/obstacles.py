@@ -2,13 +2,14 @@
 
 import ast
 from collections.abc import Iterator
+from pathlib import PurePosixPath
 
 import manes_extensions
 
 from manes_program import Problem, bundle, libraries, native, private
 from manes_program.outline import Need
 from manes_program.packages import Installed
-from manes_program.sources import Sources
+from manes_program.sources import Sources, walk
 from manes_program.syntax import required
 
 _MOVE = "If the agent needs it, move that code into a tool of an MCP server"
@@ -37,6 +38,7 @@ def of(sources: Sources, installed: Installed) -> list[str]:
     for verdict, files in bundle.data_files(sources).items():
         if verdict != bundle.PACKED:
             found.append(f"{bundle.listed(sources, files)}: {verdict}")
+    found += _databases(sources)
     if installed.site:
         names = {name for each in sources.imports for name in installed.owners(each.module)}
         packages = installed.closure(names, native.HOPELESS)
@@ -55,6 +57,19 @@ def _unusable(sources: Sources, installed: Installed) -> list[str]:
             )
             found.setdefault(top, message)
     return list(found.values())
+
+
+def _databases(sources: Sources) -> Iterator[str]:
+    """The name of a database is often in a file with settings."""
+    if any(libraries.uses(sources.imports, name) for name in ("sqlalchemy", "sqlite3")):
+        for file in walk(sources.project):
+            if file.suffix in (".db", ".sqlite", ".sqlite3"):
+                name = file.relative_to(sources.project)
+                guest = PurePosixPath("/", name.parent)
+                yield (
+                    f"{name} stays outside the sandbox; to let the program read it, add "
+                    f'`directories = [{{ host = "{name.parent}", guest = "{guest}", access = "read" }}]`'
+                )
 
 
 def _arguments(sources: Sources) -> Iterator[str]:

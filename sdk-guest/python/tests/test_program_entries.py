@@ -1,7 +1,7 @@
 """What `manes new` learns from the sources of a project."""
 
 import pytest
-from manes_program import commands
+from manes_program import Problem, commands
 
 GRAPH = "from langgraph.graph import StateGraph, MessagesState\n"
 AGENTS = "from agents import Agent, Runner, function_tool\n"
@@ -175,3 +175,8 @@ open("shop.db")
         "shop.db",
     ]:
         assert words in "\n".join(found["obstacles"])
+
+
+def test_a_likely_entry_with_a_mistake_is_not_skipped(write):
+    with pytest.raises(Problem, match="agent.py:1: SyntaxError"):
+        best(write({"agent.py": "def answer(text)", "cleanup.py": "print(1)"}))

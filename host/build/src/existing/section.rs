@@ -4,8 +4,8 @@ use super::models::{self, DEFAULT_MODEL, Model};
 use super::survey::{Entry, Survey};
 use super::variables::{Secret, Variables};
 use crate::sources::program::project_of;
-use manes_manifest::check_name;
 use manes_manifest::text::{line, list, table};
+use manes_manifest::{check_name, dotenv};
 use std::path::Path;
 
 /// A manifest that is not written yet.
@@ -59,7 +59,7 @@ impl Draft {
         if !settings.is_empty() {
             draft.agent += "# The values of these variables are recorded. A credential belongs in `secrets`.\n";
             draft.agent += &line("env", &settings);
-            draft.agent += &line("env_file", &relative(&project.join(".env")));
+            draft.agent += &line("env_file", &relative(&dotenv::file(&project)));
         }
         draft.add_secrets(&secrets, &variables);
         draft.agent += "# The program can do nothing else. If a run is denied something, `manes grants suggest` shows the lines to add.\n\

@@ -89,7 +89,7 @@ impl Variables {
     pub(super) fn read(project: &Path) -> Self {
         let read = |name: &str| dotenv::variables(&project.join(name)).unwrap_or_default();
         Self {
-            set: read(".env"),
+            set: dotenv::variables(&dotenv::file(project)).unwrap_or_default(),
             examples: EXAMPLES.into_iter().flat_map(read).collect(),
         }
     }

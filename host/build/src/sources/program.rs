@@ -47,7 +47,9 @@ pub(super) fn private_paths(manifest: &Manifest) -> Vec<PathBuf> {
 
 /// The names of the variables in the `.env` of these folders.
 pub(super) fn dotenv_names(folders: &[&Path]) -> Vec<String> {
-    let files = folders.iter().map(|folder| folder.join(".env"));
+    let files = folders
+        .iter()
+        .flat_map(|folder| [".env", ".env.local"].map(|name| folder.join(name)));
     let variables = files.flat_map(|file| dotenv::variables(&file).unwrap_or_default());
     let names: BTreeSet<String> = variables.map(|(name, _)| name).collect();
     names.into_iter().collect()

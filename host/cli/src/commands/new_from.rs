@@ -154,7 +154,16 @@ impl Project {
         } else {
             entries = self.entries(language_of(place)?, place).await?;
         }
-        entries.retain(|entry| function.is_none_or(|function| entry.is_named(function)));
+        if let Some(function) = function.filter(|_| !entries.is_empty()) {
+            let known: Vec<String> = entries.iter().map(|entry| self.describe(entry)).collect();
+            entries.retain(|entry| entry.is_named(function));
+            if entries.is_empty() {
+                return Err(usage(format!(
+                    "no entry is named {function}; these fit:\n  {}",
+                    known.join("\n  ")
+                )));
+            }
+        }
         self.choose(entries, place)
     }
 

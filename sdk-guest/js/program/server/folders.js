@@ -1,7 +1,6 @@
 // `#folders` in a server. The host decides what is allowed in each folder, and keeps links inside.
 
 import { resolve } from 'node:path';
-// @ts-expect-error The host provides this module.
 import { getDirectories } from 'wasi:filesystem/preopens';
 import { isBuilding, noteUse } from '../snapshot.js';
 import { afterRequest } from './cleanup.js';

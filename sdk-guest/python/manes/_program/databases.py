@@ -64,4 +64,4 @@ def _without_lock(path: str) -> str:
                 f"another program is changing {path}, as {os.path.basename(log)} shows; "
                 "close that program, or grant a copy of the database"
             )
-    return f"file:{quote(path)}?immutable=1"
+    return f"file:{quote(path)}?mode=ro&immutable=1"

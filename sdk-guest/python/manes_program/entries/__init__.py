@@ -68,8 +68,9 @@ def _parsed(project: Path, files: list[Path]) -> Iterator[tuple[str, ast.Module]
         try:
             yield path.as_posix(), parse(path.as_posix(), file.read_bytes())
         except Problem:
-            # A file that the entry imports is parsed again, and its mistake is reported then.
-            pass
+            # Another file must not take the place of a likely entry. The others count if they are imported.
+            if path.stem in _USUAL_FILES and _ASIDE.isdisjoint(path.parts):
+                raise
 
 
 def _in_file(project: Path, name: str, code: Code) -> list[Entry]:
