@@ -100,7 +100,10 @@ fn parse(text: &str) -> Option<(&'static str, &str)> {
         }
         _ => (of_model(text)?, text),
     };
-    is_name(model).then_some((provider.0, model))
+    let is_for_media = ["audio", "image", "realtime", "transcribe", "tts"]
+        .iter()
+        .any(|word| model.contains(word));
+    (is_name(model) && !is_for_media).then_some((provider.0, model))
 }
 
 /// The models that the texts name. The first one that can chat is the default.
@@ -147,6 +150,7 @@ mod tests {
             "ollama:llama3.2:3b",
             "o3",
             "o365",
+            "gpt-image-1",
             "models/user.py",
             "openai:",
             "gpt-",

@@ -43,11 +43,8 @@ fn add(said: &mut SaidView, data: &Json) {
         (_, "function_call" | "tool_use") => said.tools.push(text("/name").to_owned()),
         (_, "text" | "text_delta" | "output_text") => said.text += text("/text"),
         // The parts of Gemini and Converse have no type.
-        (_, "") if data.get("text").is_some_and(Json::is_string) => {
-            if data.get("thought") != Some(&Json::Bool(true)) {
-                said.text += text("/text");
-            }
-        }
+        (_, "") if data.get("thought") == Some(&Json::Bool(true)) => {}
+        (_, "") if data.get("text").is_some_and(Json::is_string) => said.text += text("/text"),
         (_, "") if !called.is_empty() => said.tools.push(called),
         // The last event of a response repeats all earlier ones.
         (
