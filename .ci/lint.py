@@ -63,10 +63,10 @@ def about(files: list[str], output: str) -> str:
     return "\n".join(kept)
 
 
-def mypy(file: str) -> str:
-    """Checks one file at a time, because scripts in different folders can have the same name."""
+def mypy(*files: str) -> str:
+    """Checks files whose modules have different names."""
     options = ["--strict", "--follow-imports=silent", "--python-version=3.11", f"--cache-dir={TOOLS}/mypy"]
-    return run(TOOLS / "bin/mypy", *options, file, MYPYPATH=str(MANES / "sdk-guest/python"))
+    return run(TOOLS / "bin/mypy", *options, *files, MYPYPATH=str(MANES / "sdk-guest/python"))
 
 
 def tsc(files: list[str]) -> str:
@@ -113,9 +113,12 @@ def findings(files: list[str]) -> Iterator[tuple[str, str]]:
     go = [file for file in files if file.endswith(".go")]
     if python:
         yield "ruff", run(TOOLS / "bin/ruff", "check", "--no-cache", "--config", MANES / ".config/ruff.toml", *python)
-    for file in python:
-        if not TEST.search(file):
-            yield "mypy", mypy(file)
+    typed = [file for file in python if not TEST.search(file)]
+    if of_sdk := [file for file in typed if file.startswith("sdk-guest/python/")]:
+        yield "mypy", mypy(*of_sdk)
+    # Scripts in different folders can have the same name.
+    for file in sorted(set(typed) - set(of_sdk)):
+        yield "mypy", mypy(file)
     if scripts:
         yield "oxlint", run(TOOLS / "node_modules/.bin/oxlint", "--deny-warnings", *scripts)
     if sources := [file for file in scripts if not TEST.search(file)]:

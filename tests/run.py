@@ -5,6 +5,8 @@
 Only tests whose names contain one of the filters run. nextest runs them if it is installed, and `cargo test`
 otherwise. Neither runner lets a running test skip itself. So such a test passes, and `manes_tests::skip` notes it
 in a file. The last line of this script has the corrected totals.
+
+With nextest, MANES_TEST_PART selects a part: `short`, or a share of the tests that take minutes, such as `2/4`.
 """
 
 import os
@@ -22,6 +24,7 @@ ROOT = Path(__file__).resolve().parents[1]
 REPORT = ROOT / "target/nextest/default/junit.xml"
 # A selection of packages would change the features of libraries, and so compile wasmtime again.
 WORKSPACE = ["--workspace", "--locked"]
+PART = os.environ.get("MANES_TEST_PART", "")
 
 
 @dataclass
@@ -33,9 +36,17 @@ class Totals:
     is_ok: bool = True
 
 
+def selection(part: str) -> list[str]:
+    """The options of nextest for a part. The long tests are those that its settings start first."""
+    [long] = re.findall(r"filter = '(.*)'\npriority", (ROOT / ".config/nextest.toml").read_text())
+    if part == "short":
+        return ["--filterset", f"not ({long})"]
+    return ["--filterset", long, "--partition", f"hash:{part}"] if part else []
+
+
 def nextest(totals: Totals, filters: list[str]) -> None:
     REPORT.unlink(missing_ok=True)
-    command = ["cargo", "nextest", "run", *WORKSPACE, "--no-tests", "pass", "--", *filters]
+    command = ["cargo", "nextest", "run", *WORKSPACE, "--no-tests", "pass", *selection(PART), "--", *filters]
     totals.is_ok &= subprocess.run(command, check=False).returncode == 0
     if REPORT.exists():
         report = ElementTree.parse(REPORT).getroot().attrib
@@ -82,7 +93,7 @@ def main() -> None:
         else:
             print("cargo-nextest is not installed, so the tests run more slowly and without time limits.", flush=True)
             cargo_test(totals, "--tests", filters)
-        if not filters:
+        if not filters and PART in ("", "short"):
             cargo_test(totals, "--doc", [])
         print(summary(totals, notes.read()))
     if totals.is_ok and totals.passed == 0:

@@ -205,11 +205,12 @@ mod tests {
     #[test]
     fn a_program_learns_no_credential_of_an_mcp_server() {
         let servers = r#"tools = ["a1/*", "b/*", "c/*", "d/*"]
-            mcp.a1.command = ["npx", "-y", "@mcp/postgres", "hunter2"]
-            mcp.b.command = ["server", "--password", "hunter2"]
-            mcp.c.url = "https://c.example/v1/mcp?key=hunter2"
-            mcp.d.url = "https://d.example/s/Hunter2x/mcp"
-            mcp.e.url = "https://ungranted.example/mcp""#;
+            [mcp]
+            a1.command = ["npx", "-y", "@mcp/postgres", "hunter2"]
+            b.command = ["server", "--password", "hunter2"]
+            c.url = "https://c.example/v1/mcp?key=hunter2"
+            d.url = "https://d.example/s/Hunter2x/mcp"
+            e.url = "https://ungranted.example/mcp""#;
         assert_eq!(
             setting(servers).unwrap()["mcp"],
             json!({
