@@ -97,7 +97,7 @@ test('a thread without a grant causes a warning with the missing line', async ()
   program.parameter = 'messages';
   settings().agent = 'support';
   await ask(() => '', 'a', { thread: 'one' });
-  assert.match(logs[0].message, /forgets.*`memory = \["thread\/\*"\]` to \[agent\.support\]/);
+  assert.match(logs[0].message, /forgets.*`memory = \["thread\/\*"\]` to the agent's section/);
 });
 
 test('the streams of the AI SDK become text, and their errors fail', async () => {
