@@ -24,8 +24,7 @@ const graph = (code, options) =>
 function answered(...answers) {
   let last = manes('run', 'ask', '{}');
   for (const answer of answers) {
-    const text = last.stdout + last.stderr;
-    const [, id] = text.match(/manes answer (\w+)/) ?? assert.fail(text);
+    const [{ id }] = JSON.parse(manes('answer', '--json').stdout);
     last = manes(
       'answer',
       id,
