@@ -156,3 +156,13 @@ def f():
     return of(add).compile(store=store)
 """
     assert [ask(program, function="f()") for _ in range(2)] == ["1", "2"]
+
+
+def test_with_its_own_saver_a_later_event_continues_after_a_static_interrupt(ask, monkeypatch):
+    monkeypatch.setattr(tools, "available", lambda: [tools.Tool("people/staff", "", {})])
+    program = """
+from manes.frameworks.langgraph import ThreadSaver
+f = of(count).compile(ThreadSaver(), interrupt_before=["reply"])
+"""
+    assert ask(program, thread="a") == "a"
+    assert '"content":"1"' in ask(program, None, thread="a")

@@ -94,7 +94,9 @@ async def may_continue(graph: Any, config: Any) -> bool:
 
 
 def _is_static(graph: Any) -> bool:
-    return bool(graph.interrupt_before_nodes or graph.interrupt_after_nodes)
+    """With its own ``ThreadSaver``, a program continues such a graph itself, in a later event."""
+    has_interrupts = graph.interrupt_before_nodes or graph.interrupt_after_nodes
+    return bool(has_interrupts) and type(graph.checkpointer).__name__ != "ThreadSaver"
 
 
 def _warn_if_forgetful(graph: Any) -> None:
