@@ -131,7 +131,9 @@ export function adaptGraphs(
       input = { messages: conversation(event, data).slice(knowsHistory ? -1 : 0) };
     }
     let state = await runnable.invoke(input, config);
-    while (stops(this) && this.checkpointer && !(state?.__interrupt__?.length > 0)) {
+    // With a lasting checkpointer of its own, the program continues the graph itself, in a later event.
+    const isInMemory = this.checkpointer?.constructor === MemorySaver;
+    while (stops(this) && isInMemory && !(state?.__interrupt__?.length > 0)) {
       const { next } = await this.getState(config);
       if (next.length === 0) break;
       if (!mayContinue(next, state)) return state;
