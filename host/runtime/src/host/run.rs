@@ -626,7 +626,9 @@ impl Host {
             self.send(RouterCommand::WaitsForPeople { flow, reply })
                 .await?;
             if waits.await.map_err(|_| HostError::Stopped)? {
-                return Ok(());
+                // The caller reads the question from the ledger.
+                let records = *self.context.ledger.ordered().borrow();
+                return self.durable(records).await;
             }
         }
     }
