@@ -41,6 +41,9 @@ pub(crate) async fn answer(global: &Global, args: AnswerArgs) -> anyhow::Result<
     let waiting = Progress::begin("waiting for the flow to end");
     let reply = host.decide(letter.activation, &request).await;
     drop(waiting);
+    if reply.is_ok() {
+        super::run::warnings::print(global, &host, letter.flow).await;
+    }
     host.close().await?;
     super::operator::print(global, letter.activation, &reply?)
 }

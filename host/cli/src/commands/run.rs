@@ -2,7 +2,7 @@
 
 mod data;
 mod interrupt;
-mod warnings;
+pub(super) mod warnings;
 
 use crate::args::{EmitArgs, EventArgs, Global, RunArgs};
 use crate::client::{Changing, HostClient, HostGone};

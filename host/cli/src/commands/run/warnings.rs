@@ -13,7 +13,7 @@ use std::collections::HashSet;
 const LINES_MAX: usize = 40;
 
 /// Prints the warnings and errors in the log of a flow, and the standard error of its successful attempts.
-pub(super) async fn print(global: &Global, host: &HostClient, flow: FlowId) {
+pub(crate) async fn print(global: &Global, host: &HostClient, flow: FlowId) {
     // With -v, a host in this process has logged everything.
     if global.verbose > 0 && !matches!(host, HostClient::Running(_)) {
         return;
