@@ -44,6 +44,7 @@ pub use model::{ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::OpenApiSection;
 pub use program::MODELS_SETTING;
+pub use program::setting::Kept;
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
 pub use toolboxes::MCP_FUNCTION;
@@ -258,6 +259,11 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["shared/shop/"]))]
     pub store: Option<String>,
+    /// What the program [keeps](programs.md#variables-and-files-of-a-thread) from one event of a thread to the next: its
+    /// changes of `variables`, and the `files` that it writes. It needs `memory = ["thread/*"]`.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["variables", "files"]]))]
+    pub keep: Vec<Kept>,
     /// A file with values for the variables in `env` that the host's environment lacks, for an agent with `function`. These
     /// values are recorded with the deployment.
     #[serde(default)]
@@ -439,6 +445,7 @@ impl AgentSection {
             route: None,
             input: None,
             store: None,
+            keep: Vec::new(),
             env_file: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,

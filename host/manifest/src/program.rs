@@ -49,6 +49,7 @@ impl AgentSection {
             route: None,
             input: None,
             store: None,
+            keep: Vec::new(),
             env_file: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
@@ -89,6 +90,7 @@ impl AgentSection {
             ("route", self.route.is_some()),
             ("input", self.input.is_some()),
             ("store", self.store.is_some()),
+            ("keep", !self.keep.is_empty()),
             ("env_file", self.env_file.is_some()),
         ];
         keys.into_iter()

@@ -126,6 +126,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         route: None,
         input: None,
         store: None,
+        keep: Vec::new(),
         env_file: None,
         model_names: BTreeMap::new(),
         memory_is_default: false,

@@ -2,6 +2,7 @@
 
 use super::Invalid;
 use crate::{AgentSection, McpSection};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
@@ -13,6 +14,17 @@ pub(crate) const PROGRAM_SETTING: &str = "manes.program";
 const USER_STORE: &str = "user/store/";
 /// The place of the store that all events without a user share.
 const AGENT_STORE: &str = "agent/store/";
+
+/// What a program can keep for the next event of its thread.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+pub enum Kept {
+    /// The changes of its own variables.
+    Variables,
+    /// The files that it writes outside the temporary and the granted folders.
+    Files,
+}
 
 /// The setting. A place in the memory is in it only if the agent may use it, so the SDK makes no call that is denied.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -26,6 +38,8 @@ pub(crate) struct ProgramSetting {
     input: Option<Map<String, Json>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     env_file: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    keep: Vec<Kept>,
     /// The agent's `config` with the types that the manifest has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) config: Option<Json>,
@@ -63,6 +77,11 @@ impl ProgramSetting {
             let why = "`store` is a granted key that ends in a slash, as in store = \"shared/shop/\" with memory = [\"shared/shop/*\"]";
             return Err(("store", why.to_owned()));
         }
+        let thread = granted(&format!("thread/{name}/"));
+        if thread.is_none() && !agent.keep.is_empty() {
+            let why = "`keep` needs the memory of the thread; add memory = [\"thread/*\"]";
+            return Err(("keep", why.to_owned()));
+        }
         let is_used = |server: &str| {
             let mut rules = agent.tools.iter();
             rules.any(|rule| {
@@ -79,8 +98,9 @@ impl ProgramSetting {
             route: agent.route.clone(),
             input: agent.input.clone(),
             env_file: agent.env_file.clone(),
+            keep: agent.keep.clone(),
             config: config.map(|config| json!(config)),
-            thread: granted(&format!("thread/{name}/")),
+            thread,
             user_store: granted(agent.store.as_deref().unwrap_or(USER_STORE)),
             store: granted(agent.store.as_deref().unwrap_or(AGENT_STORE)),
             folders: agent
@@ -97,7 +117,7 @@ impl ProgramSetting {
     }
 
     /// The keys of the manifest that this setting comes from, without `config`. A key that was not set is null.
-    pub(crate) fn keys(&self) -> [(&'static str, Json); 5] {
+    pub(crate) fn keys(&self) -> [(&'static str, Json); 6] {
         let shared = self
             .store
             .as_ref()
@@ -107,6 +127,7 @@ impl ProgramSetting {
             ("route", json!(self.route)),
             ("input", json!(self.input)),
             ("store", json!(shared)),
+            ("keep", json!((!self.keep.is_empty()).then_some(&self.keep))),
             ("env_file", json!(self.env_file)),
         ]
     }
@@ -193,7 +214,13 @@ mod tests {
             setting("memory = [\"shared/shop/*\"]\nstore = \"shared/shop/\"").unwrap(),
             json!({ "user_store": "shared/shop/", "store": "shared/shop/" })
         );
+        assert_eq!(
+            setting("memory = [\"thread/*\"]\nkeep = [\"files\"]").unwrap(),
+            json!({ "thread": "thread/a/", "keep": ["files"] })
+        );
         for wrong in [
+            "keep = [\"files\"]",
+            "memory = [\"thread/*\"]\nkeep = [\"all\"]",
             "store = \"shared/shop/\"",
             "route = \"/chat\"",
             "args = []\ninput = {}",
