@@ -22,12 +22,11 @@ def interfaces(project: Path, source: str) -> list[str]:
         for direction, name in manes_build.interfaces_of(project)
         if direction == "import"
     }
-    modules = {"manes.relay", *(name for name in known if libraries.uses(sources.imports, name))}
+    # Any program can borrow the memory of its thread.
+    modules = {"manes.memory", "manes.relay"}
+    modules |= {name for name in known if libraries.uses(sources.imports, name)}
     if libraries.uses(sources.imports, "manes.frameworks"):
-        modules |= {"manes.memory", "manes.models", "manes.tools"}
-    if not installed.modules.keys().isdisjoint(libraries.FRAMEWORKS):
-        # A graph or an agent borrows the memory of its thread.
-        modules.add("manes.memory")
+        modules |= {"manes.models", "manes.tools"}
     if "langgraph" in installed.modules:
         # An interrupt calls a tool.
         modules.add("manes.tools")

@@ -18,6 +18,8 @@ is_starting = False
 is_script = False
 #: True if the entry got the earlier turns from a client, so that its checkpointer must not add them.
 has_history = False
+#: True if the thread has kept something that the program has changed.
+has_kept = False
 #: Functions to call when the program has returned, the last one first.
 at_end: list[Callable[[], None]] = []
 

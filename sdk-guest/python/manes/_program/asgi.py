@@ -8,7 +8,7 @@ from urllib.parse import quote, unquote
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import settings, turn, values
+from manes._program import kept, settings, turn, values
 
 Message = dict[str, Any]
 #: Characters of an error's body that the failure shows.
@@ -46,7 +46,8 @@ async def request(app: Any, event: Event) -> Draft:
         sent.append(message)
 
     async with _lifespan(app) as state:
-        await app({**scope, "state": state}, inbox.get, send)
+        with kept.variables(with_libraries=True):
+            await app({**scope, "state": state}, inbox.get, send)
     return _result(route, sent, f"{event.topic}.done")
 
 

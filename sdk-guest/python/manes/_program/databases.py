@@ -35,18 +35,23 @@ def adapt(sqlite3: Any) -> None:
     replace(sqlite3.dbapi2, connect=connect)
 
 
+def content(path: str) -> bytes | None:
+    """Returns the committed content of a database in memory, if the program has opened it."""
+    return _kept[path].serialize() if path in _kept else None
+
+
 def _in_memory(path: str, connect: Any) -> str:
     address = f"file:{quote(path)}?vfs=memdb"
     if path not in _kept or files.find(path) is None:
-        scratch.warn_of_loss(path)
+        scratch.note_change(path)
         if old := _kept.pop(path, None):
             old.close()
         _kept[path] = connect(address, uri=True)
         with open(path, "a+b") as file:
             file.seek(0)
-            if content := file.read():
+            if stored := file.read():
                 copy = connect(":memory:")
-                copy.deserialize(content)
+                copy.deserialize(stored)
                 copy.backup(_kept[path])
     return address
 

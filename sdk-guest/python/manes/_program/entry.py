@@ -13,7 +13,7 @@ from typing import Any
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import activation, agents, asgi, graphs, scripts, settings, turn, values
+from manes._program import activation, agents, asgi, graphs, kept, scripts, settings, turn, values
 from manes._program.hooks import replace
 from manes._program.threads import scheduler
 
@@ -24,6 +24,7 @@ def run(module: str, function: str, event: Event) -> Draft:
     # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
     asyncio.set_event_loop(asyncio.new_event_loop())
     _steady_cache_key(event)
+    kept.restore_files()
     result = None
     try:
         if function == "__main__":
@@ -79,9 +80,12 @@ def _call(entry: Any, name: str, event: Event) -> Any:
     if not callable(entry):
         raise _unknown(entry, name)
     arguments, options = values.arguments(entry, event, turn.data(event))
-    result = entry(*arguments, **options)
-    if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
-        result = asyncio.run(_awaited(result))
+    with kept.variables(with_libraries=True):
+        result = entry(*arguments, **options)
+        if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
+            result = asyncio.run(_awaited(result))
+        elif isinstance(result, Iterator):
+            result = _joined(list(result))
     if graphs.is_graph(result) or agents.is_agent(result):
         raise Reject(f'`{name}` is a factory; write `function = "{name}()"`')
     if result is None and not arguments and not options:
@@ -89,7 +93,7 @@ def _call(entry: Any, name: str, event: Event) -> Any:
             f"`{name}` takes no data and returns nothing; if it is a command that prints its result, "
             "add `args = []`"
         )
-    return _joined(list(result)) if isinstance(result, Iterator) else result
+    return result
 
 
 def _is_object(entry: Any) -> bool:
@@ -120,11 +124,10 @@ async def _use_product(product: Any, name: str, event: Event) -> Any:
 async def _use(entry: Any, name: str, event: Event) -> Any:
     if settings.get("route"):
         return await asgi.request(entry, event)
-    if graphs.is_graph(entry):
-        return await graphs.invoke(entry, event)
-    if agents.is_agent(entry):
-        return await agents.run(entry, event)
-    raise _unknown(entry, name)
+    if not _is_object(entry):
+        raise _unknown(entry, name)
+    with kept.variables(with_libraries=False):
+        return await (graphs.invoke if graphs.is_graph(entry) else agents.run)(entry, event)
 
 
 def _unknown(entry: object, name: str) -> Reject:
@@ -139,7 +142,7 @@ async def _awaited(result: Any) -> Any:
         result = await result
     if isinstance(result, AsyncIterator):
         return _joined([piece async for piece in result])
-    return result
+    return _joined(list(result)) if isinstance(result, Iterator) else result
 
 
 def _joined(pieces: list[Any]) -> Any:

@@ -22,6 +22,9 @@ from manes._program.hooks import replace
 #: The folders whose content nobody expects to stay.
 FOLDERS = ("/tmp", environment.DEFAULTS["HOME"])
 
+#: The paths that have changed outside these folders, if the thread keeps its files.
+changed: set[str] | None = None
+
 _numbers = itertools.count(1 << 20)
 _descriptors: dict[int, "_File"] = {}
 
@@ -88,13 +91,18 @@ def _place(path: Any) -> tuple[dict[str, files.Node], str]:
     return entries, name
 
 
-def warn_of_loss(path: Any) -> None:
-    """Warns about a change outside the two folders, which the author probably wants to keep."""
+def note_change(path: Any, is_removal: bool = False) -> None:
+    """Keeps a change outside the two folders, or warns, because the author probably wants to keep it."""
     path = os.path.abspath(os.fsdecode(path))
-    if activation.event and not _is_temporary(path):
+    if not activation.event or _is_temporary(path):
+        return
+    if changed is not None:
+        changed.add(path)
+        activation.has_kept = True
+    elif not is_removal:
         activation.warn_once(
-            f"{path.removeprefix('/')} is written only until this event ends; "
-            "to keep it, grant its folder with `directories`"
+            f"{path.removeprefix('/')} is written only until this event ends; to keep it, grant its "
+            'folder with `directories`, or let the thread keep it with `keep = ["files"]`'
         )
 
 
@@ -116,6 +124,7 @@ class _File(io.RawIOBase):
         entries[name] = self._content
         if flags & os.O_TRUNC:
             self._content.clear()
+            note_change(path, is_removal=True)
         self.name, self._path, self._number = os.fspath(path), path, next(_numbers)
         self._at = len(self._content) if flags & os.O_APPEND else 0
         _descriptors[self._number] = self
@@ -143,7 +152,7 @@ class _File(io.RawIOBase):
         return len(piece)
 
     def write(self, data: Any) -> int:
-        warn_of_loss(self._path)
+        note_change(self._path)
         data = bytes(data)
         at = len(self._content) if self._flags & os.O_APPEND else self._at
         self._content += bytes(max(at - len(self._content), 0))
@@ -156,6 +165,7 @@ class _File(io.RawIOBase):
         return self._at
 
     def truncate(self, size: int | None = None) -> int:
+        note_change(self._path, is_removal=True)
         size = self._at if size is None else size
         self._content[:] = self._content[:size].ljust(size, b"\0")
         return size
@@ -247,6 +257,7 @@ def _remove(path: Any, is_folder: bool = False) -> None:
         raise _error(errno.ENOTDIR if is_folder else errno.EISDIR, path)
     if is_folder and entries[name]:
         raise _error(errno.ENOTEMPTY, path)
+    note_change(path, is_removal=True)
     del entries[name]
 
 
@@ -258,5 +269,6 @@ def _rename(path: Any, target: Any) -> None:
     (entries, name), (others, other) = _place(path), _place(target)
     if other in others and others[other] is not entries[name]:
         _remove(target, is_folder=isinstance(entries[name], dict))
-    warn_of_loss(target)
+    note_change(path, is_removal=True)
+    note_change(target)
     others[other] = entries.pop(name)

@@ -4,11 +4,11 @@ import builtins
 import io
 import sys
 from collections.abc import Callable
-from contextlib import redirect_stdout
+from contextlib import redirect_stdout, suppress
 
 from manes._event import Event
 from manes._failure import Reject
-from manes._program import activation, settings, turn, values
+from manes._program import activation, kept, settings, turn, values
 from manes._program.hooks import replace
 from manes._program.threads import scheduler
 
@@ -24,23 +24,22 @@ def run(name: str, main: Callable[[], object], event: Event) -> str:
     sys.stdin = io.TextIOWrapper(
         io.BytesIO(values.data(event) if is_binary else text.encode()), "utf-8"
     )
+    printed = io.BytesIO()
+    output = io.TextIOWrapper(printed, "utf-8", write_through=True)
+    keyboard = None if arguments is None else _Keyboard(event, output)
     if arguments is None:
         sys.argv[:] = [name, text] if text and not is_binary else [name]
     else:
         sys.argv[:] = [name, *turn.fill(arguments, event)]
-        replace(builtins, input=_Keyboard(text))
-    printed = io.BytesIO()
-    output = io.TextIOWrapper(printed, "utf-8", write_through=True)
+        replace(builtins, input=keyboard)
 
     def result() -> str:
         return printed.getvalue().decode(errors="replace").removesuffix("\n")
 
     try:
         with redirect_stdout(output):
-            try:
+            with suppress(_Unanswered):
                 main()
-            except _Unanswered:
-                _warn_of_chat(event)
             scheduler.finish()
     except SystemExit as end:
         if end.code:
@@ -50,6 +49,11 @@ def run(name: str, main: Callable[[], object], event: Event) -> str:
         activation.warn_once(
             "the script has printed nothing, so the answer is empty; if the file only defines a "
             "function, a graph or an agent, write its name in `function`"
+        )
+    elif text and keyboard and keyboard.is_unused() and "{text}" not in " ".join(arguments):
+        activation.warn_once(
+            "the script has read no input and has no `{text}` in `args`, so it ignores the text; "
+            "write the name of its agent, graph or function in `function`"
         )
     return result()
 
@@ -61,20 +65,44 @@ class _Unanswered(BaseException):
 class _Keyboard:
     """``input``. The first question gets the whole text, and its prompt is no part of the answer."""
 
-    def __init__(self, text: str) -> None:
-        self._texts = [text]
+    def __init__(self, event: Event, output: io.TextIOWrapper) -> None:
+        self._event, self._output = event, output
+        self._conversation = kept.Conversation()
+        self._conversation.repeat_ids()
+        #: The line and the prompt of each question.
+        self._questions: list[tuple[str, str]] = []
 
     def __call__(self, prompt: object = "") -> str:
-        if not self._texts:
-            raise _Unanswered(prompt)
-        return self._texts.pop()
+        self._questions.append((activation.place(), str(prompt)))
+        if len(self._questions) == 1:
+            self._conversation.begin(with_libraries=True)
+            if self._conversation.continues:
+                # The user has already seen the greeting.
+                self._output.seek(0)
+                self._output.truncate()
+            return turn.text(self._event)
+        if len(self._questions) == 2:
+            self._end(*self._questions)
+        raise _Unanswered(prompt)
 
+    def is_unused(self) -> bool:
+        """Returns whether the script has neither asked a question nor read its standard input."""
+        return not self._questions and not sys.stdin.closed and not sys.stdin.buffer.tell()
 
-def _warn_of_chat(event: Event) -> None:
-    if event.thread:
-        activation.warn_once(
-            "the script has asked for more input, and ends here. It starts again for the next event, "
-            "and forgets what it keeps in variables; a graph or an agent in `function` remembers its thread"
-        )
-    else:
-        activation.warn_once("the script has asked for more input, and ends here")
+    def _end(self, first: tuple[str, str], second: tuple[str, str]) -> None:
+        if first[0] != second[0] and first[1] != second[1]:
+            activation.warn_once(
+                f"the script has asked for more input{second[0]}, and ends here; "
+                f"an event answers only its first question: {second[1].strip()}"
+            )
+            return
+        self._conversation.end()
+        if self._event.thread and not activation.has_kept and "thread" not in turn.own_state:
+            advice = (
+                "name its graph or its agent in `function`"
+                if "variables" in (settings.get("keep") or ())
+                else 'add `keep = ["variables"]` and `memory = ["thread/*"]`'
+            )
+            activation.warn_once(
+                f"the script starts again for the next event, and forgets this turn; if it should remember, {advice}"
+            )

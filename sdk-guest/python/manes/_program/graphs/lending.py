@@ -30,6 +30,7 @@ class _LentSaver(ThreadSaver):
         name = "script" if is_first and activation.is_script else str(thread)
         saver = self._name.removeprefix(self._place)
         document = Document("checkpoints", saver, name, below=self._place)
+        activation.has_kept = True
         if activation.has_history:
             document.write("")
         elif is_first and not document.read():
