@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from manes_program import bundle, libraries
+from manes_program import bundle, libraries, state
 from manes_program.sources import Sources
 from manes_program.syntax import calls_in, keyword, last_name, literal
 
@@ -51,6 +51,7 @@ def of(sources: Sources) -> dict[str, object]:
         "urls": sorted(text for text in sources.texts if re.fullmatch(r"https?://\S+", text)),
         "has_own_address": any(map(_has_own_address, calls)),
         "remembers": has_graph or has_agent,
+        "keep": state.to_keep(trees, sources.function),
         "uses_store": has_graph and (bool(words & _STORES) or "langmem" in packages),
         "asks": has_graph and bool(words & _INTERRUPTS),
         "mcp": dict(_servers(nodes)) if has_mcp else {},

@@ -3,6 +3,8 @@
 import builtins
 import json
 import sys
+import uuid
+from uuid import uuid4 as real_uuid4
 
 import pytest
 from manes import Agent, _host, testing
@@ -19,6 +21,8 @@ def run(tmp_path, monkeypatch):
         monkeypatch.setattr(activation, "own_files", [str(file)])
         monkeypatch.setattr(activation, "is_script", False)
         monkeypatch.setattr(activation, "has_history", False)
+        monkeypatch.setattr(activation, "has_kept", False)
+        monkeypatch.setattr(uuid, "uuid4", real_uuid4)
         event = testing.event("ask", data, **attributes)
 
         @agent.on("ask")

@@ -258,3 +258,32 @@ def test_a_module_that_cannot_load_fails_only_when_it_is_used(tmp_path):
     assert ["does not work in the sandbox, because it is native" in line for line in failures] == [
         True
     ] * 9
+
+
+def test_written_files_and_databases_come_back_in_a_new_process():
+    begin = """
+        import json, os, sqlite3
+        from manes._program import activation, databases, files, scratch, settings
+        from manes._program.kept import written
+        files.install(), scratch.install(), databases.adapt(sqlite3)
+        settings.get, activation.event = lambda name: None, True
+        files.add("/in-memory/given.txt", b"given")
+    """
+    first = """
+        written.restore({})
+        os.remove("/in-memory/given.txt")
+        os.mkdir("/in-memory/notes")
+        with open("/tmp/draft", "wb") as file:
+            file.write(b"\\xff")
+        os.rename("/tmp/draft", "/in-memory/notes/a")
+        with sqlite3.connect("/in-memory/chat.db") as database:
+            database.execute("create table said as select 'tea'")
+        print(json.dumps(written.collect()))
+    """
+    [kept] = printed(begin + first)
+    second = f"""
+        written.restore(json.loads({kept!r}))
+        print(sorted(os.listdir("/in-memory")), open("/in-memory/notes/a", "rb").read())
+        print(sqlite3.connect("/in-memory/chat.db").execute("select * from said").fetchall())
+    """
+    assert printed(begin + second) == ["['chat.db', 'notes'] b'\\xff'", "[('tea',)]"]

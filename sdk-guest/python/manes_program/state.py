@@ -1,0 +1,62 @@
+"""Guesses what a program needs to keep between the events of a thread."""
+
+import ast
+import re
+from collections.abc import Iterator
+
+from manes_program.entries.code import variables
+from manes_program.syntax import Function, calls_in, keyword, last_name, literal
+
+_ASKING = ("input", "Prompt.ask", "click.prompt", "typer.prompt")
+_CHANGING = {"add", "append", "extend", "insert", "pop", "remove", "setdefault", "update"}
+_SAVERS = {"AsyncSqliteSaver", "DatabaseSessionService", "SQLiteSession", "SqliteSaver"}
+#: Classes of libraries whose objects collect a conversation.
+_REMEMBERING = re.compile(r".*(Agent|Chat|History|Memory|Runner|SessionService)|start_chat")
+
+
+def to_keep(trees: list[ast.Module], function: str) -> list[str]:
+    """Returns the key ``keep`` for an entry. The first tree is that of its file."""
+    calls = [call for tree in trees for call in calls_in(tree)]
+    names = {last_name(node) for tree in trees for node in ast.walk(tree)}
+    entry = next((each for each in trees[0].body if getattr(each, "name", "") == function), None)
+    value = variables(trees[0].body).get(function)
+    is_command = function == "__main__" or (isinstance(entry, Function) and not entry.args.args)
+    if is_command:
+        has_state = any(ast.unparse(call.func).endswith(_ASKING) for call in calls)
+    else:
+        is_lent = not entry and last_name(value) not in ("FastAPI", "Starlette")
+        has_state = any(_shared(trees, is_lent or function.endswith("()")))
+    reads_back = any(map(_writes, calls)) and not names.isdisjoint({"exists", "is_file", "isfile"})
+    has_files = bool(names & _SAVERS) or (reads_back and not names.isdisjoint({"load", "loads"}))
+    return ["variables"] * has_state + ["files"] * has_files
+
+
+def _shared(trees: list[ast.Module], is_lent: bool) -> Iterator[object]:
+    """Yields what outlasts a call of a function, and may change in it."""
+    tops = {name: value for tree in trees for name, value in variables(tree.body).items()}
+    classes = {node.name for tree in trees for node in tree.body if isinstance(node, ast.ClassDef)}
+    functions = [node for tree in trees for node in ast.walk(tree) if isinstance(node, Function)]
+    for node in (node for function in functions for node in ast.walk(function)):
+        if isinstance(node, ast.Global) and not is_lent:
+            yield node
+        elif (owner := _changed(node)) in tops and not isinstance(tops[owner], ast.Call):
+            yield owner
+    for name in map(last_name, (each for each in tops.values() if isinstance(each, ast.Call))):
+        is_stateful = name in classes or name == "FastAPI" or _REMEMBERING.fullmatch(name)
+        if name in ("defaultdict", "deque") or (is_stateful and not is_lent):
+            yield name
+
+
+def _changed(node: ast.AST) -> str:
+    """Returns the variable whose collection a node changes."""
+    match node:
+        case ast.Call(ast.Attribute(owner, method)) if method in _CHANGING:
+            return last_name(owner)
+        case ast.Subscript(owner, _, ast.Store()):
+            return last_name(owner)
+    return ""
+
+
+def _writes(call: ast.Call) -> bool:
+    mode = literal(keyword(call, "mode") or next(iter(call.args[-1:]), None))
+    return last_name(call) == "write_text" or (last_name(call) == "open" and mode in ("a", "w"))

@@ -1,0 +1,191 @@
+"""`keep`: what a program has changed comes back in the next event of its thread."""
+
+import ast
+import json
+import sys
+import textwrap
+
+import pytest
+from manes import testing
+from manes._program.kept.encoding import Decoder, Encoder
+from manes_program import state
+
+KEEP = {"keep": ["variables"], "thread": "thread/a/"}
+CHAT = KEEP | {"args": []}
+
+
+@pytest.fixture
+def turn(run):
+    def turn(program, text, setting=KEEP, thread="t"):
+        function = "__main__" if "args" in setting else "f"
+        return run(textwrap.dedent(program), text, function, setting, thread=thread).data
+
+    return turn
+
+
+def warnings():
+    return " ".join(line.message for line in testing.log())
+
+
+def test_a_chat_for_the_terminal_continues_without_its_greeting(turn):
+    program = """
+        def main():
+            said = [{"role": "system", "content": "PROMPT"}]
+            print("Welcome")
+            while True:
+                said.append({"role": "user", "content": input("> ")})
+                print([each["content"] for each in said])
+        main()
+    """
+    assert turn(program, "one", CHAT) == "Welcome\n['PROMPT', 'one']"
+    assert turn(program, "two\nlines", CHAT) == "['PROMPT', 'one', 'two\\nlines']"
+    assert turn(program.replace("PROMPT", "new"), "3", CHAT).startswith("['new', 'one'")
+    assert turn(program, "other", CHAT, thread="u") == "Welcome\n['PROMPT', 'other']"
+    assert not warnings()
+
+
+@pytest.mark.skipif(sys.version_info < (3, 13), reason="earlier frames take no new values")
+def test_a_local_variable_gets_its_last_value(turn):
+    program = """
+        def main():
+            last = None
+            while True:
+                text = input()
+                print(last)
+                last = text
+        main()
+    """
+    assert [turn(program, text, CHAT) for text in "abc"] == ["None", "a", "b"]
+
+
+def test_a_script_finds_the_session_that_it_has_made_up(turn):
+    program = """
+        import uuid
+        mine, sessions = str(uuid.uuid4()), {}
+        while True:
+            text = input()
+            sessions.setdefault(mine, []).append(text)
+            print(sessions[mine], uuid.uuid4())
+    """
+    first, second = turn(program, "a", CHAT), turn(program, "b", CHAT)
+    assert second.startswith("['a', 'b']")
+    assert first[-36:] != second[-36:]
+
+
+def test_objects_keep_their_classes_and_stay_the_same_object(turn):
+    program = """
+        import collections, dataclasses, datetime, enum
+        class Mood(enum.Enum):
+            GOOD = 1
+        @dataclasses.dataclass(slots=True)
+        class Turn:
+            text: str
+            mood: Mood = Mood.GOOD
+            day: datetime.date = datetime.date(2026, 1, 2)
+        class Desk:
+            def __init__(self):
+                self.turns, self.last = collections.defaultdict(list), None
+        sales, support = Desk(), Desk()
+        active, count = sales, 0
+        def f(text):
+            global active, count
+            same = active.last is None or active.last is active.turns[1, "x"][-1]
+            active, count = support, count + 1
+            active.last = Turn(text)
+            active.turns[1, "x"].append(active.last)
+            return f"{count} {same} {support.turns[1, 'x'][0]}"
+    """
+    turn(program, "a")
+    assert (
+        turn(program, "b")
+        == "2 True Turn(text='a', mood=<Mood.GOOD: 1>, day=datetime.date(2026, 1, 2))"
+    )
+
+
+def test_the_lists_of_a_library_are_kept_and_its_other_fields_are_not(turn):
+    program = """
+        import argparse
+        agent = argparse.Namespace(history=[], is_connected=False)
+        def f(text):
+            seen = repr(agent)
+            agent.history, agent.is_connected = [*agent.history, text], True
+            return seen
+    """
+    turn(program, "a")
+    assert turn(program, "b") == "Namespace(history=['a'], is_connected=False)"
+
+
+def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):
+    program = """
+        import threading
+        client, is_ready, said = None, False, []
+        def f(text):
+            global client, is_ready
+            if not is_ready:
+                client, is_ready = threading.Lock(), True
+            with client:
+                said.append(text)
+            return "".join(said)
+    """
+    assert [turn(program, text) for text in "ab"] == ["a", "ab"]
+    assert "without the change of `program.client`" in warnings()
+
+
+@pytest.mark.parametrize(
+    ("program", "setting", "warning"),
+    [
+        ("said = {}\ndef f(text):\n    said[text] = 1", {}, "what it has added to `program.said`"),
+        ("while True: print(input())", {"args": []}, 'add `keep = ["variables"]`'),
+        ("while True: print(input())", CHAT, "forgets this turn"),
+        ("print('What is my balance?')", CHAT, "ignores the text"),
+        ("print(input('Name?'))\ninput('Age?')", CHAT, "only its first question: Age?"),
+        (
+            "import sqlite3\nd = sqlite3.connect(':memory:')\nd.execute('create table a (b)')\n"
+            "def f(text):\n    d.execute('insert into a values (1)')",
+            KEEP,
+            "a database without a file",
+        ),
+    ],
+)
+def test_forgetting_is_never_silent(turn, program, setting, warning):
+    turn(program, "a", setting)
+    assert warning in warnings()
+
+
+def test_a_program_that_has_lost_a_variable_starts_afresh_and_says_so(turn):
+    program = "old = []\ndef f(text):\n    old.append(text)\n    return ''.join(old)"
+    turn(program, "a")
+    assert turn(program.replace("old", "new"), "b") == "b"
+    assert "no longer has program.old" in warnings()
+
+
+def test_the_memory_cannot_make_the_program_call_something():
+    for name in ("os:system", "subprocess:Popen", "builtins:type"):
+        with pytest.raises(LookupError):
+            Decoder({}).decode(
+                {"call": name, "with": ["true"], "items": [], "pairs": [], "state": None}
+            )
+    values = [b"\xff", {1, 2}, ("a", [1.5]), {"at": "x"}, 2**70, "\ud83d"]
+    assert Decoder({}).decode(json.loads(json.dumps(Encoder({}).encode(values)))) == values
+
+
+@pytest.mark.parametrize(
+    ("text", "function", "keep"),
+    [
+        ("while True: input()", "__main__", ["variables"]),
+        ("print(1)", "__main__", []),
+        ("seen = []\ndef f(text): seen.append(text)", "f", ["variables"]),
+        ("prices = {}\ndef f(text): return prices[text]", "f", []),
+        ("cart = {}\ndef add(a): cart[a] = 1\ngraph = create_agent()", "graph", ["variables"]),
+        ("helper = Agent()\nagent = Agent()", "agent", []),
+        ("def f(text): SQLiteSession('a', 'b.db')", "f", ["files"]),
+        ("def f(text): open('report.md', 'w')", "f", []),
+        (
+            "def f(text):\n    if os.path.exists(p): json.load(open(p))\n    open(p, 'w')",
+            "f",
+            ["files"],
+        ),
+    ],
+)
+def test_manes_new_keeps_what_a_program_changes(text, function, keep):
+    assert state.to_keep([ast.parse(text)], function) == keep
