@@ -5,6 +5,7 @@ import { agentOf } from '../frameworks/agents/index.js';
 import { converse } from '../frameworks/turns.js';
 import { askRoute } from './handler.js';
 import { filled, inputOf, textOf } from './input.js';
+import { continueVariables } from './kept/variables.js';
 import { runContext } from './lending.js';
 import { collected } from './result.js';
 import { settings } from './settings.js';
@@ -31,6 +32,7 @@ export async function answer(entry, event) {
   const text = textOf(event);
   const isShaped = input !== undefined && text !== undefined;
   const data = isShaped ? filled(input, event, text) : inputOf(event, program.parameter);
+  continueVariables(Boolean(route) || typeof entry === 'function');
   if (route) return askRoute(entry, route, isShaped ? JSON.stringify(data) : undefined, event);
 
   if (typeof entry === 'function') {

@@ -18,6 +18,12 @@ export function threadPrefix() {
   return thread;
 }
 
+/** @param {'variables' | 'files'} kind Returns its prefix, if `keep` lists it and the event has a thread. */
+export function keptPrefix(kind) {
+  const isKept = activation.event?.thread && settings().keep?.includes(kind);
+  return isKept ? `${settings().thread}${kind}/` : undefined;
+}
+
 /** Returns the prefix for what the program knows across threads, if it can outlast the event. */
 export function storePrefix() {
   const { event } = activation;

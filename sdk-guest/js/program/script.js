@@ -2,6 +2,7 @@
 
 import { warnOnce } from './activation.js';
 import { filled, textOf } from './input.js';
+import { continueVariables } from './kept/variables.js';
 import process from './node/process.js';
 import { settings } from './settings.js';
 import { isScript, program, ROOT } from './source.js';
@@ -17,6 +18,9 @@ export function beginScript(event) {
   const text = Buffer.from(data).toString();
   const { args } = settings();
   stdin.data = data;
+  stdin.isOneMessage = Boolean(settings().keep?.includes('variables'));
+  // In a later turn, the user has already seen the greeting.
+  stdin.once('firstLine', () => continueVariables(true) && stdout.take());
   stdout.isResult = true;
   // The file of a function must not take itself for the main module.
   const path = isScript() ? `${ROOT}/${program.source}` : process.argv[1];
@@ -55,6 +59,7 @@ export function reviewScript(event, output, exports, remembers) {
   if (event.thread && !remembers && !program.usesMemory) {
     warnOnce(
       'a script starts anew for each event, and forgets the conversation; to keep it, ' +
+        (stdin.isOneMessage ? '' : 'add `keep = ["variables"]` to a chat for the terminal, or ') +
         `let \`function\` in the agent's section name its agent or graph, and add \`memory = ["thread/*"]\``,
     );
   }

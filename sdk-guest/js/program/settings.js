@@ -7,6 +7,7 @@ import { config } from '../index.js';
  * @property {string[]} [args]
  * @property {string} [route]
  * @property {unknown} [input]
+ * @property {string[]} [keep]
  * @property {Record<string, unknown>} [config]
  * @property {string} [thread] The prefix for its conversation, if that is granted.
  * @property {string} [user_store] The prefix for the store of an event with a user, if that is granted.

@@ -43,6 +43,12 @@ export function placeAt(line) {
   return source && `${source}:${program.lines[line * 2 - 1]}`;
 }
 
+/** @type {Map<string, { get: () => unknown, set?: (value: unknown) => void }>} The variables that have been declared. */
+export const variables = new Map();
+
+/** @type {(name: string, get: () => unknown, set?: (value: unknown) => void) => unknown} */
+const note = (name, get, set) => variables.set(name, { get, set });
+
 /** @type {WeakMap<object, string>} The first `await` of the user at which each exception arrived. */
 export const arrivals = new WeakMap();
 
@@ -86,6 +92,7 @@ export async function evaluate() {
     linkNames,
     loaded,
     meta,
+    note,
     placeholder,
     entry: /** @type {any} */ (undefined),
   };

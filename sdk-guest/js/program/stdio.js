@@ -56,6 +56,8 @@ class Input extends EventEmitter {
   /** @type {string | Uint8Array} The data that nothing has read. */
   data = '';
   wasRead = false;
+  /** Whether a chat takes all lines as one turn, because the next turn is the next event. */
+  isOneMessage = false;
   fd = 0;
   isTTY = false;
   /** @type {BufferEncoding | undefined} */

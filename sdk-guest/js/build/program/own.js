@@ -10,6 +10,7 @@ import { withLines } from './lines.js';
 import { FAILS_ON_USE, findModule, isLibrary, PLAIN } from './packages.js';
 import { firstParameter } from './parameter.js';
 import { BUNDLING, LOWERING } from './toolchain.js';
+import { withNotedVariables } from './variables.js';
 
 /** @typedef {import('./toolchain.js').Library} Library */
 /** @typedef {import('./toolchain.js').Toolchain} Toolchain */
@@ -40,7 +41,7 @@ export async function bundleOwnCode(tools, main, name) {
       'process.env.NODE_ENV': 'process.env.NODE_ENV',
     },
     sourcemap: 'inline',
-    plugins: [linkLibraries(libraries, tools), ownFiles(main, ending)],
+    plugins: [linkLibraries(libraries, tools), ownFiles(tools, main, ending)],
   });
   const { code, map } = await tools.esbuild.transform(outputFiles[0].text, {
     ...LOWERING,
@@ -124,12 +125,13 @@ async function accessTo({ esbuild, isServer }, main, name) {
   );
 }
 
-/** @type {(main: string, ending: string) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
-const ownFiles = (main, ending) => ({
+/** @type {(tools: Toolchain, main: string, ending: string) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
+const ownFiles = (tools, main, ending) => ({
   name: 'manes',
   setup(build) {
     build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
-      const text = readFileSync(path, 'utf8').replace(/^#!.*/, '');
+      let text = readFileSync(path, 'utf8').replace(/^#!.*/, '');
+      if (!tools.isServer) text = withNotedVariables(tools, relative('', path), text);
       // The additions share the first line, so that all lines keep their numbers.
       let start = '';
       if (/import\.meta|__dirname|__filename|require\.main/.test(text)) {

@@ -8,6 +8,7 @@ import { kindOf, productOf } from './kinds.js';
 import { loadedBy } from './modules.js';
 import { constantOf, declaredBy, exportsOf, fieldOf, originOf, valueOf } from './names.js';
 import { serversOf } from './servers.js';
+import { keptBy } from './state.js';
 import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
@@ -68,6 +69,7 @@ export function needsOf(main, name) {
       takesTurns(main, name) ||
       names.includes('MemorySaver') ||
       packages.includes('@mastra/memory'),
+    keep: keptBy(modules, names, name),
     uses_store: names.some(
       (one) =>
         one === 'workingMemory' ||

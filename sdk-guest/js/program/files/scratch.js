@@ -3,6 +3,8 @@
 
 import { warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
+import { continueFiles } from '../kept/files.js';
+import { keptPrefix } from '../lending.js';
 import { isBuilding } from '../snapshot.js';
 import { HOME, program, ROOT } from '../source.js';
 import { File, Folder } from './memory.js';
@@ -21,7 +23,7 @@ function warnAboutWritten() {
     [...written].slice(0, NAMES_MAX).join(', ') + (written.size > NAMES_MAX ? ' and more' : '');
   warnOnce(
     `the program has written ${names}, but its files are gone after this event; ` +
-      'return what must last, or keep it with manes/memory',
+      'return what must last, or let the thread keep them with `keep = ["files"]`',
   );
 }
 
@@ -56,7 +58,7 @@ class Root extends Folder {
     const opened = how.create ? open() : explaining(path, open);
     const name = inProject(path);
     if (how.directory) noteMissing(path);
-    if (name && access.write && !isBuilding()) {
+    if (name && access.write && !isBuilding() && !keptPrefix('files')) {
       written.add(name);
       atEnd(warnAboutWritten);
     }
@@ -84,9 +86,9 @@ function fill() {
   /** @type {(path: string) => Folder} */
   const parentOf = (path) => folderAt(`${ROOT}/${path}`.replace(/[^/]*$/, ''));
   program.sources.filter((path) => !path.startsWith('..')).forEach(parentOf);
-  for (const [path, text] of Object.entries(program.files)) {
+  for (const [path, content] of continueFiles(folderAt(ROOT))) {
     const file = new File();
-    file.write(new TextEncoder().encode(text), 0);
+    file.write(content, 0);
     parentOf(path).entries.set(path.replace(/.*\//, ''), file);
   }
 }

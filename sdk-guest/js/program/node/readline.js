@@ -7,14 +7,19 @@ import { stdin, stdout } from '../stdio.js';
 
 /** @type {string[] | undefined} */
 let lines;
+/** @type {unknown} */
+let firstQuestion;
 
 function nextLine() {
-  lines ??= stdin
-    .read()
-    ?.toString()
-    .replace(/\r?\n$/, '')
-    .split(/\r?\n/);
-  return lines?.shift();
+  if (!lines) {
+    stdin.emit('firstLine');
+    const text = stdin
+      .read()
+      ?.toString()
+      .replace(/\r?\n$/, '');
+    lines = text === undefined ? [] : stdin.isOneMessage ? [text] : text.split(/\r?\n/);
+  }
+  return lines.shift();
 }
 
 export class Interface extends EventEmitter {
@@ -46,9 +51,13 @@ export class Interface extends EventEmitter {
       if (!stdout.isResult) return;
       setImmediate(() => {
         const line = nextLine();
+        firstQuestion ??= given[0];
         if (line !== undefined)
           return typeof callback === 'function' ? callback(line) : resolve(line);
-        warnOnce(`the script asks for more input than the event has, and ends there: ${given[0]}`);
+        if (!stdin.isOneMessage || given[0] !== firstQuestion)
+          warnOnce(
+            `the script asks for more input than the event has, and ends there: ${given[0]}`,
+          );
         this.close();
         process.exit();
       });

@@ -1,0 +1,38 @@
+// Guesses what a program needs to keep between the events of a thread.
+
+import { declaredBy } from './names.js';
+import { around, dotted, isCall, isFunction, isMember, keyOf } from './syntax.js';
+
+/** @typedef {import('./syntax.js').Node} Node */
+
+const CHANGING = /^(add|delete|push|set|splice|unshift)$/;
+
+/** @type {(node: Node) => Node} Returns what a node changes. */
+function targetOf(node) {
+  if (node.type === 'AssignmentExpression')
+    return isMember(node.left) ? node.left.object : undefined;
+  return isCall(node) && CHANGING.test(keyOf(node.callee) ?? '') ? node.callee.object : undefined;
+}
+
+/** @type {(module: import('./modules.js').Module) => boolean} Whether a function changes a collection of the module. */
+function hasState({ nodes }) {
+  const declared = new Map(nodes[0]?.body.flatMap(declaredBy));
+  /** @type {(value: Node) => boolean} */
+  const isCollection = (value) =>
+    /^(Array|Object)Expression$/.test(value?.type) || /^(Map|Set)$/.test(value?.callee?.name);
+  return nodes.some(
+    (node) => isCollection(declared.get(dotted(targetOf(node)))) && around(node).some(isFunction),
+  );
+}
+
+/** @type {(modules: import('./modules.js').Module[], names: string[], entry: string) => string[]} Returns the key `keep`. */
+export function keptBy(modules, names, entry) {
+  const isChat = modules.some(({ links }) =>
+    [...links.keys()].some((path) => path.includes('readline')),
+  );
+  const readsBack = [/^(write|append)File/, /^readFile/, /^existsSync$/].every((pattern) =>
+    names.some((name) => pattern.test(name)),
+  );
+  const hasVariables = entry === '__main__' ? isChat : modules.some(hasState);
+  return [...(hasVariables ? ['variables'] : []), ...(readsBack ? ['files'] : [])];
+}

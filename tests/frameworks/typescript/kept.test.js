@@ -1,0 +1,66 @@
+// `keep`: what a program has changed comes back in the next event of its thread.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { manes, program } from './project.js';
+
+const grants = 'memory = ["thread/*"]\nkeep = ["variables", "files"]';
+
+function turn(text, thread) {
+  const { status, stdout, stderr } = manes('run', 'ask', text, '--thread', thread);
+  assert.equal(status, 0, stdout + stderr);
+  return { answer: stdout.trimEnd(), warnings: stderr.match(/warning: .*/g) ?? [] };
+}
+
+test('a chat for the terminal continues without its greeting, and with its new prompt', () => {
+  const chat = (prompt) =>
+    program(
+      `import { createInterface } from 'node:readline/promises';
+      async function main() {
+        const terminal = createInterface({ input: process.stdin });
+        let said: object[] = [{ content: '${prompt}' }]
+        console.log('Welcome');
+        while (true) {
+          const content = await terminal.question('> ');
+          said = [...said, { content }];
+          console.log(said.map(({ content }: any) => content).join('|'));
+        }
+      }
+      main();`,
+      { name: '__main__', grants },
+    );
+  chat('old');
+  assert.deepEqual(turn('one', 'a'), { answer: 'Welcome\nold|one', warnings: [] });
+  chat('new');
+  assert.deepEqual(turn('two\nlines', 'a'), { answer: 'new|one|two\nlines', warnings: [] });
+  assert.equal(turn('other', 'b').answer, 'Welcome\nnew|other');
+});
+
+const SESSIONS = `import { appendFileSync, readFileSync } from 'node:fs';
+  class Session { turns = new Set(); since = new Date(0); }
+  const sessions = new Map<string, Session>();
+  let client;
+  export function answer(text: string) {
+    client ??= new AbortController();
+    if (!sessions.has('ada')) sessions.set('ada', new Session());
+    const session = sessions.get('ada');
+    session.turns.add(text);
+    appendFileSync('log.txt', text);
+    return [session instanceof Session, +session.since, ...session.turns, readFileSync('log.txt')].join(' ');
+  }`;
+
+test('a function keeps its collections and files, and names what it cannot keep', () => {
+  program(SESSIONS, { grants });
+  turn('a', 'c');
+  const { answer, warnings } = turn('b', 'c');
+  assert.equal(answer, 'true 0 a b ab');
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0], /without the change of `agent.ts:client`/);
+});
+
+test('without `keep`, it says what it forgets', () => {
+  program(SESSIONS);
+  const warnings = turn('a', 'd').warnings.join('\n');
+  assert.match(warnings, /forgets what it has added to `agent.ts:sessions`/);
+  assert.match(warnings, /log.txt.*keep = \["files"\]/);
+});
