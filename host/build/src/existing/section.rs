@@ -8,6 +8,10 @@ use manes_manifest::text::{line, list, table};
 use manes_manifest::{check_name, dotenv};
 use std::path::Path;
 
+/// The defaults suit small agents. A framework computes much longer, and programs sleep between their requests.
+const LIMITS: &str = "# For each event: ten minutes without the waits for models, and two minutes of computing.\n\
+                      limits = { deadline_ms = 600_000, fuel = 420_000_000_000, memory_mib = 512 }\n";
+
 /// A manifest that is not written yet.
 #[derive(Debug, Default)]
 pub struct Draft {
@@ -47,13 +51,14 @@ impl Draft {
             .extend(entry.input.iter().map(|input| line("input", input)));
         draft.agent += &line("subscribe", &[name]);
         draft.add_models(survey, &variables);
-        let thread = survey.remembers.then_some("thread/*");
+        let thread = (survey.remembers || !survey.keep.is_empty()).then_some("thread/*");
         let store = ["user/store/*", "agent/store/*"].into_iter();
         let store = store.filter(|_| survey.uses_store);
         draft.agent += &list(
             "memory",
             &thread.into_iter().chain(store).collect::<Vec<_>>(),
         );
+        draft.agent += &list("keep", &survey.keep);
         draft.add_tools(survey);
         let (settings, secrets) = variables.sort(survey);
         if !settings.is_empty() {
@@ -62,6 +67,7 @@ impl Draft {
             draft.agent += &line("env_file", &relative(&dotenv::file(&project)));
         }
         draft.add_secrets(&secrets, &variables);
+        draft.agent += LIMITS;
         draft.agent += "# The program can do nothing else. If a run is denied something, `manes grants suggest` shows the lines to add.\n\
                         # budget = [\"200000 tokens per flow\"]\n";
         draft
@@ -138,7 +144,7 @@ impl Draft {
             let (name, variable) = (&secret.name, &secret.variable);
             let is_new = check_name(name).is_ok() && !granted.contains(&name);
             // A host does not start without each granted credential, and the program may not need this one.
-            if secret.to.is_some() && is_new && variables.is_set(variable) {
+            if !secret.to.is_empty() && is_new && variables.is_set(variable) {
                 granted.push(name);
                 self.others += &format!("\n{}", secret.section());
                 continue;
@@ -203,20 +209,25 @@ mod tests {
                    PGPASSWORD=canary\nUNKNOWN=canary\nHOOK=https://hooks.example/canary0123456789\nPEM=\"a\ncanary==\"";
         let files = [
             (".env", set),
-            (".env.example", "MAX_TOKENS=5\nLANGSMITH_PROJECT=a"),
+            (
+                ".env.example",
+                "MAX_TOKENS=5\nUSE_API_KEYS=false\nLANGSMITH_PROJECT=a",
+            ),
         ];
         let survey = json!({
             "packages": ["langchain_tavily"], "variables": ["DRY_RUN", "SHOP_TOKEN", "CRM_PASSWORD", "QUEUE", "PGPASSWORD", "HOOK"],
-            "urls": ["https://shop.example/help", "https://api.shop.example/orders?id=1"],
+            "urls": ["https://shop.example/help", "https://api.shop.example/orders?id=1",
+                     "https://search.shop.example/", "https://docs.shop.example/", "https://api.shop.other/"],
         });
         let (manifest, draft) = drafted(&files, survey);
         let agent = &manifest.agent["a"];
-        assert_eq!(agent.env, ["DRY_RUN", "MAX_TOKENS"]);
+        assert_eq!(agent.limits.deadline_ms, 600_000);
+        assert_eq!(agent.env, ["DRY_RUN", "MAX_TOKENS", "USE_API_KEYS"]);
         assert_eq!(agent.config["manes.env.DRY_RUN"], "1");
         assert_eq!(agent.secrets, ["shop-token", "tavily"]);
         assert_eq!(
             manifest.secret["shop-token"].to,
-            ["https://api.shop.example/"]
+            ["https://api.shop.example/", "https://search.shop.example/"]
         );
         assert!(draft.steps.join("\n").contains("CRM_PASSWORD"));
         assert!(!format!("{:?}{}", agent.config, draft.text()).contains("canary"));

@@ -4,6 +4,7 @@ use crate::language::Language;
 use crate::sources::program::project_of;
 use crate::toolchain::{InstalledToolchain, Toolchain};
 use anyhow::{Context as _, Result, ensure};
+use manes_manifest::Kept;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json};
@@ -53,6 +54,8 @@ pub struct Survey {
     /// A client of a model gets another address than that of its provider.
     pub(super) has_own_address: bool,
     pub(super) remembers: bool,
+    /// What the program would forget without `keep`.
+    pub(super) keep: Vec<Kept>,
     pub(super) uses_store: bool,
     pub(super) asks: bool,
     /// The keys of a section for each MCP server to which the program connects.

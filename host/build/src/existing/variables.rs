@@ -63,16 +63,19 @@ const SERVICES: [(&str, &str, &str); 7] = [
 pub(super) struct Secret {
     pub(super) name: String,
     pub(super) variable: String,
-    /// Where it may go, if that is known.
-    pub(super) to: Option<String>,
+    /// Where it may go, as far as that is known.
+    pub(super) to: Vec<String>,
     header: Option<&'static str>,
 }
 
 impl Secret {
     pub(super) fn section(&self) -> String {
-        let to = self.to.as_deref().unwrap_or("https://HOST/");
+        let to = match self.to.is_empty() {
+            true => line("to", &["https://HOST/"]),
+            false => line("to", &self.to),
+        };
         let header = self.header.map(|header| line("header", header));
-        let keys = line("env", &self.variable) + &line("to", &[to]) + &header.unwrap_or_default();
+        let keys = line("env", &self.variable) + &to + &header.unwrap_or_default();
         format!("[secret.{}]\n{keys}", self.name)
     }
 }
@@ -129,6 +132,11 @@ impl Variables {
             let mut words = value.split(|c: char| !c.is_ascii_alphanumeric());
             (value.contains("://") && value.contains(['@', '?'])) || words.any(is_opaque)
         };
+        let value = self.set.get(name).or(self.examples.get(name));
+        if value.is_some_and(|value| ["true", "false"].contains(&&*value.to_lowercase())) {
+            // A switch such as READ_API_KEYS_FROM_CONFIG only speaks of credentials.
+            return false;
+        }
         let upper = name.to_uppercase();
         upper.split('_').any(|word| SECRET_WORDS.contains(&word))
             || ["APIKEY", "API_KEY", "COOKIE", "PASSWORD", "SECRET"]
@@ -187,9 +195,10 @@ impl Variables {
                     .trim_matches('_')
                     .replace('_', "-"),
                 variable: variable.clone(),
-                to: service
-                    .map(|(_, to, _)| (*to).to_owned())
-                    .or_else(|| own.min_by_key(|origin| !origin.contains("api"))),
+                to: match service {
+                    Some((_, to, _)) => vec![(*to).to_owned()],
+                    None => of_one_service(own.collect()),
+                },
                 header: service
                     .map(|(.., header)| *header)
                     .filter(|header| *header != "authorization"),
@@ -197,6 +206,24 @@ impl Variables {
         });
         (settings.cloned().collect(), secrets.collect())
     }
+}
+
+/// The likeliest address of an API, and those beside it, such as `search.shop.com` beside `api.shop.com`.
+fn of_one_service(origins: BTreeSet<String>) -> Vec<String> {
+    let Some(first) = origins.iter().min_by_key(|origin| !origin.contains("api")) else {
+        return Vec::new();
+    };
+    let domain = first.strip_prefix("https://api.");
+    let is_beside = |origin: &&String| {
+        let parts = origin
+            .strip_prefix("https://")
+            .and_then(|host| host.split_once('.'));
+        parts.is_some_and(|(name, rest)| Some(rest) == domain && !["docs", "www"].contains(&name))
+    };
+    let chosen = origins
+        .iter()
+        .filter(|origin| *origin == first || is_beside(origin));
+    chosen.cloned().collect()
 }
 
 /// `https://example.com/` for an address there.
