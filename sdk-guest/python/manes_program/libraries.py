@@ -15,6 +15,7 @@ FRAMEWORKS = (
 ).split()
 #: Modules that another one loads late, although no metadata says so. The installed ones go into the snapshot.
 _NEEDS = {
+    "autogen_core.models.ChatCompletionClient": "autogen_ext.models.openai openai",
     "autogen_ext.models.anthropic": "anthropic",
     "autogen_ext.models.openai": "openai",
     "crewai": "anthropic crewai.hooks crewai.skills google.genai instructor litellm openai",
@@ -28,6 +29,7 @@ _NEEDS = {
     "pydantic_ai.models.openai": "openai",
     "pydantic.EmailStr": "email_validator",
     "smolagents": "litellm openai",
+    "smolagents.InferenceClientModel": "huggingface_hub.inference._client",
     "zoneinfo": "tzdata",
 }
 #: The frameworks that import a provider for a text such as "openai:gpt-4o", and what they import.

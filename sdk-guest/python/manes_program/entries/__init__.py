@@ -33,16 +33,10 @@ def find(project: Path, installed: Installed, source: str | None) -> list[dict[s
     """Returns the fields of ``Entry`` in the host, for a source file or for all files."""
     if source:
         files = list(Sources(project, source, "__main__", installed).outlines)
-        code = Code(dict(_parsed(project, [*files, *(project / source).parent.glob("main.py")])))
+        files += (project / source).parent.glob("main.py")
     else:
-        code = Code(
-            dict(
-                _parsed(
-                    project,
-                    [each for each in walk(project) if _is_source(each.relative_to(project))],
-                )
-            )
-        )
+        files = [each for each in walk(project) if _is_source(each.relative_to(project))]
+    code = Code(dict(_parsed(project, files)), installed.site)
     found = [
         replace(entry, source=name)
         for name in ([source] if source else code.trees)

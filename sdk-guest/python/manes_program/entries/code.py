@@ -4,6 +4,7 @@ import ast
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import IntEnum, auto
+from pathlib import Path
 from typing import Any
 
 from manes_program.syntax import Function, assigned, is_main_guard, keyword, last_name
@@ -52,8 +53,9 @@ class Entry:
 class Code:
     """All files. A name counts for the whole project, which is exact enough for a first manifest."""
 
-    def __init__(self, trees: dict[str, ast.Module]) -> None:
+    def __init__(self, trees: dict[str, ast.Module], site: Path | None = None) -> None:
         self.trees = trees
+        self._site = site
         self.definitions = {
             node.name: node
             for tree in trees.values()
@@ -77,7 +79,7 @@ class Code:
         node = self.definitions.get(name)
         if not isinstance(node, ast.ClassDef):
             is_chat = name in ("AgentState", "CopilotKitState", "MessagesState")
-            return {"messages": ("list", True)} if is_chat else {}
+            return {"messages": ("list", True)} if is_chat else self._fields_in_library(name)
         found: dict[str, tuple[str, bool]] = {}
         for base in map(last_name, node.bases):
             found |= self.fields(base) if base != name else {}
@@ -88,6 +90,16 @@ class Code:
                     _is_needed(field.value),
                 )
         return found
+
+    def _fields_in_library(self, name: str) -> dict[str, tuple[str, bool]]:
+        module = self.origins.get(name, "").replace(".", "/")
+        if not self._site or module.startswith(("pydantic", "typing")):
+            return {}
+        file = self._site / f"{module}.py"
+        try:
+            return Code({module: ast.parse(file.read_bytes())}).fields(name)
+        except (OSError, SyntaxError):
+            return {}
 
 
 def _is_needed(default: ast.expr | None) -> bool:
@@ -107,6 +119,8 @@ def unlikeness(name: str) -> int:
 def template(fields: dict[str, tuple[str, bool]]) -> dict[str, Any] | None:
     """Returns ``input`` for an object with these fields, or None if none of them takes a text."""
     ids = {name: value for name, value in _ID_FIELDS.items() if name in fields}
+    if "content" in fields:
+        ids |= {name: "user" for name in ("role", "source") if name in fields}
     texts = [name for name, (kind, _) in fields.items() if _is_text(kind) and name not in ids]
     texts.sort(key=lambda name: (unlikeness(name), not fields[name][1]))
     if "messages" in fields and not (texts and texts[0] in TEXT_FIELDS):
