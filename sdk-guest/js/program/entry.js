@@ -4,7 +4,7 @@ import { Reject } from '../errors.js';
 import { agentOf } from '../frameworks/agents/index.js';
 import { converse } from '../frameworks/turns.js';
 import { askRoute } from './handler.js';
-import { filled, inputOf, textOf } from './input.js';
+import { filled, inputOf, messagesField, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
 import { runContext } from './lending.js';
 import { collected } from './result.js';
@@ -33,12 +33,14 @@ export async function answer(entry, event) {
   const isShaped = input !== undefined && text !== undefined;
   const data = isShaped ? filled(input, event, text) : inputOf(event, program.parameter);
   continueVariables(Boolean(route) || typeof entry === 'function');
-  if (route) return askRoute(entry, route, isShaped ? JSON.stringify(data) : undefined, event);
+  if (route) return askRoute(entry, route, isShaped ? data : undefined, event);
 
   if (typeof entry === 'function') {
     const call = async (/** @type {unknown} */ given) => ({
       result: await collected(await entry(given)),
     });
+    const field = isShaped && messagesField(input);
+    if (field) return converse(event, text, (messages) => call({ ...data, [field]: messages }));
     const isChat =
       program.parameter === 'messages' && text !== undefined && !isShaped && Array.isArray(data);
     return isChat ? converse(event, text, call) : (await call(data)).result;

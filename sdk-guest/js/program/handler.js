@@ -2,14 +2,15 @@
 
 import { Reject } from '../errors.js';
 import { converse } from '../frameworks/turns.js';
-import { textOf } from './input.js';
+import { messagesField, textOf } from './input.js';
 import { resultOf } from './response.js';
+import { settings } from './settings.js';
 import { program } from './source.js';
 
 /**
  * @param {any} entry
  * @param {string} route Such as `POST /api/chat`.
- * @param {string | undefined} shaped The body that the manifest's `input` has made of a text.
+ * @param {object | undefined} shaped The body that the manifest's `input` has made of a text.
  * @param {import('../index.js').Event} event
  */
 export async function askRoute(entry, route, shaped, event) {
@@ -34,13 +35,16 @@ export async function askRoute(entry, route, shaped, event) {
   }
 
   const text = textOf(event);
-  if (shaped !== undefined || text === undefined) return send(shaped ?? event.data);
-  return converse(event, text, async (messages) => ({
-    result: await send(JSON.stringify(chatBody(messages, event))),
-  }));
+  if (text === undefined) return send(event.data);
+  const field = shaped ? messagesField(settings().input) : 'messages';
+  if (!field) return send(JSON.stringify(shaped));
+  return converse(event, text, async (turns) => {
+    const { messages, ...rest } = chatBody(turns, event);
+    return { result: await send(JSON.stringify({ ...rest, ...shaped, [field]: messages })) };
+  });
 }
 
-/** @type {(messages: any[], event: import('../index.js').Event) => object} Returns what `useChat` of the AI SDK sends. */
+/** @type {(messages: any[], event: import('../index.js').Event) => Record<string, unknown>} Returns what `useChat` of the AI SDK sends. */
 function chatBody(messages, event) {
   const id = event.thread ?? event.flow;
   if (!program.hasParts) return { id, messages };

@@ -31,6 +31,10 @@ export function filled(template, event, text) {
   );
 }
 
+/** @type {(input: any) => string | undefined} Returns the field that gets the whole conversation. */
+export const messagesField = (input) =>
+  Object.keys(input ?? {}).find((name) => input[name] === '{messages}');
+
 /** @type {(event: Event, text: string) => object[]} Returns the history from a chat client, and the new message. */
 export function conversation({ extensions }, text) {
   let history;

@@ -43,6 +43,15 @@ test('`input` shapes a text in one pass, and leaves an object alone', async () =
   assert.deepEqual(await ask(same, { topic: 'tea' }), { topic: 'tea' });
 });
 
+test('`{messages}` in `input` is the conversation, for a function and for a route', async () => {
+  Object.assign(settings(), { thread: 'thread/a/', input: { said: '{messages}', model: 'small' } });
+  const count = ({ said, model }) => `${model} ${said.length}`;
+  assert.equal(await ask(count, 'one', { thread: 't' }), 'small 1');
+  settings().route = 'POST /chat';
+  const handler = async (request) => new Response(count(await request.json()));
+  assert.equal(await ask(handler, '{messages}', { thread: 't' }), 'small 3');
+});
+
 test('`function` can name a method or a factory', async () => {
   program.name = 'shop.greet';
   const shop = {

@@ -136,6 +136,52 @@ def test_a_web_app_starts_and_gets_a_request(run):
         run(APP, {"status": 422}, "app", setting)
 
 
+CHAT_APP = """
+import json
+async def app(scope, receive, send):
+    if scope["type"] == "http":
+        said = " ".join(each["content"] for each in json.loads((await receive())["body"])["messages"])
+        await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", KIND)]})
+        await send({"type": "http.response.body", "body": BODY.replace("SAID", said).encode()})
+"""
+
+
+@pytest.mark.parametrize(
+    ("kind", "body"),
+    [
+        (b"text/plain", "(SAID)"),
+        (b"application/json", '{"id": "1", "message": {"content": "(SAID)"}}'),
+        (b"text/plain", '9:{"toolName": "a"}\n0:"("\n0:"SAID)"\n'),
+        (
+            b"text/event-stream",
+            'data: {"choices": [{"delta": {"content": "(SAID)"}}]}\n\ndata: [DONE]\n\n',
+        ),
+        (
+            b"text/event-stream",
+            'data: {"type": "reasoning-delta", "delta": "hm"}\n\ndata: {"type": "text-delta", "delta": "(SAID)"}\n\n',
+        ),
+    ],
+)
+def test_a_route_for_a_chat_page_gets_the_conversation(run, kind, body):
+    setting = {"route": "POST /chat", "input": {"messages": "{messages}"}, "thread": "thread/a/"}
+    program = f"KIND, BODY = {kind!r}, {body!r}{CHAT_APP}"
+    answers = [run(program, text, "app", setting, thread="t").data for text in "ab"]
+    assert answers == ["(a)", "(a (a) b)"]
+
+
+def test_an_error_in_the_stream_of_a_chat_fails_the_event(run):
+    setting = {"route": "POST /chat", "input": {"messages": "{messages}"}}
+    body = 'data: {"type": "text-delta", "delta": "a"}\n\ndata: {"type": "error", "errorText": "gone"}\n\n'
+    with pytest.raises(Reject, match="gone"):
+        run(f"KIND, BODY = b'text/event-stream', {body!r}{CHAT_APP}", "a", "app", setting)
+
+
+def test_a_function_gets_the_conversation_of_its_thread(run):
+    setting = {"input": {"messages": "{messages}"}, "thread": "thread/a/"}
+    program = "def f(messages): return str(len(messages))"
+    assert [run(program, text, "f", setting, thread="t").data for text in "ab"] == ["1", "3"]
+
+
 def test_a_decorator_may_supply_further_arguments(run):
     program = (
         "import functools\ndef g(a, b): return a + b\nf = functools.wraps(g)(lambda a: g(a, '!'))"

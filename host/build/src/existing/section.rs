@@ -3,6 +3,7 @@
 use super::models::{self, DEFAULT_MODEL, Model};
 use super::survey::{Entry, Survey};
 use super::variables::{Secret, Variables};
+use crate::language::Language;
 use crate::sources::program::project_of;
 use manes_manifest::text::{line, list, table};
 use manes_manifest::{check_name, dotenv};
@@ -51,7 +52,9 @@ impl Draft {
             .extend(entry.input.iter().map(|input| line("input", input)));
         draft.agent += &line("subscribe", &[name]);
         draft.add_models(survey, &variables);
-        let thread = (survey.remembers || !survey.keep.is_empty()).then_some("thread/*");
+        let mut fields = entry.input.iter().flat_map(|input| input.values());
+        let is_chat = fields.any(|value| value == "{messages}");
+        let thread = (survey.remembers || is_chat || !survey.keep.is_empty()).then_some("thread/*");
         let store = ["user/store/*", "agent/store/*"].into_iter();
         let store = store.filter(|_| survey.uses_store);
         draft.agent += &list(
@@ -60,6 +63,11 @@ impl Draft {
         );
         draft.agent += &list("keep", &survey.keep);
         draft.add_tools(survey);
+        let is_python = Language::of_source(&entry.source) == Some(Language::Python);
+        if is_python && entry.route.is_some() && entry.input.is_none() {
+            let step = "write the body of the route in `input`, or send it as a JSON object";
+            draft.steps.push(step.to_owned());
+        }
         let (settings, secrets) = variables.sort(survey);
         if !settings.is_empty() {
             draft.agent += "# The values of these variables are recorded. A credential belongs in `secrets`.\n";

@@ -8,8 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// The files in which a project lists its variables.
-const EXAMPLES: [&str; 4] = [
+const EXAMPLES: [&str; 7] = [
     ".env.example",
+    ".env.local.example",
+    "example.env",
+    "sample.env",
     ".env.sample",
     ".env.template",
     "env.example",

@@ -8,7 +8,7 @@ from urllib.parse import quote, unquote
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import kept, settings, turn, values
+from manes._program import kept, replies, settings, turn, values
 
 Message = dict[str, Any]
 #: Characters of an error's body that the failure shows.
@@ -16,11 +16,22 @@ _SHOWN = 600
 
 
 async def request(app: Any, event: Event) -> Draft:
-    """Starts the app, sends it the data of the event, and returns the body of its response."""
+    """Sends the data of the event to the app. Returns the body of its response, or its text for a chat."""
+    data = turn.data(event)
+    if not (field := turn.messages_field(event)):
+        return await _request(app, event, data)
+    chat = turn.Turn(event)
+    reply = await _request(app, event, data | {field: chat.messages})
+    if isinstance(reply.data, str):
+        reply = values.draft(reply.topic, replies.text_of(reply.data, reply.content_type))
+        chat.keep_answer(str(reply.data))
+    return reply
+
+
+async def _request(app: Any, event: Event, data: Any) -> Draft:
     route = settings.get("route")
     method, _, target = route.partition(" ")
     path, _, query = turn.fill(target, event, lambda text: quote(text, safe="")).partition("?")
-    data = turn.data(event)
     body = data if isinstance(data, bytes) else values.write(data).encode()
     kind = event.content_type if isinstance(data, bytes) else "application/json"
     headers = {"host": "localhost", "content-type": kind, "content-length": str(len(body))}

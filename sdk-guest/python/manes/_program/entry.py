@@ -79,7 +79,11 @@ def _call(entry: Any, name: str, event: Event) -> Any:
         return asyncio.run(_use(entry, name, event))
     if not callable(entry):
         raise _unknown(entry, name)
-    arguments, options = values.arguments(entry, event, turn.data(event))
+    data, field = turn.data(event), turn.messages_field(event)
+    chat = turn.Turn(event) if field else None
+    arguments, options = values.arguments(
+        entry, event, data | {field: chat.messages} if chat else data
+    )
     with kept.variables(with_libraries=True):
         result = entry(*arguments, **options)
         if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
@@ -93,6 +97,8 @@ def _call(entry: Any, name: str, event: Event) -> Any:
             f"`{name}` takes no data and returns nothing; if it is a command that prints its result, "
             "add `args = []`"
         )
+    if chat:
+        chat.keep_answer(result if isinstance(result, str) else values.write(result))
     return result
 
 

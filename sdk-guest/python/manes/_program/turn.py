@@ -40,6 +40,12 @@ def data(event: Event) -> Any:
     return value if template is None or isinstance(value, dict) else fill(template, event)
 
 
+def messages_field(event: Event) -> str | None:
+    """Returns the field of ``input`` that gets the whole conversation, if the event is a text."""
+    template = {} if isinstance(values.data(event), dict) else settings.get("input") or {}
+    return next((name for name, value in template.items() if value == "{messages}"), None)
+
+
 def thread_place() -> str | None:
     """Returns where the memory keeps this conversation. Warns if a thread has no such place."""
     if "thread" in own_state or not (activation.event and activation.event.thread):
@@ -86,6 +92,16 @@ class Turn:
     def history(self) -> list[dict[str, Any]]:
         """The earlier messages that a chat client has sent, unless the thread already has them."""
         return [] if self.state else values.conversation(self.event, "")[:-1]
+
+    @property
+    def messages(self) -> list[dict[str, Any]]:
+        """The conversation with the new message, for an entry that keeps none itself."""
+        activation.has_history = bool(self.state or self.history)
+        return [*(self.state or self.history), {"role": "user", "content": self.text}]
+
+    def keep_answer(self, answer: str) -> None:
+        """Keeps these messages and their answer."""
+        self.keep([*self.messages, {"role": "assistant", "content": answer}])
 
     def keep(self, state: object) -> None:
         """Keeps a JSON value for the next turn."""

@@ -124,7 +124,12 @@ def template(fields: dict[str, tuple[str, bool]]) -> dict[str, Any] | None:
     texts = [name for name, (kind, _) in fields.items() if _is_text(kind) and name not in ids]
     texts.sort(key=lambda name: (unlikeness(name), not fields[name][1]))
     if "messages" in fields and not (texts and texts[0] in TEXT_FIELDS):
-        return {"messages": [{"role": "user", "content": "{text}"}], **ids}
+        # With an id, the program looks the earlier turns up itself.
+        is_known = "{thread}" in ids.values()
+        return {
+            "messages": [{"role": "user", "content": "{text}"}] if is_known else "{messages}",
+            **ids,
+        }
     return {texts[0]: "{text}", **ids} if texts else None
 
 

@@ -25,7 +25,7 @@ def find(tree: ast.Module, code: Code) -> Iterator[Entry]:
         needed = required(node)
         given = (
             template({name: (_annotation(node, name), True) for name in needed})
-            if needed[1:]
+            if needed[1:] or (needed == ["messages"] and _annotation(node, "messages") != "str")
             else None
         )
         is_decorated = any(last_name(each) not in _HARMLESS for each in node.decorator_list)

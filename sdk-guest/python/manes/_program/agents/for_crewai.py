@@ -17,9 +17,8 @@ def _run(entry: Any, turn: Turn) -> Any:
     if getattr(type(entry), "is_crew_class", False):
         entry = entry.crew()
     if hasattr(type(entry), "execute_task"):
-        messages = [*(turn.state or turn.history), {"role": "user", "content": turn.text}]
-        output = entry.kickoff(messages)
-        turn.keep([*messages, {"role": "assistant", "content": output.raw}])
+        output = entry.kickoff(turn.messages)
+        turn.keep_answer(output.raw)
     else:
         output = entry.kickoff(inputs=_inputs(entry, turn))
     if not hasattr(output, "raw"):
