@@ -6,6 +6,7 @@ import 'web-streams-polyfill/polyfill';
 import { Buffer } from './node/buffer.js';
 import console from './node/console.js';
 import process from './node/process.js';
+import { Segmenter } from './segmenter.js';
 import { AbortController, AbortSignal } from './web/abort.js';
 import { Blob, File } from './web/blob.js';
 import { crypto } from './web/crypto.js';
@@ -37,6 +38,7 @@ install(globalThis, {
   console,
   crypto,
   fetch,
+  manesSegmenter: Segmenter,
   navigator: { userAgent: 'Manes' },
   process,
 });

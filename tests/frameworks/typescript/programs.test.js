@@ -17,6 +17,17 @@ function install(name, code, fields = {}) {
   });
 }
 
+test('a package can count characters with `Intl.Segmenter`, and others still miss `Intl`', () => {
+  install(
+    'width',
+    `const segmenter = new Intl.Segmenter();
+    export const width = (text) => [[...segmenter.segment(text)].length, typeof Intl];`,
+    { type: 'module' },
+  );
+  program(`export { width as answer } from 'width';`);
+  assert.deepEqual(JSON.parse(ask('e\u0301🇳🇴👩🏽‍💻\r\nx')), [5, 'undefined']);
+});
+
 test('the function can have any usual form', () => {
   for (const [code, options] of [
     ['const two = await Promise.resolve(2); export const answer = (n: number) => n * two;'],

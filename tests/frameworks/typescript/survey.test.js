@@ -92,6 +92,20 @@ test('each usual kind of entry is found', () => {
       },
     ],
     [
+      'app/api/chat/route.ts',
+      `const DEFAULT_MODEL = 'small'; export async function POST(request) { const { messages, modelId } = await request.json(); }`,
+      {
+        function: 'POST',
+        route: 'POST /api/chat',
+        input: { messages: '{messages}', modelId: 'small' },
+      },
+    ],
+    [
+      'a.ts',
+      'export const runAgent = async ({ turns = 3, userMessage }) => userMessage;',
+      { function: 'runAgent', input: { userMessage: '{text}' } },
+    ],
+    [
       'a.ts',
       'function lines(text) {} export function main() { lines(process.argv[2]); } main();',
       { function: '__main__' },
@@ -116,6 +130,16 @@ test('each usual kind of entry is found', () => {
   );
 });
 
+test('a script wins over the function that it gives tools, and keeps its file', () => {
+  const files = {
+    'package.json': '{ "scripts": { "start": "tsx index.ts" } }',
+    'index.ts': `import { runAgent } from './agent'; const all = await runAgent({ text: process.argv[2], tools: [1] });`,
+    'agent.ts': `import 'lowdb/node'; export const runAgent = async ({ text, tools }) => text;`,
+  };
+  assert.deepEqual(best(files), [{ source: 'index.ts', function: '__main__' }]);
+  assert.deepEqual(look(files, 'survey', 'index.ts', '__main__').keep, ['files']);
+});
+
 test('a survey follows imports, and reports all obstacles at once', () => {
   const files = {
     'node_modules/pg/package.json': '{}',
@@ -137,6 +161,7 @@ test('a survey follows imports, and reports all obstacles at once', () => {
     urls: ['https://shop.test/orders/', 'https://bank.test/mcp'],
     has_own_address: false,
     remembers: true,
+    keep: [],
     uses_store: true,
     asks: true,
     mcp: { files: { command: ['npx', 'files'] }, bank: { url: 'https://bank.test/mcp' } },

@@ -29,6 +29,7 @@ export async function bundleLibraries(tools, libraries) {
     stdin: { contents, resolveDir: RUNTIME, sourcefile: 'entry.mjs' },
     define: {
       'process.env.NODE_ENV': '"production"',
+      'Intl.Segmenter': 'globalThis.manesSegmenter',
       'import.meta.url': '"file:///app/node_modules/library.js"',
       __dirname: '"/app/node_modules"',
       __filename: '"/app/node_modules/library.js"',

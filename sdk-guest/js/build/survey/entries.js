@@ -1,6 +1,12 @@
 // Lists what `function` could name. A lower rank is better.
 
-import { argsOfScript, inputOfGraph, inputOfRoute, takesRequest } from './inputs.js';
+import {
+  argsOfScript,
+  inputOfFunction,
+  inputOfGraph,
+  inputOfRoute,
+  takesRequest,
+} from './inputs.js';
 import { APP, BUILDER, GRAPH, kindOf, MASTRA, productOf } from './kinds.js';
 import { loadedBy } from './modules.js';
 import { constantOf, declaredBy, exportsOf, fieldOf, originOf, usedBy, valueOf } from './names.js';
@@ -154,8 +160,14 @@ function functionOffers(name, value) {
   const callable = isCall(value) && USUAL_NAME.test(name) ? valueOf(value.arguments[0]) : value;
   const isHandler = /^_?res(ponse)?$/.test(callable?.params?.[1]?.name);
   if (!isFunction(callable) || callable.params.length === 0 || isHandler) return [];
-  const rank = USUAL_NAME.test(name) ? RANK.object : RANK.helper - (callable.async ? 1 : 0);
-  return [{ function: name, about: FUNCTION, rank, roots: [value] }];
+  const input = inputOfFunction(callable);
+  // A script that calls a function with several arguments knows the other ones.
+  const usual =
+    callable.params[0].properties?.length > 1 || callable.params.slice(1).some(needsData)
+      ? RANK.otherScript
+      : RANK.object;
+  const rank = USUAL_NAME.test(name) ? usual : RANK.helper - (callable.async ? 1 : 0);
+  return [{ function: name, about: FUNCTION, rank, input, roots: [value] }];
 }
 
 /** @type {(name: string, path: string, handler: Node) => Offer} */

@@ -1,12 +1,14 @@
 // Finds out how a text reaches an entry: in a field of a graph's state, as the body of a route, or as an argument.
 
-import { constantOf, fieldOf, originOf, valueOf } from './names.js';
+import { loadedBy } from './modules.js';
+import { constantOf, declaredBy, fieldOf, originOf, valueOf } from './names.js';
 import { dotted, isCall, isMember, keyOf, within } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
 
 /** Names for what a user writes, the likeliest first. */
-const USUAL = 'question query prompt input message userInput text topic task request'.split(' ');
+const USUAL =
+  'question query prompt input message userInput userMessage text topic task request'.split(' ');
 
 /** @type {(names: string[]) => string | undefined} */
 const likeliest = (names) => USUAL.find((name) => names.includes(name));
@@ -60,10 +62,32 @@ export function inputOfRoute(handler) {
     if (node.id?.properties && isBody(node.init)) return node.id.properties.map(keyOf);
     return isMember(node) && isBody(node.object) ? [keyOf(node)] : [];
   });
-  if (fields.length === 0 || fields.includes('messages')) return undefined;
+  if (!fields.includes('messages')) return inputOfFields(fields);
+  // A chat page sends the model that its user has chosen.
+  const field = fields.find((name) => /model/i.test(name));
+  const model = field && defaultModelOf(handler.module);
+  return model ? { messages: '{messages}', [field]: model } : undefined;
+}
+
+/** @type {(module: import('./modules.js').Module) => string | undefined} */
+const defaultModelOf = (module) =>
+  loadedBy(module)
+    .flatMap(({ nodes }) => nodes[0]?.body.flatMap(declaredBy) ?? [])
+    .filter(([name]) => /default.*model/i.test(name))
+    .map(([, value]) => constantOf(value))
+    .find(Boolean);
+
+/** @param {Node} callable Returns its `input`, if it takes the fields of an object. */
+export const inputOfFunction = ({ params: [first] }) =>
+  inputOfFields((first.properties ?? []).map(keyOf).filter(Boolean));
+
+/** @param {string[]} fields */
+function inputOfFields(fields) {
+  if (fields.length === 0) return undefined;
+  const main = fields.includes('messages') ? 'messages' : (likeliest(fields) ?? fields[0]);
   /** @type {(name: string) => string | false} */
   const filling = (name) =>
-    (name === (likeliest(fields) ?? fields[0]) && '{text}') ||
+    (name === main && (main === 'messages' ? '{messages}' : '{text}')) ||
     (/^(thread|session|conversation|chat)_?id$/i.test(name) && '{thread}') ||
     (/^user_?id$/i.test(name) && '{user}');
   return Object.fromEntries(fields.filter(filling).map((name) => [name, filling(name)]));

@@ -124,7 +124,8 @@ function takesTurns(main, name) {
     Boolean(kindOf(value) ?? productOf(value)) ||
     root === 'POST' ||
     takesRequest(value) ||
-    first?.name === 'messages'
+    first?.name === 'messages' ||
+    Boolean(first?.properties?.some((/** @type {Node} */ part) => keyOf(part) === 'messages'))
   );
 }
 

@@ -22,7 +22,13 @@ const ownNodesOf = (statement) =>
 
 /** @type {(statement: Node) => boolean} */
 function acts(statement) {
-  const defines = statement.type.endsWith('Declaration');
+  const { module, declarations } = statement;
+  // A file that exports nothing may also do its work as `const result = await main()`.
+  const waits = declarations?.some(
+    (/** @type {Node} */ { init }) => init?.type === 'AwaitExpression',
+  );
+  const isWork = waits && exportsOf(module).size === 0 && READS_INPUT.test(module.text);
+  const defines = statement.type.endsWith('Declaration') && !isWork;
   return ownNodesOf(statement)
     .filter(isCall)
     .some(({ callee }) => {
@@ -31,7 +37,7 @@ function acts(statement) {
       const isOwn =
         isFunction(called) &&
         !productOf(called) &&
-        (called.async || /^main$|^run/.test(callee.name) || exportsOf(statement.module).size === 0);
+        (called.async || /^main$|^run/.test(callee.name) || exportsOf(module).size === 0);
       return !defines && (isOwn || PRINTS.test(dotted(callee)));
     });
 }

@@ -5,6 +5,8 @@ import { around, dotted, isCall, isFunction, isMember, keyOf } from './syntax.js
 
 /** @typedef {import('./syntax.js').Node} Node */
 
+/** Packages that keep data in a file of the project. */
+const IN_FILES = /^(keyv-file|lowdb|node-json-db|node-persist)\b/;
 const CHANGING = /^(add|delete|push|set|splice|unshift)$/;
 
 /** @type {(node: Node) => Node} Returns what a node changes. */
@@ -27,12 +29,12 @@ function hasState({ nodes }) {
 
 /** @type {(modules: import('./modules.js').Module[], names: string[], entry: string) => string[]} Returns the key `keep`. */
 export function keptBy(modules, names, entry) {
-  const isChat = modules.some(({ links }) =>
-    [...links.keys()].some((path) => path.includes('readline')),
-  );
+  const paths = modules.flatMap(({ links }) => [...links.keys()]);
+  const isChat = paths.some((path) => path.includes('readline'));
   const readsBack = [/^(write|append)File/, /^readFile/, /^existsSync$/].every((pattern) =>
     names.some((name) => pattern.test(name)),
   );
+  const hasFiles = readsBack || paths.some((path) => IN_FILES.test(path));
   const hasVariables = entry === '__main__' ? isChat : modules.some(hasState);
-  return [...(hasVariables ? ['variables'] : []), ...(readsBack ? ['files'] : [])];
+  return [...(hasVariables ? ['variables'] : []), ...(hasFiles ? ['files'] : [])];
 }
