@@ -47,9 +47,14 @@ _FAILURES = {
     "Error_Unavailable": _failure.Unavailable,
 }
 
+#: The number of calls so far.
+count = 0
+
 
 def call(function: Callable[..., Any], *arguments: Any) -> Any:
     """Calls a function of the host, and raises its error as an exception of the SDK."""
+    global count
+    count += 1
     try:
         return function(*arguments)
     except Err as error:

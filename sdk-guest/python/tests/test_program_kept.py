@@ -58,6 +58,25 @@ def test_a_local_variable_gets_its_last_value(turn):
     assert [turn(program, text, CHAT) for text in "abc"] == ["None", "a", "b"]
 
 
+def test_each_event_answers_one_question_of_a_form_and_then_the_chat(turn):
+    program = """
+        def ask(question):
+            return input(question)
+        print("Welcome")
+        name, town, said = ask("Name? "), ask("Town? "), []
+        while (text := input("> ")) != "bye":
+            said.append(text)
+            print(name, town, said)
+        print("Bye")
+    """
+    answers = [turn(program, text, CHAT) for text in ("Ada", "Oslo", "a", "b", "bye", "Bo")]
+    expected = ["Welcome\nTown?", ">", "Ada Oslo ['a']", "Ada Oslo ['a', 'b']", "Bye"]
+    assert answers == [*expected, expected[0]]
+    assert not warnings()
+    assert turn(program.replace("Name", "Age"), "7", CHAT) == "Town?"
+    assert "starts afresh" in warnings()
+
+
 def test_a_script_finds_the_session_that_it_has_made_up(turn):
     program = """
         import uuid
@@ -138,7 +157,13 @@ def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):
         ("while True: print(input())", {"args": []}, 'add `keep = ["variables"]`'),
         ("while True: print(input())", CHAT, "forgets this turn"),
         ("print('What is my balance?')", CHAT, "ignores the text"),
-        ("print(input('Name?'))\ninput('Age?')", CHAT, "only its first question: Age?"),
+        ("input('Name?')\ninput('Age?')", {"args": []}, "to answer it with the next event"),
+        (
+            "from manes._program import exchange\ninput('Name?')\n"
+            "exchange._route(exchange.Request('GET', '', [], b''))\ninput('Age?')",
+            CHAT,
+            "would repeat requests",
+        ),
         (
             "import sqlite3\nd = sqlite3.connect(':memory:')\nd.execute('create table a (b)')\n"
             "def f(text):\n    d.execute('insert into a values (1)')",

@@ -20,6 +20,8 @@ is_script = False
 has_history = False
 #: True if the thread has kept something that the program has changed.
 has_kept = False
+#: True if the program has done something that must not be repeated to get back to a question.
+has_acted = False
 #: Functions to call when the program has returned, the last one first.
 at_end: list[Callable[[], None]] = []
 

@@ -107,7 +107,8 @@ async def send_async(request: Request) -> Answer:
 
 
 def _route(request: Request) -> routes.Route | None:
-    """Returns the route of a request for a model of the host."""
+    """Notes a request, and returns its route if it is for a model of the host."""
+    activation.has_acted = True
     if request.method != "POST":
         return None
     route = routes.find(request.url, request.body, request.header("anthropic-beta"))

@@ -70,6 +70,7 @@ def has(path: Any) -> bool:
     granted = settings.folder_of(path)
     # A grant of `/` does not take the two folders away.
     if granted and not (granted == "/" and _is_temporary(path)):
+        activation.has_acted = True
         return False
     return isinstance(files.find(os.path.dirname(path)), dict)
 
@@ -98,7 +99,7 @@ def note_change(path: Any, is_removal: bool = False) -> None:
         return
     if changed is not None:
         changed.add(path)
-        activation.has_kept = True
+        activation.has_kept = activation.has_acted = True
     elif not is_removal:
         activation.warn_once(
             f"{path.removeprefix('/')} is written only until this event ends; to keep it, grant its "

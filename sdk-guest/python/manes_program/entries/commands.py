@@ -6,12 +6,21 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from manes_program.entries.code import Code, Entry, Rank, unlikeness
-from manes_program.syntax import Function, calls_in, is_main_guard, keyword, last_name, literal
+from manes_program.syntax import (
+    Function,
+    calls_in,
+    is_main_guard,
+    keyword,
+    last_name,
+    literal,
+    names_in,
+)
 
 #: Calls with which the top level of a file does the work, instead of preparing it.
 _WORKING = re.compile(
     r"a?invoke|a?stream|create|generate_content|input|kickoff|main|parse_args|print_response|run|run_sync"
 )
+_PAGES = ("chainlit", "gradio", "streamlit")
 _ASIDE = ("replay", "test", "train")
 
 
@@ -31,6 +40,8 @@ def find(project: Path, name: str, code: Code) -> Iterator[Entry]:
     )
     guarded = [call for each in tree.body if is_main_guard(each) for call in calls_in(each)]
     serves = any(ast.unparse(call.func) in ("mcp.run", "uvicorn.run") for call in guarded)
+    # Such a script draws a web page, and gets its input from there.
+    serves |= any(code.origins.get(each, "").startswith(_PAGES) for each in names_in(tree))
     if (guarded or prints or runs_when_imported(tree)) and not serves:
         yield Entry("__main__", "a script", Rank.SCRIPT, args=_arguments(tree))
 

@@ -45,6 +45,8 @@ class Conversation:
         self._variables: Variables | None = None
         #: True if an earlier event has begun it.
         self.continues = bool(self._stored)
+        #: The prompt and the answer of each question with which a script begins.
+        self.answers: list[list[str]] = self._stored.get("answers", [])
 
     def repeat_ids(self) -> None:
         """Gives a script the same ids as at its first start, so that it finds its session again."""
@@ -82,12 +84,26 @@ class Conversation:
                 activation.warn_once(f"the next event starts without the change of {problem}")
             activation.has_kept |= bool(changes or lost)
             if changes or self._stored:
-                self._document.write(json.dumps(self._stored | {"changes": changes}))
+                self._write(changes=changes, answers=self.answers)
         elif name := self._variables.grown():
             activation.warn_once(
                 f"the program forgets what it has added to {name}; to keep it for the thread, "
                 'add `keep = ["variables"]` and `memory = ["thread/*"]`'
             )
+
+    def keep_answer(self, prompt: str, answer: str) -> bool:
+        """Keeps the answer to a question in the place of its effects. Returns False if nothing is kept."""
+        if self._document:
+            self._write(changes=[], answers=[*self.answers, [prompt, answer]])
+        return bool(self._document)
+
+    def forget(self) -> None:
+        """Ends the conversation."""
+        if self._document:
+            self._document.write("")
+
+    def _write(self, **fields: object) -> None:
+        self._document.write(json.dumps(self._stored | fields))
 
 
 @contextlib.contextmanager
