@@ -1,6 +1,7 @@
 """Everything that a look at the sources shows to stand in a program's way."""
 
 import ast
+import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
@@ -22,6 +23,14 @@ _POINTLESS = {
         "aiosmtplib imaplib neo4j psycopg pymongo pymysql redis smtplib socket websockets".split(),
         "opens sockets",
     ),
+}
+#: Classes of libraries in plain Python, each with the package with machine code that they need.
+_NEED_NATIVE = {
+    r"crewai_tools:(CSV|CodeDocs|DOCX|Directory|JSON|MDX|PDF|TXT|Website|XML)SearchTool": "chromadb",
+    r"crewai_tools:(GithubSearch|Rag|Youtube.*Search)Tool": "chromadb",
+    r"langchain.*:Chroma": "chromadb",
+    r"langchain.*:FAISS": "faiss-cpu",
+    r"(langchain.*|smolagents):DuckDuckGoSearch.*": "primp",
 }
 
 
@@ -56,6 +65,12 @@ def _unusable(sources: Sources, installed: Installed) -> list[str]:
                 f"{each.place}: {top} will fail if it is used, because {reasons[top]}. {_MOVE}"
             )
             found.setdefault(top, message)
+        for target in each.targets:
+            for pattern, package in _NEED_NATIVE.items():
+                if re.fullmatch(pattern, target):
+                    why = f"the package {package} needs machine code"
+                    name = target.partition(":")[2]
+                    found[name] = f"{each.place}: {name} will fail if it is used, because {why}. {_MOVE}"
     return list(found.values())
 
 

@@ -180,3 +180,15 @@ open("shop.db")
 def test_a_likely_entry_with_a_mistake_is_not_skipped(write):
     with pytest.raises(Problem, match="agent.py:1: SyntaxError"):
         best(write({"agent.py": "def answer(text)", "cleanup.py": "print(1)"}))
+
+
+def test_a_tool_that_hides_machine_code_is_an_obstacle(write):
+    project = write({"crew.py": "from crewai_tools import SerperDevTool, WebsiteSearchTool"})
+    found = " ".join(commands.describe(project, "crew.py", "__main__")["obstacles"])
+    assert "crew.py:1: WebsiteSearchTool will fail" in found
+    assert "SerperDevTool" not in found
+
+
+def test_a_web_page_is_no_script(write):
+    files = {"app.py": "import streamlit as st\nst.write(main())", "cli.py": "print(input())"}
+    assert [each["source"] for each in commands.list_entries(write(files))] == ["cli.py"]
