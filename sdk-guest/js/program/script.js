@@ -1,6 +1,6 @@
 // A script gets the event as its arguments and its standard input, and what it prints is its result.
 
-import { warnOnce } from './activation.js';
+import { activation, warnOnce } from './activation.js';
 import { filled, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
 import process from './node/process.js';
@@ -19,8 +19,15 @@ export function beginScript(event) {
   const { args } = settings();
   stdin.data = data;
   stdin.isOneMessage = Boolean(settings().keep?.includes('variables'));
-  // In a later turn, the user has already seen the greeting.
-  stdin.once('firstLine', () => continueVariables(true) && stdout.take());
+  stdin.once('firstLine', () => {
+    if (!continueVariables(true)) return;
+    // The user has already seen the greeting.
+    stdout.take();
+    if (activation.hasFetched)
+      warnOnce(
+        'the script makes requests before its first question, and has repeated them for this turn',
+      );
+  });
   stdout.isResult = true;
   // The file of a function must not take itself for the main module.
   const path = isScript() ? `${ROOT}/${program.source}` : process.argv[1];

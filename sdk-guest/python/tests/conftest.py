@@ -22,6 +22,7 @@ def run(tmp_path, monkeypatch):
         monkeypatch.setattr(activation, "is_script", False)
         monkeypatch.setattr(activation, "has_history", False)
         monkeypatch.setattr(activation, "has_kept", False)
+        monkeypatch.setattr(activation, "has_acted", False)
         monkeypatch.setattr(uuid, "uuid4", real_uuid4)
         event = testing.event("ask", data, **attributes)
 

@@ -69,6 +69,14 @@ def best(project, source=None):
             "g",
             {"input": {"text_in": "{text}"}},
         ),
+        (
+            GRAPH
+            + "def ask(s): input()\nb = StateGraph(MessagesState)\nb.add_node(ask)\ngraph = b.compile()"
+            + GUARD
+            + "graph.invoke({})",
+            "__main__",
+            {"args": []},
+        ),
         ("p.add_argument('question')\np.parse_args()", "__main__", {"args": ["--", "{text}"]}),
         (
             GRAPH

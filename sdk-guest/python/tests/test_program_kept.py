@@ -77,6 +77,21 @@ def test_each_event_answers_one_question_of_a_form_and_then_the_chat(turn):
     assert "starts afresh" in warnings()
 
 
+def test_a_greeting_that_asks_a_model_is_not_repeated_silently(turn):
+    program = """
+        from manes._program import exchange
+        exchange._route(exchange.Request("GET", "", [], b""))
+        said = []
+        while True:
+            said.append(input())
+            print(said)
+    """
+    turn(program, "a", CHAT)
+    assert not warnings()
+    turn(program, "b", CHAT)
+    assert "has repeated them" in warnings()
+
+
 def test_a_script_finds_the_session_that_it_has_made_up(turn):
     program = """
         import uuid

@@ -3,6 +3,7 @@
 import { answerOfServer } from '#mcp';
 import { answerOfModel } from '#models';
 import { call } from '../../errors.js';
+import { activation } from '../activation.js';
 import { http } from '../host.js';
 import { abandon, whenEnded } from '../loop.js';
 import { checkReferences } from '../references.js';
@@ -39,6 +40,7 @@ export async function fetch(...given) {
   const content = await Body.take(request);
   request.signal.throwIfAborted();
   if (request.url.startsWith('data:')) return dataResponse(request.url);
+  activation.hasFetched = true;
   const answer = answerOfModel(request, content) ?? answerOfServer(request, content);
   if (answer) return Object.assign(await answer, { url: request.url });
   checkReferences(request, content);

@@ -24,7 +24,7 @@ class Keyboard:
         #: The line and the prompt of each question.
         self._questions: list[tuple[str, str]] = []
         self._has_ended = False
-        self._calls = 0
+        self._calls = _call.count
 
     def __call__(self, prompt: object = "") -> str:
         self._questions.append((activation.place(), str(prompt)))
@@ -35,6 +35,11 @@ class Keyboard:
         if self._has_ended:
             raise Unanswered(prompt)
         if number == 0:
+            if self._has_acted() and self._conversation.continues:
+                activation.warn_once(
+                    "the script makes requests or writes before its first question, "
+                    "and has repeated them for this turn"
+                )
             activation.has_acted, self._calls = False, _call.count
         if number < len(earlier):
             return earlier[number][1]
@@ -46,13 +51,15 @@ class Keyboard:
                 self._output.truncate()
             return turn.text(self._event)
         self._has_ended = True
-        activation.has_acted |= _call.count > self._calls or "capabilities" in sys.modules
         answered, asked = self._questions[-2:]
-        if answered[1] == asked[1] or (answered[0] == asked[0] and activation.has_acted):
+        if answered[1] == asked[1] or (answered[0] == asked[0] and self._has_acted()):
             self._end_turn()
         else:
             self._ask(answered[1], *asked)
         raise Unanswered(prompt)
+
+    def _has_acted(self) -> bool:
+        return activation.has_acted or _call.count > self._calls or "capabilities" in sys.modules
 
     def _end_turn(self) -> None:
         self._conversation.end()
@@ -66,7 +73,7 @@ class Keyboard:
 
     def _ask(self, answered: str, place: str, prompt: str) -> None:
         self._output.write(prompt.strip())
-        if activation.has_acted:
+        if self._has_acted():
             why = "the next event cannot answer it, because that would repeat requests or writes"
         elif self._conversation.keep_answer(answered, turn.text(self._event)):
             return

@@ -37,9 +37,16 @@ class NotInSandbox(ImportError):
 
 
 def _refuse(path: str, why: str) -> NoReturn:
+    # Packages that do not fit each other fail like this outside the sandbox too.
+    is_mismatch = "ImportError: cannot import name" in why
+    first = (
+        "Check that this import works in the virtual environment. If so, do"
+        if is_mismatch
+        else "Do"
+    )
     message = (
         f"{path} does not work in the sandbox, because {why}. "
-        "Do without it, or move the code that calls it into a tool of an MCP server"
+        f"{first} without it, or move the code that calls it into a tool of an MCP server"
     )
     # A tool may catch the error and go on. An import that fails is reported if it is ever used.
     if activation.event and not _is_in_library_import(sys._getframe(1)):

@@ -92,4 +92,6 @@ def _in_file(project: Path, name: str, code: Code) -> list[Entry]:
             replace(each, rank=Rank.UNLIKELY) if each.rank is Rank.OBJECT else each
             for each in offered
         ]
+    if scripts and objects.reads_terminal(Code({name: tree})):
+        offered = [replace(each, rank=Rank.UNLIKELY) for each in offered]
     return [*offered, *scripts]

@@ -7,7 +7,16 @@ from collections.abc import Iterator
 from typing import Any
 
 from manes_program.entries.code import Code, Entry, Rank, template, unlikeness, variables
-from manes_program.syntax import Function, assigned, keyword, last_name, literal, names_in, required
+from manes_program.syntax import (
+    Function,
+    assigned,
+    calls_in,
+    keyword,
+    last_name,
+    literal,
+    names_in,
+    required,
+)
 
 _GRAPH = "a graph of LangGraph"
 #: The title of each framework, and what makes its agents, by the beginning of its module.
@@ -136,6 +145,13 @@ def _parts(code: Code) -> set[str]:
         if isinstance(node, Function) and (is_tool or name in found):
             found.update(*map(names_in, node.body))
     return found
+
+
+def reads_terminal(code: Code) -> bool:
+    """Returns whether a node or a tool asks the user itself, which only works in a script."""
+    parts = (code.definitions.get(name) for name in _parts(code))
+    calls = (call for each in parts if isinstance(each, Function) for call in calls_in(each))
+    return any(ast.unparse(call.func) == "input" for call in calls)
 
 
 def _needs_more(call: ast.Call, code: Code) -> bool:
