@@ -276,8 +276,13 @@ def test_written_files_and_databases_come_back_in_a_new_process():
         with open("/tmp/draft", "wb") as file:
             file.write(b"\\xff")
         os.rename("/tmp/draft", "/in-memory/notes/a")
-        with sqlite3.connect("/in-memory/chat.db") as database:
+        with sqlite3.connect("/in-memory/new.db") as database:
             database.execute("create table said as select 'tea'")
+        database.close()
+        os.rename("/in-memory/new.db", "/in-memory/chat.db")
+        database = sqlite3.connect("/in-memory/chat.db")
+        database.execute("insert into said values ('not committed')")
+        open("/in-memory/sent", "x").close(), os.mkdir("/in-memory/empty")
         print(json.dumps(written.collect()))
     """
     [kept] = printed(begin + first)
@@ -286,4 +291,7 @@ def test_written_files_and_databases_come_back_in_a_new_process():
         print(sorted(os.listdir("/in-memory")), open("/in-memory/notes/a", "rb").read())
         print(sqlite3.connect("/in-memory/chat.db").execute("select * from said").fetchall())
     """
-    assert printed(begin + second) == ["['chat.db', 'notes'] b'\\xff'", "[('tea',)]"]
+    assert printed(begin + second) == [
+        "['chat.db', 'empty', 'notes', 'sent'] b'\\xff'",
+        "[('tea',)]",
+    ]

@@ -1,5 +1,7 @@
 """SQLite opens its files without Python, so it needs its own way to those in memory."""
 
+import contextlib
+import gc
 import os
 from typing import Any
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
@@ -31,13 +33,25 @@ def adapt(sqlite3: Any) -> None:
             return real(_without_lock(path), *arguments, uri=True, **options)
         return real(database, *arguments, uri=uri, **options)
 
+    scratch.before_rename.append(write_back)
     replace(sqlite3, connect=connect)
     replace(sqlite3.dbapi2, connect=connect)
 
 
-def content(path: str) -> bytes | None:
-    """Returns the committed content of a database in memory, if the program has opened it."""
-    return _kept[path].serialize() if path in _kept else None
+def write_back(path: str) -> None:
+    """Puts the committed content of a database into its file in memory, if the program has opened it."""
+    file = files.find(path)
+    if (database := _kept.pop(path, None)) and isinstance(file, bytearray):
+        # As at the end of a process, what is not committed is lost.
+        for each in gc.get_objects():
+            if issubclass(type(each), type(database)):
+                with contextlib.suppress(Exception):
+                    if each.execute("PRAGMA database_list").fetchone()[2] == path:
+                        each.rollback()
+        file[:] = (
+            database.serialize() if database.execute("PRAGMA page_count").fetchone()[0] else b""
+        )
+        database.close()
 
 
 def _in_memory(path: str, connect: Any) -> str:

@@ -24,6 +24,8 @@ FOLDERS = ("/tmp", environment.DEFAULTS["HOME"])
 
 #: The paths that have changed outside these folders, if the thread keeps its files.
 changed: set[str] | None = None
+#: Functions that get the path of a file before it moves.
+before_rename: list[Callable[[str], None]] = []
 
 _numbers = itertools.count(1 << 20)
 _descriptors: dict[int, "_File"] = {}
@@ -92,7 +94,7 @@ def _place(path: Any) -> tuple[dict[str, files.Node], str]:
     return entries, name
 
 
-def note_change(path: Any, is_removal: bool = False) -> None:
+def note_change(path: Any, is_silent: bool = False) -> None:
     """Keeps a change outside the two folders, or warns, because the author probably wants to keep it."""
     path = os.path.abspath(os.fsdecode(path))
     if not activation.event or _is_temporary(path):
@@ -100,7 +102,7 @@ def note_change(path: Any, is_removal: bool = False) -> None:
     if changed is not None:
         changed.add(path)
         activation.has_kept = activation.has_acted = True
-    elif not is_removal:
+    elif not is_silent:
         activation.warn_once(
             f"{path.removeprefix('/')} is written only until this event ends; to keep it, grant its "
             'folder with `directories`, or let the thread keep it with `keep = ["files"]`'
@@ -123,9 +125,9 @@ class _File(io.RawIOBase):
             raise _error(errno.EEXIST, path)
         self._content = node if isinstance(node, bytearray) else bytearray(files.read(node))
         entries[name] = self._content
-        if flags & os.O_TRUNC:
+        if flags & os.O_TRUNC or node is None:
             self._content.clear()
-            note_change(path, is_removal=True)
+            note_change(path, is_silent=True)
         self.name, self._path, self._number = os.fspath(path), path, next(_numbers)
         self._at = len(self._content) if flags & os.O_APPEND else 0
         _descriptors[self._number] = self
@@ -166,7 +168,7 @@ class _File(io.RawIOBase):
         return self._at
 
     def truncate(self, size: int | None = None) -> int:
-        note_change(self._path, is_removal=True)
+        note_change(self._path, is_silent=True)
         size = self._at if size is None else size
         self._content[:] = self._content[:size].ljust(size, b"\0")
         return size
@@ -237,6 +239,7 @@ def _mkdir(path: Any, mode: int = 0) -> None:
     entries, name = _place(path)
     if name in entries or not name:
         raise _error(errno.EEXIST, path)
+    note_change(path, is_silent=True)
     entries[name] = {}
 
 
@@ -258,7 +261,7 @@ def _remove(path: Any, is_folder: bool = False) -> None:
         raise _error(errno.ENOTDIR if is_folder else errno.EISDIR, path)
     if is_folder and entries[name]:
         raise _error(errno.ENOTEMPTY, path)
-    note_change(path, is_removal=True)
+    note_change(path, is_silent=True)
     del entries[name]
 
 
@@ -267,9 +270,11 @@ def _rename(path: Any, target: Any) -> None:
     if not has(target):
         # `shutil.move` then copies.
         raise _error(errno.EXDEV, target)
+    for function in before_rename:
+        function(os.path.abspath(os.fsdecode(path)))
     (entries, name), (others, other) = _place(path), _place(target)
     if other in others and others[other] is not entries[name]:
         _remove(target, is_folder=isinstance(entries[name], dict))
-    note_change(path, is_removal=True)
+    note_change(path, is_silent=True)
     note_change(target)
     others[other] = entries.pop(name)

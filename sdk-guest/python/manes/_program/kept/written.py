@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from manes._program import databases, files, scratch
 
-#: The text of each file, its bytes in a list with their base64, or None for a removed one.
+#: The text of each file, its bytes in a list with their base64, an empty list for a folder, or None for a removed one.
 Written = dict[str, str | list[str] | None]
 
 
@@ -14,14 +14,14 @@ def restore(written: Written) -> None:
     scratch.changed = set(written)
     for path, content in written.items():
         folder, _, name = path.rpartition("/")
-        entries = files.add_folder(folder)
         if content is None:
-            entries.pop(name, None)
+            if isinstance(entries := files.find(folder or "/"), dict):
+                entries.pop(name, None)
+        elif content == []:
+            files.add_folder(path)
         else:
-            is_text = isinstance(content, str)
-            entries[name] = bytearray(
-                str(content).encode() if is_text else base64.b64decode(content[0])
-            )
+            data = content.encode() if isinstance(content, str) else base64.b64decode(content[0])
+            files.add_folder(folder)[name] = bytearray(data)
 
 
 def collect() -> Written:
@@ -30,15 +30,16 @@ def collect() -> Written:
 
 
 def _below(path: str) -> Iterator[tuple[str, str | list[str] | None]]:
+    databases.write_back(path)
     node = files.find(path)
     if isinstance(node, dict):
+        yield path, []
         for name in sorted(node):
             yield from _below(f"{path}/{name}")
     elif node is None:
         yield path, None
     else:
-        content = databases.content(path) or files.read(node)
         try:
-            yield path, content.decode()
+            yield path, files.read(node).decode()
         except UnicodeDecodeError:
-            yield path, [base64.b64encode(content).decode()]
+            yield path, [base64.b64encode(files.read(node)).decode()]
