@@ -150,6 +150,8 @@ async def app(scope, receive, send):
     ("kind", "body"),
     [
         (b"text/plain", "(SAID)"),
+        (b"text/event-stream", "event: status\ndata: Searching\n\ndata: (\n\ndata: SAID)\n\n"),
+        (b"text/event-stream", 'data: {"token": "(SAID)"}\n\ndata: {"answer": "(SAID)"}\n\n'),
         (b"application/json", '{"id": "1", "message": {"content": "(SAID)"}}'),
         (b"text/plain", '9:{"toolName": "a"}\n0:"("\n0:"SAID)"\n'),
         (
