@@ -89,7 +89,9 @@ def _own_state(sources: Sources) -> list[str]:
 def _withheld(sources: Sources, files: list[Path]) -> set[Path]:
     """Returns the files that the program could miss, and their folders unless those have code."""
     found = set(islice(_files(sources), WITHHELD_MAX)).difference(files)
-    code = {file.parent for file in [*found, *files] if file.suffix == ".py"} | {sources.project}
+    code = {file.parent for file in [*found, *files] if file.suffix == ".py"}
+    # Each import lists these folders.
+    code.update(sources.roots)
     # Libraries look for the settings of their tools.
     found = {file for file in found if file.suffix != ".py" and file.name != "pyproject.toml"}
     return found | ({file.parent for file in found} - code)
