@@ -18,7 +18,9 @@ CHAT = KEEP | {"args": []}
 def turn(run):
     def turn(program, text, setting=KEEP, thread="t"):
         function = "__main__" if "args" in setting else "f"
-        return run(textwrap.dedent(program), text, function, setting, thread=thread).data
+        # `request()` stands for a call of a model.
+        start = "import manes.memory\nrequest = lambda: manes.memory.get('agent/a')\n"
+        return run(start + textwrap.dedent(program), text, function, setting, thread=thread).data
 
     return turn
 
@@ -34,6 +36,7 @@ def test_a_chat_for_the_terminal_continues_without_its_greeting(turn):
             print("Welcome")
             while True:
                 said.append({"role": "user", "content": input("> ")})
+                request()
                 print([each["content"] for each in said])
         main()
     """
@@ -51,7 +54,7 @@ def test_a_local_variable_gets_its_last_value(turn):
             last = None
             while True:
                 text = input()
-                print(last)
+                print(last, end=request() or "")
                 last = text
         main()
     """
@@ -66,6 +69,7 @@ def test_each_event_answers_one_question_of_a_form_and_then_the_chat(turn):
         name, town, said = ask("Name? "), ask("Town? "), []
         while (text := input("> ")) != "bye":
             said.append(text)
+            request()
             print(name, town, said)
         print("Bye")
     """
@@ -79,8 +83,7 @@ def test_each_event_answers_one_question_of_a_form_and_then_the_chat(turn):
 
 def test_a_greeting_that_asks_a_model_is_not_repeated_silently(turn):
     program = """
-        from manes._program import exchange
-        exchange._route(exchange.Request("GET", "", [], b""))
+        request()
         said = []
         while True:
             said.append(input())
@@ -92,6 +95,83 @@ def test_a_greeting_that_asks_a_model_is_not_repeated_silently(turn):
     assert "has repeated them" in warnings()
 
 
+@pytest.mark.parametrize(
+    ("program", "texts", "last"),
+    [
+        (
+            "said = []\nwhile True:\n text = input('> ')\n if text == '/name': said.append(input('Name? ').upper())\n"
+            " else: said.append(text); request()\n print(said)",
+            ["a", "/name", "bo", "c", "d"],
+            "['a', 'BO', 'c', 'd']",
+        ),
+        (
+            "said = []\nwhile input('Choice:') == '1':\n said.append(input('Question:')); request(); print(said)",
+            ["1", "a", "1", "b"],
+            "['a', 'b']\nChoice:",
+        ),
+        (
+            "print('Name?'); a = input()\nprint('Age?'); b = input()\nprint(a, b)",
+            ["Ada", "7"],
+            "Ada 7",
+        ),
+        ("print([input('Item:') for _ in range(3)])", "abc", "['a', 'b', 'c']"),
+    ],
+)
+def test_each_text_reaches_the_question_that_its_user_has_seen(turn, program, texts, last):
+    assert [turn(program, text, CHAT) for text in texts][-1] == last
+    assert not warnings()
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        "class S:\n one = None\ndef said():\n S.one = S.one or []\n return S.one",
+        "def said(kept=[]): return kept",
+        "class S:\n __slots__ = ('all',)\ns = S()\ns.all = []\ndef said(): return s.all",
+        "def said(): return globals().setdefault('late', [])",
+        "import uuid\nmine, every = uuid.uuid4().hex, {}\ndef said(): return every.setdefault(mine, [])",
+        "class S: pass\nbig, s = [{} for _ in range(50_000)], S()\ns.all = []\ndef said(): return s.all",
+    ],
+)
+def test_state_is_found_in_its_usual_places(turn, start):
+    program = f"{start}\ndef f(text):\n said().append(text)\n return ''.join(said())"
+    assert [turn(program, text) for text in "abc"] == ["a", "ab", "abc"]
+    assert not warnings()
+
+
+def test_what_the_program_loads_itself_is_not_changed_twice(turn, tmp_path):
+    (file := tmp_path / "todo.json").write_text('[["A"], ["B"]]')
+    program = f"""
+        import json, pathlib
+        file = pathlib.Path({str(file)!r})
+        todo = json.loads(file.read_text())
+        def f(text):
+            todo.append([text])
+            if text.isupper():
+                todo.pop(0)
+            file.write_text(json.dumps(todo))
+            return "".join(name for [name] in todo)
+    """
+    assert [turn(program, text) for text in "CdEf"] == ["BC", "BCd", "CdE", "CdEf"]
+    assert not warnings()
+    file.write_text("[]")
+    assert turn(program, "g") == "g"
+    assert "starts with other items" in warnings()
+
+
+def test_the_look_for_a_warning_cannot_break_a_program(turn):
+    program = """
+        import codecs, sys
+        class Lazy(dict):
+            def __iter__(self): raise OSError
+            keys = __iter__
+        lazy = Lazy()
+        sys.stdin = codecs.getreader("utf-8")(sys.stdin.buffer)
+        print(input())
+    """
+    assert turn(program, "a", {"args": []}) == "a"
+
+
 def test_a_script_finds_the_session_that_it_has_made_up(turn):
     program = """
         import uuid
@@ -99,6 +179,7 @@ def test_a_script_finds_the_session_that_it_has_made_up(turn):
         while True:
             text = input()
             sessions.setdefault(mine, []).append(text)
+            request()
             print(sessions[mine], uuid.uuid4())
     """
     first, second = turn(program, "a", CHAT), turn(program, "b", CHAT)
@@ -170,15 +251,16 @@ def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):
     [
         ("said = {}\ndef f(text):\n    said[text] = 1", {}, "what it has added to `program.said`"),
         ("while True: print(input())", {"args": []}, 'add `keep = ["variables"]`'),
-        ("while True: print(input())", CHAT, "forgets this turn"),
+        ("while True: print(input(), request())", CHAT, "forgets this turn"),
         ("print('What is my balance?')", CHAT, "ignores the text"),
         ("input('Name?')\ninput('Age?')", {"args": []}, "to answer it with the next event"),
+        ("input('Name?')\nrequest()\ninput('Age?')", CHAT, "must not repeat requests"),
         (
-            "from manes._program import exchange\ninput('Name?')\n"
-            "exchange._route(exchange.Request('GET', '', [], b''))\ninput('Age?')",
-            CHAT,
-            "would repeat requests",
+            "import functools\n@functools.cache\ndef said(): return []\ndef f(text): said().append(text)",
+            KEEP,
+            "a cached function",
         ),
+        ("said = [0] * 30_000\ndef f(text): said.append(text)", KEEP, "it is too large"),
         (
             "import sqlite3\nd = sqlite3.connect(':memory:')\nd.execute('create table a (b)')\n"
             "def f(text):\n    d.execute('insert into a values (1)')",

@@ -15,20 +15,20 @@ Message = dict[str, Any]
 _SHOWN = 600
 
 
-async def request(app: Any, event: Event) -> Draft:
+async def request(app: Any, event: Event, thread: kept.Thread) -> Draft:
     """Sends the data of the event to the app. Returns the body of its response, or its text for a chat."""
     data = turn.data(event)
     if not (field := turn.messages_field(event)):
-        return await _request(app, event, data)
+        return await _request(app, event, thread, data)
     chat = turn.Turn(event)
-    reply = await _request(app, event, data | {field: chat.messages})
+    reply = await _request(app, event, thread, data | {field: chat.messages})
     if isinstance(reply.data, str):
         reply = values.draft(reply.topic, replies.text_of(reply.data, reply.content_type))
         chat.keep_answer(str(reply.data))
     return reply
 
 
-async def _request(app: Any, event: Event, data: Any) -> Draft:
+async def _request(app: Any, event: Event, thread: kept.Thread, data: Any) -> Draft:
     route = settings.get("route")
     method, _, target = route.partition(" ")
     path, _, query = turn.fill(target, event, lambda text: quote(text, safe="")).partition("?")
@@ -57,7 +57,7 @@ async def _request(app: Any, event: Event, data: Any) -> Draft:
         sent.append(message)
 
     async with _lifespan(app) as state:
-        with kept.variables(with_libraries=True):
+        with thread.variables(with_libraries=True):
             await app({**scope, "state": state}, inbox.get, send)
     return _result(route, sent, f"{event.topic}.done")
 

@@ -24,16 +24,16 @@ def run(module: str, function: str, event: Event) -> Draft:
     # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
     asyncio.set_event_loop(asyncio.new_event_loop())
     _steady_cache_key(event)
-    kept.restore_files()
+    thread = kept.Thread()
     result = None
     try:
         if function == "__main__":
             main = functools.partial(runpy.run_module, module, run_name=function, alter_sys=True)
-            result = scripts.run(module, main, event)
+            result = scripts.run(module, main, event, thread)
         elif settings.get("args") is not None:
-            result = scripts.run(module, lambda: _command(_find(module, function)), event)
+            result = scripts.run(module, lambda: _command(_find(module, function)), event, thread)
         else:
-            result = _call(_find(module, function), function, event)
+            result = _call(_find(module, function), function, event, thread)
             scheduler.finish()
     except SystemExit as end:
         if end.code:
@@ -72,11 +72,11 @@ def _command(main: Any) -> None:
         print(result)
 
 
-def _call(entry: Any, name: str, event: Event) -> Any:
+def _call(entry: Any, name: str, event: Event, thread: kept.Thread) -> Any:
     if name.endswith("()"):
-        return asyncio.run(_use_product(_make(entry, event), name, event))
+        return asyncio.run(_use_product(_make(entry, event), name, event, thread))
     if _is_object(entry):
-        return asyncio.run(_use(entry, name, event))
+        return asyncio.run(_use(entry, name, event, thread))
     if not callable(entry):
         raise _unknown(entry, name)
     data, field = turn.data(event), turn.messages_field(event)
@@ -84,7 +84,7 @@ def _call(entry: Any, name: str, event: Event) -> Any:
     arguments, options = values.arguments(
         entry, event, data | {field: chat.messages} if chat else data
     )
-    with kept.variables(with_libraries=True):
+    with thread.variables(with_libraries=True):
         result = entry(*arguments, **options)
         if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
             result = asyncio.run(_awaited(result))
@@ -115,7 +115,7 @@ def _make(factory: Any, event: Event) -> Any:
     return factory(graphs.config_of(event)) if wants_config else factory()
 
 
-async def _use_product(product: Any, name: str, event: Event) -> Any:
+async def _use_product(product: Any, name: str, event: Event, thread: kept.Thread) -> Any:
     async with contextlib.AsyncExitStack() as stack:
         if inspect.iscoroutine(product):
             product = await product
@@ -124,15 +124,15 @@ async def _use_product(product: Any, name: str, event: Event) -> Any:
         elif not _is_object(product) and hasattr(product, "__enter__"):
             product = stack.enter_context(product)
         activation.is_starting = False
-        return await _use(product, name, event)
+        return await _use(product, name, event, thread)
 
 
-async def _use(entry: Any, name: str, event: Event) -> Any:
+async def _use(entry: Any, name: str, event: Event, thread: kept.Thread) -> Any:
     if settings.get("route"):
-        return await asgi.request(entry, event)
+        return await asgi.request(entry, event, thread)
     if not _is_object(entry):
         raise _unknown(entry, name)
-    with kept.variables(with_libraries=False):
+    with thread.variables(with_libraries=False):
         return await (graphs.invoke if graphs.is_graph(entry) else agents.run)(entry, event)
 
 

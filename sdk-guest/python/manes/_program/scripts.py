@@ -8,7 +8,7 @@ from contextlib import redirect_stdout, suppress
 
 from manes._event import Event
 from manes._failure import Reject
-from manes._program import activation, settings, turn, values
+from manes._program import activation, kept, settings, turn, values
 from manes._program.hooks import replace
 from manes._program.keyboard import Keyboard, Unanswered
 from manes._program.threads import scheduler
@@ -17,17 +17,28 @@ from manes._program.threads import scheduler
 _TAIL = 600
 
 
-def run(name: str, main: Callable[[], object], event: Event) -> str:
+class _Buffer(io.BytesIO):
+    """A script may put another wrapper around a standard stream, which closes this when it is dropped."""
+
+    def close(self) -> None:
+        pass
+
+
+def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread) -> str:
     """Calls ``main`` as the program ``name``, and returns what it has printed."""
     activation.is_script = True
     text, arguments = turn.text(event), settings.get("args")
     is_binary = isinstance(values.data(event), bytes)
-    sys.stdin = io.TextIOWrapper(
-        io.BytesIO(values.data(event) if is_binary else text.encode()), "utf-8"
-    )
-    printed = io.BytesIO()
+    given, printed = _Buffer(values.data(event) if is_binary else text.encode()), _Buffer()
+    sys.stdin = io.TextIOWrapper(given, "utf-8")
     output = io.TextIOWrapper(printed, "utf-8", write_through=True)
-    keyboard = None if arguments is None else Keyboard(event, output)
+
+    def forget_output() -> None:
+        sys.stdout.flush()
+        printed.seek(0)
+        printed.truncate()
+
+    keyboard = None if arguments is None else Keyboard(event, thread, forget_output)
     if arguments is None:
         sys.argv[:] = [name, text] if text and not is_binary else [name]
     else:
@@ -42,18 +53,20 @@ def run(name: str, main: Callable[[], object], event: Event) -> str:
             with suppress(Unanswered):
                 main()
             scheduler.finish()
+            sys.stdout.flush()
     except SystemExit as end:
         if end.code:
             said = f", after it had printed: {result()[-_TAIL:]}" if result() else ""
             raise Reject(f"SystemExit: {end.code}{said}") from end
     if keyboard:
         keyboard.close()
+    is_read = not keyboard or keyboard.questions or given.tell() or "{text}" in " ".join(arguments)
     if not result().strip():
         activation.warn_once(
             "the script has printed nothing, so the answer is empty; if the file only defines a "
             "function, a graph or an agent, write its name in `function`"
         )
-    elif text and keyboard and keyboard.is_unused() and "{text}" not in " ".join(arguments):
+    elif text and not is_read:
         activation.warn_once(
             "the script has read no input and has no `{text}` in `args`, so it ignores the text; "
             "write the name of its agent, graph or function in `function`"

@@ -1,6 +1,6 @@
 """What ``keep`` in the manifest carries from one event of a thread to the next.
 
-The program starts anew for each event. It then gets back its changes, and nothing that it has done runs again.
+The program starts anew for each event. It then gets back its changes, and its earlier turns do not run again.
 """
 
 import contextlib
@@ -16,8 +16,8 @@ from manes._program.hooks import replace
 from manes._program.kept import written
 from manes._program.kept.variables import Variables
 
-#: The most objects that are watched only for a warning.
-_GLANCE = 2_000
+#: The most values that are watched: to keep them, and only for a warning.
+_MOST, _GLANCE = 200_000, 2_000
 
 
 def _document(kind: str) -> Any:
@@ -29,87 +29,78 @@ def _document(kind: str) -> Any:
     return Document(kind, below=settings.get("thread"))
 
 
-def restore_files() -> None:
-    """Writes the files of the earlier events, and keeps them when the program has returned."""
-    if document := _document("files"):
-        written.restore(json.loads(document.read() or "{}"))
-        activation.at_end.append(lambda: document.write(json.dumps(written.collect())))
-
-
-class Conversation:
-    """The variables of a program between two moments, such as two questions on the terminal."""
+class Thread:
+    """What the earlier events have left. Create it before the program starts."""
 
     def __init__(self) -> None:
+        if files := _document("files"):
+            written.restore(json.loads(files.read() or "{}"))
+            activation.at_end.append(lambda: files.write(json.dumps(written.collect())))
         self._document = _document("variables")
-        self._stored = json.loads(self._document and self._document.read() or "{}")
-        self._variables: Variables | None = None
-        #: True if an earlier event has begun it.
-        self.continues = bool(self._stored)
-        #: The prompt and the answer of each question with which a script begins.
-        self.answers: list[list[str]] = self._stored.get("answers", [])
-
-    def repeat_ids(self) -> None:
-        """Gives a script the same ids as at its first start, so that it finds its session again."""
+        self.is_kept = bool(self._document)
+        stored = json.loads(self._document and self._document.read() or "{}")
+        #: The places at which the program has got a text: one for a function, and the questions of a script.
+        #: Each can have `changes`. A question has its `prompt`, and all but the last have an `answer`.
+        self.steps: list[dict[str, Any]] = stored.get("steps", [])
+        self._has_begun = False
         if self._document:
-            seeded = random.Random(self._stored.setdefault("seed", os.urandom(16).hex()))
-            real = uuid.uuid4
+            self._seed = stored.get("seed") or os.urandom(16).hex()
+            self._repeat_ids()
 
-            def uuid4() -> uuid.UUID:
-                return (
-                    real() if self._variables else uuid.UUID(bytes=seeded.randbytes(16), version=4)
-                )
+    def _repeat_ids(self) -> None:
+        """Gives the start of the program the same ids in each event, so that it finds its session again."""
+        seeded, real = random.Random(self._seed), uuid.uuid4
 
-            replace(uuid, uuid4=uuid4)
+        def uuid4() -> uuid.UUID:
+            return real() if self._has_begun else uuid.UUID(bytes=seeded.randbytes(16), version=4)
 
-    def begin(self, with_libraries: bool) -> None:
-        """Repeats the changes of the earlier events."""
-        if self._document:
-            self._variables = Variables(with_libraries)
-            try:
-                self._variables.apply(self._stored.get("changes", []))
-            except LookupError as error:
+        replace(uuid, uuid4=uuid4)
+
+    def restore(self, number: int, with_libraries: bool) -> Variables | None:
+        """Repeats the changes of a step. Returns the program as it was before, if anything will look at it."""
+        self._has_begun = number >= len(self.steps) - 1
+        if not self._document:
+            is_watched = activation.event and activation.event.thread
+            return (
+                Variables(False, _GLANCE) if is_watched and "thread" not in turn.own_state else None
+            )
+        before = Variables(with_libraries, _MOST)
+        try:
+            changes = self.steps[number].get("changes", []) if number < len(self.steps) else []
+            for path in before.apply(changes):
                 activation.warn_once(
-                    f"the program forgets the earlier turns, because it no longer has {error.args[0]}"
+                    f"the program forgets the earlier turns in {path}, because it now starts with other items there"
                 )
-        elif activation.event and activation.event.thread and "thread" not in turn.own_state:
-            self._variables = Variables(with_libraries=False, most=_GLANCE)
+        except LookupError as error:
+            activation.warn_once(
+                f"the program forgets the earlier turns, because it no longer has {error.args[0]}"
+            )
+        return before
 
-    def end(self) -> None:
-        """Keeps all changes, or warns about those that look like a conversation."""
-        if not self._variables:
-            return
-        if self._document:
-            changes, lost = self._variables.changes()
+    def changes(self, before: Variables | None) -> list[Any]:
+        """Returns what to keep, and warns about the rest."""
+        if before and self._document:
+            changes, lost = before.changes()
             for problem in lost:
                 activation.warn_once(f"the next event starts without the change of {problem}")
             activation.has_kept |= bool(changes or lost)
-            if changes or self._stored:
-                self._write(changes=changes, answers=self.answers)
-        elif name := self._variables.grown():
+            return changes
+        if before and (name := before.grown()):
             activation.warn_once(
                 f"the program forgets what it has added to {name}; to keep it for the thread, "
                 'add `keep = ["variables"]` and `memory = ["thread/*"]`'
             )
+        return []
 
-    def keep_answer(self, prompt: str, answer: str) -> bool:
-        """Keeps the answer to a question in the place of its effects. Returns False if nothing is kept."""
+    def keep(self, steps: list[dict[str, Any]]) -> None:
+        """Stores the steps for the next event. Without any, that one begins a new conversation."""
         if self._document:
-            self._write(changes=[], answers=[*self.answers, [prompt, answer]])
-        return bool(self._document)
+            self._document.write(json.dumps({"seed": self._seed, "steps": steps}) if steps else "")
 
-    def forget(self) -> None:
-        """Ends the conversation."""
-        if self._document:
-            self._document.write("")
-
-    def _write(self, **fields: object) -> None:
-        self._document.write(json.dumps(self._stored | fields))
-
-
-@contextlib.contextmanager
-def variables(with_libraries: bool) -> Iterator[None]:
-    """Surrounds the work for an event. An entry whose state is lent leaves out the objects of libraries."""
-    conversation = Conversation()
-    conversation.begin(with_libraries)
-    yield
-    conversation.end()
+    @contextlib.contextmanager
+    def variables(self, with_libraries: bool) -> Iterator[None]:
+        """Surrounds the work for an event. An entry whose state is lent leaves out the objects of libraries."""
+        del self.steps[1:]
+        before = self.restore(0, with_libraries)
+        yield
+        self.keep([{"changes": self.changes(before)}])

@@ -12,6 +12,7 @@ import enum
 import functools
 import importlib
 import pathlib
+import re
 import types
 from collections.abc import Mapping
 from typing import Any
@@ -157,6 +158,15 @@ class Decoder:
                 object.__setattr__(value, name, item)
             if fields:
                 vars(value).update(fields)
+        kind = type(value)
+        declared = vars(kind).get("__pydantic_fields__") or getattr(
+            kind, "__dataclass_fields__", {}
+        )
+        stored = (
+            name for name in declared if not re.search("ClassVar|InitVar", str(declared[name]))
+        )
+        if not all(hasattr(value, name) for name in stored):
+            raise LookupError(f"the same fields in the class {kind.__name__}")
         return value
 
 
