@@ -43,11 +43,17 @@ export function placeAt(line) {
   return source && `${source}:${program.lines[line * 2 - 1]}`;
 }
 
-/** @type {Map<string, { get: () => unknown, set?: (value: unknown) => void }>} The variables that have been declared. */
+/** @type {Map<string, { get: () => unknown, set?: (value: unknown) => void }>} The variables that have been declared. Freezing it ends the list. */
 export const variables = new Map();
 
-/** @type {(name: string, get: () => unknown, set?: (value: unknown) => void) => unknown} */
-const note = (name, get, set) => variables.set(name, { get, set });
+/** @type {(name: string, get: () => unknown, set?: (value: unknown) => void) => void} A function may run several times. */
+function note(name, get, set) {
+  if (Object.isFrozen(variables)) return;
+  const free = ['', '#2', '#3', '#4', '#5']
+    .map((ending) => name + ending)
+    .find((each) => !variables.has(each));
+  if (free) variables.set(free, { get, set });
+}
 
 /** @type {WeakMap<object, string>} The first `await` of the user at which each exception arrived. */
 export const arrivals = new WeakMap();

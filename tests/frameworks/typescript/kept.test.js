@@ -58,6 +58,43 @@ test('a function keeps its collections and files, and names what it cannot keep'
   assert.match(warnings[0], /without the change of `agent.ts:client`/);
 });
 
+test('state is found in closures and classes, and an object stays one object', () => {
+  program(
+    `const makeLog = () => { const said: string[] = []; return { add: (text) => said.push(text), all: () => said.join('') }; };
+    const [one, other] = [makeLog(), makeLog()];
+    class Desk { static count = 0; #notes = []; note(text) { this.#notes.push(text); } }
+    const { all } = { all: new Map() }, desk = new Desk(), guarded = new Proxy(new Map(), {});
+    let current;
+    export function answer(text: string) {
+      if (!current) all.set('only', (current = []));
+      current.push(text), one.add(text), other.add(text + text), desk.note(text);
+      return [all.get('only').join(''), one.all(), other.all(), ++Desk.count].join(' ');
+    }`,
+    { grants },
+  );
+  const { answer, warnings } = ['a', 'b', 'c'].map((text) => turn(text, 'e')).at(-1);
+  assert.equal(answer, 'abc abc aabbcc 3');
+  assert.match(warnings.join(), /^[^,]*`agent.ts:desk`, because its fields with # are private$/);
+});
+
+test('what the program loads from its own file is not changed twice', () => {
+  program(
+    `import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+    const todo = existsSync('todo.json') ? JSON.parse(readFileSync('todo.json', 'utf8')) : [['A'], ['B']];
+    export function answer(text: string) {
+      todo.push([text]);
+      if (text === text.toUpperCase()) todo.shift();
+      writeFileSync('todo.json', JSON.stringify(todo));
+      return todo.join('');
+    }`,
+    { grants },
+  );
+  assert.deepEqual(['C', 'd', 'E'].map((text) => turn(text, 'f')).at(-1), {
+    answer: 'CdE',
+    warnings: [],
+  });
+});
+
 test('without `keep`, it says what it forgets', () => {
   program(SESSIONS);
   const warnings = turn('a', 'd').warnings.join('\n');

@@ -11,17 +11,31 @@ const READS_TERMINAL = /readline/;
 const isOutsideLoops = (node) =>
   !around(node).some(({ type }) => /^(For|While|DoWhile)/.test(type));
 
-/** @type {(node: Node) => Array<[name: string, isConstant: boolean]>} */
-function declaredIn(node) {
+/** @type {(node: Node) => boolean} Whether it makes a collection without items. */
+const isEmpty = (node) =>
+  (node?.elements ?? node?.properties ?? (/^(Map|Set)$/.test(node?.callee?.name) && node.arguments))
+    ?.length === 0;
+
+/** @type {(target: Node) => string[]} */
+const namesOf = (target) =>
+  target?.name
+    ? [target.name]
+    : [target?.properties, target?.elements, target?.left ?? target?.value ?? target?.argument]
+        .flat()
+        .filter(Boolean)
+        .flatMap(namesOf);
+
+/** @type {(node: Node, onlyEmpty: boolean) => Array<[name: string, isConstant: boolean]>} */
+function declaredIn(node, onlyEmpty) {
   if (node?.declare) return [];
-  if (node?.type === 'ClassDeclaration') return node.id ? [[node.id.name, true]] : [];
+  if (node?.type === 'ClassDeclaration') return node.id && !onlyEmpty ? [[node.id.name, true]] : [];
   if (node?.type !== 'VariableDeclaration' || node.kind.endsWith('using')) return [];
   return node.declarations
-    .filter(
-      (/** @type {Node} */ { id, init }) =>
-        id.name && !isFunction(init) && !(init && specifierOf(init)),
+    .filter((/** @type {Node} */ { init }) =>
+      onlyEmpty ? isEmpty(init) : !isFunction(init) && !(init && specifierOf(init)),
     )
-    .map((/** @type {Node} */ { id }) => [id.name, node.kind === 'const']);
+    .flatMap((/** @type {Node} */ { id }) => namesOf(id))
+    .map((/** @type {string} */ name) => [name, node.kind === 'const']);
 }
 
 /**
@@ -39,15 +53,21 @@ export function withNotedVariables(tools, path, text) {
     // The bundler reports the mistake.
     return text;
   }
-  const blocks = READS_TERMINAL.test(text)
-    ? within(program).filter((node) => node.type === 'BlockStatement' && isOutsideLoops(node))
-    : [];
+  const isChat = READS_TERMINAL.test(text);
+  // In other files, only the collections that a closure may keep outlast their function.
+  const blocks = within(program).filter(
+    (node) =>
+      node.type === 'BlockStatement' &&
+      isOutsideLoops(node) &&
+      (isChat || within(node).some(isFunction)),
+  );
   /** @type {Node[]} */
   const statements = [program, ...blocks].flatMap(({ body }) => body);
   for (const statement of statements.sort((one, other) => other.end - one.end)) {
     const owner = around(statement).find(isFunction);
     const scope = owner ? `${(owner.id ?? owner.key ?? owner.parent.id)?.name ?? ''}().` : '';
-    const notes = declaredIn(statement.declaration ?? statement).map(([name, isConstant]) => {
+    const declared = declaredIn(statement.declaration ?? statement, Boolean(owner) && !isChat);
+    const notes = declared.map(([name, isConstant]) => {
       const setter = isConstant ? '' : `, (__manesValue) => ${name} = __manesValue`;
       return `;__manes.note(${JSON.stringify(`${path}:${scope}${name}`)}, () => ${name}${setter});`;
     });

@@ -2,11 +2,16 @@
 
 import { loaded } from '../libraries.js';
 
+/** @typedef {Map<string, any>} Objects Those that the program makes at each start, by their paths. */
+
+/** @type {Record<string, any>} */
+const COLLECTIONS = { Array, Map, Set };
+
 /** @type {(value: unknown) => value is Record<string, any>} */
 export const isObject = (value) =>
   value !== null && (typeof value === 'object' || typeof value === 'function');
 
-/** @param {Map<string, any>} objects Returns the prototypes of the program's classes and its imported ones, by name. */
+/** @param {Objects} objects Returns the prototypes of the program's classes and its imported ones, by name. */
 function prototypesOf(objects) {
   const exported = [...loaded.values()].flatMap((library) => {
     try {
@@ -19,38 +24,63 @@ function prototypesOf(objects) {
   return new Map(classes.map(({ name, prototype }) => [name, prototype]));
 }
 
-/** @param {Map<string, any>} objects Those that the program makes at each start, by their paths. */
+/** @param {Objects} objects The result throws for a value that cannot be kept, and is then as it was before. */
 export function encoder(objects) {
   const paths = new Map([...objects].map(([path, object]) => [object, path]));
+  /** @type {Map<unknown, number>} The number of each new object. */
+  const seen = new Map();
   /** @type {Map<string, object> | undefined} */
   let prototypes;
-  /** @type {(value: any, outer?: unknown[]) => unknown} Throws for what cannot be kept. */
-  function encode(value, outer = []) {
+  /** @type {(value: any) => unknown} */
+  function encode(value) {
     if (value === undefined) return ['undefined'];
     if (typeof value === 'bigint') return ['bigint', String(value)];
     if (typeof value === 'number' && !Number.isFinite(value)) return ['number', String(value)];
     if (!isObject(value)) return value;
     if (paths.has(value)) return ['at', paths.get(value)];
-    if (outer.includes(value)) throw new Error('it contains itself');
-    const inner = (/** @type {unknown} */ item) => encode(item, [...outer, value]);
-    const prototype = Object.getPrototypeOf(value);
+    if (seen.has(value)) return ['same', seen.get(value)];
+    const prototype = Object.getPrototypeOf(value) ?? Object.prototype;
     if (prototype === Date.prototype) return ['date', value.getTime()];
-    if (Array.isArray(value)) return ['array', ...value.map(inner)];
-    if (prototype === Set.prototype) return ['set', ...[.../** @type {any} */ (value)].map(inner)];
-    if (prototype === Map.prototype) return ['map', ...[.../** @type {any} */ (value)].map(inner)];
-    const name = prototype && prototype !== Object.prototype ? prototype.constructor.name : '';
-    if (name && (prototypes ??= prototypesOf(objects)).get(name) !== prototype)
+    seen.set(value, seen.size);
+    const { name } = prototype.constructor;
+    /** @type {(pairs: Iterable<unknown[]>) => unknown[]} */
+    const flat = (pairs) => [...pairs].flatMap((pair) => pair.map(encode));
+    if (prototype === Map.prototype) return [name, ...flat(/** @type {any} */ (value))];
+    if (prototype === COLLECTIONS[name]?.prototype)
+      return [name, ...[.../** @type {any} */ (value)].map(encode)];
+    if (prototype === Object.prototype) return ['object', '', ...flat(Object.entries(value))];
+    const isBuiltIn = [Array, Date, Error, Map, Promise, Set].some((kind) => value instanceof kind);
+    if (isBuiltIn || (prototypes ??= prototypesOf(objects)).get(name) !== prototype)
       throw new Error(`it holds an object of the type ${name}`);
     // Nothing can read private fields.
-    if (name && /#[\w$]+\s*[=;]|__private(Add|Set)/.test(String(prototype.constructor)))
+    if (/#[\w$]+\s*[=;]/.test(String(prototype.constructor)))
       throw new Error(`the class ${name} has private fields`);
-    return ['object', name, ...Object.entries(value).map(inner)];
+    return ['object', name, ...flat(Object.entries(value))];
   }
-  return encode;
+  return (/** @type {unknown} */ value) => {
+    const before = seen.size;
+    try {
+      return encode(value);
+    } catch (error) {
+      for (const [object, number] of seen) if (number >= before) seen.delete(object);
+      throw error;
+    }
+  };
 }
 
-/** @param {Map<string, any>} objects The result throws the name of an object or a class that the program no longer has. */
+/** @type {(owner: object, key: PropertyKey, value: unknown) => unknown} It calls no setter. */
+export const setField = (owner, key, value) =>
+  Object.defineProperty(owner, key, {
+    value,
+    writable: true,
+    enumerable: true,
+    configurable: true,
+  });
+
+/** @param {Objects} objects The result throws the name of an object or a class that the program no longer has. */
 export function decoder(objects) {
+  /** @type {unknown[]} */
+  const seen = [];
   /** @type {Map<string, object> | undefined} */
   let prototypes;
   /** @type {(map: Map<string, any>, key: string) => any} */
@@ -61,19 +91,26 @@ export function decoder(objects) {
   /** @type {(given: any) => any} */
   function decode(given) {
     if (!Array.isArray(given)) return given;
-    const [kind, ...rest] = given;
-    const items = rest.map((item) => decode(item));
-    if (kind === 'at') return find(objects, items[0]);
-    if (kind === 'bigint') return BigInt(items[0]);
-    if (kind === 'number') return Number(items[0]);
-    if (kind === 'date') return new Date(items[0]);
-    if (kind === 'array') return items;
-    if (kind === 'set') return new Set(items);
-    if (kind === 'map') return new Map(items);
-    if (kind !== 'object') return undefined;
-    const fields = Object.fromEntries(items.slice(1));
-    if (!items[0]) return fields;
-    return Object.setPrototypeOf(fields, find((prototypes ??= prototypesOf(objects)), items[0]));
+    const [kind, first] = given;
+    if (kind === 'at') return find(objects, first);
+    if (kind === 'same') return seen[first];
+    if (kind === 'bigint') return BigInt(first);
+    if (kind === 'number') return Number(first);
+    if (kind === 'date') return new Date(first);
+    if (kind === 'undefined') return undefined;
+    const isFields = kind === 'object';
+    const prototype =
+      isFields && first ? find((prototypes ??= prototypesOf(objects)), first) : Object.prototype;
+    const value = isFields ? Object.create(prototype) : new COLLECTIONS[kind]();
+    seen.push(value);
+    const items = given.slice(isFields ? 2 : 1).map(decode);
+    items.forEach((item, index) => {
+      if (kind === 'Array') value.push(item);
+      else if (kind === 'Set') value.add(item);
+      else if (index % 2 === 1 && isFields) setField(value, items[index - 1], item);
+      else if (index % 2 === 1) value.set(items[index - 1], item);
+    });
+    return value;
   }
   return decode;
 }

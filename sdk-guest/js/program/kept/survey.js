@@ -1,0 +1,82 @@
+// Notes everything that the program's variables lead to, and finds what has changed in it. Each start makes
+// the same objects, so a path names one in every event.
+
+import { variables } from '../source.js';
+import { isObject } from './encoding.js';
+
+/**
+ * A collection, the fields of an object, or the variables.
+ *
+ * @typedef {{ content: any, before: Map<any, unknown>, isOwn: boolean }} Holder
+ */
+
+/** @type {(value: unknown) => boolean} */
+export const isCollection = (value) =>
+  value !== variables && (Array.isArray(value) || value instanceof Map || value instanceof Set);
+
+/** @type {(collection: any) => number} */
+export const sizeOf = (collection) => collection.length ?? collection.size;
+
+/** @type {(content: any) => Map<any, unknown>} It calls no getter. */
+export function entriesOf(content) {
+  if (content === variables) return new Map([...variables].map(([name, { get }]) => [name, get()]));
+  if (isCollection(content))
+    return new Map(content instanceof Map ? content : [...content].entries());
+  return new Map(
+    Object.keys(content).map((name) => [
+      name,
+      Object.getOwnPropertyDescriptor(content, name)?.value,
+    ]),
+  );
+}
+
+/**
+ * @param {boolean} withLibraries Whether it enters the objects of libraries.
+ * @param {number} most It looks at so many values, and at a tenth of that in one collection.
+ */
+export function survey(withLibraries, most) {
+  const before = entriesOf(Object.freeze(variables));
+  const classes = new Set(
+    [...before.values()].filter(
+      (value) => typeof value === 'function' && String(value).startsWith('class'),
+    ),
+  );
+  /** @type {Map<string, Holder>} */
+  const holders = new Map([['', { content: variables, before, isOwn: true }]]);
+  /** @type {Array<[path: string, isChanged: () => boolean, why: string]>} What cannot be kept. */
+  const unseen = [];
+  const [objects, seen] = [new Map(), new Set()];
+  let room = most;
+
+  /** @type {(path: string, value: any, outer: Holder) => unknown} */
+  function visit(path, value, outer) {
+    if (ArrayBuffer.isView(value) || (typeof value === 'function' && !classes.has(value))) return;
+    const size = isCollection(value) ? sizeOf(value) : 0;
+    if (size > most / 10)
+      return unseen.push([path, () => sizeOf(value) !== size, 'it is too large']);
+    const kind = classes.has(value) ? value : (Object.getPrototypeOf(value)?.constructor ?? Object);
+    const isOwn = kind === Object || isCollection(value) ? outer.isOwn : classes.has(kind);
+    if (!isOwn && !withLibraries) return;
+    const holder = { content: value, before: entriesOf(value), isOwn };
+    holders.set(path, holder);
+    room -= holder.before.size;
+    if (kind !== value && classes.has(kind) && /#[\w$]+\.(add|push|set)\(/.test(String(kind)))
+      unseen.push([path, () => true, 'its fields with # are private']);
+  }
+
+  for (const [outer, holder] of holders) {
+    for (const [key, value] of holder.before) {
+      if (!isObject(value) || isObject(key) || seen.has(value) || room < 0) continue;
+      const path = outer ? `${outer}.${String(key)}` : String(key);
+      seen.add(value);
+      objects.set(path, value);
+      try {
+        visit(path, value, holder);
+      } catch {
+        // A proxy runs code of its own.
+      }
+      if ((room -= 1) < 0) unseen.push([path, () => true, 'the program has too many objects']);
+    }
+  }
+  return { objects, holders, unseen };
+}
