@@ -38,8 +38,12 @@ export class CallError extends Error {
 /** Delay before the next attempt if a model, a tool or a server is unavailable. */
 const UNAVAILABLE_MS = 30_000;
 
+/** The number of calls so far. */
+export let callCount = 0;
+
 /** Calls a function of the host. Its error is a variant, which becomes a `CallError`. */
 export function call(host, ...args) {
+  callCount += 1;
   try {
     return host(...args);
   } catch (error) {

@@ -3,6 +3,7 @@
 import { Reject } from '../errors.js';
 import { agentOf } from '../frameworks/agents/index.js';
 import { converse } from '../frameworks/turns.js';
+import { warnOnce } from './activation.js';
 import { askRoute } from './handler.js';
 import { filled, inputOf, messagesField, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
@@ -32,6 +33,10 @@ export async function answer(entry, event) {
   const text = textOf(event);
   const isShaped = input !== undefined && text !== undefined;
   const data = isShaped ? filled(input, event, text) : inputOf(event, program.parameter);
+  if (isShaped && !messagesField(input) && !JSON.stringify(input).includes('{text}'))
+    warnOnce(
+      '`input` has neither "{text}" nor a field "{messages}", so the program does not get the text',
+    );
   continueVariables(Boolean(route) || typeof entry === 'function');
   if (route) return askRoute(entry, route, isShaped ? data : undefined, event);
 

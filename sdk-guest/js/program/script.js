@@ -1,8 +1,8 @@
 // A script gets the event as its arguments and its standard input, and what it prints is its result.
 
-import { activation, warnOnce } from './activation.js';
+import { warnOnce } from './activation.js';
 import { filled, textOf } from './input.js';
-import { continueVariables } from './kept/variables.js';
+import { Keyboard } from './kept/keyboard.js';
 import process from './node/process.js';
 import { settings } from './settings.js';
 import { isScript, program, ROOT } from './source.js';
@@ -18,16 +18,7 @@ export function beginScript(event) {
   const text = Buffer.from(data).toString();
   const { args } = settings();
   stdin.data = data;
-  stdin.isOneMessage = Boolean(settings().keep?.includes('variables'));
-  stdin.once('firstLine', () => {
-    if (!continueVariables(true)) return;
-    // The user has already seen the greeting.
-    stdout.take();
-    if (activation.hasFetched)
-      warnOnce(
-        'the script makes requests before its first question, and has repeated them for this turn',
-      );
-  });
+  if (settings().keep?.includes('variables')) stdin.keyboard = new Keyboard(text);
   stdout.isResult = true;
   // The file of a function must not take itself for the main module.
   const path = isScript() ? `${ROOT}/${program.source}` : process.argv[1];
@@ -66,7 +57,7 @@ export function reviewScript(event, output, exports, remembers) {
   if (event.thread && !remembers && !program.usesMemory) {
     warnOnce(
       'a script starts anew for each event, and forgets the conversation; to keep it, ' +
-        (stdin.isOneMessage ? '' : 'add `keep = ["variables"]` to a chat for the terminal, or ') +
+        (stdin.keyboard ? '' : 'add `keep = ["variables"]` to a chat for the terminal, or ') +
         `let \`function\` in the agent's section name its agent or graph, and add \`memory = ["thread/*"]\``,
     );
   }

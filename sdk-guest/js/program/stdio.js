@@ -56,8 +56,8 @@ class Input extends EventEmitter {
   /** @type {string | Uint8Array} The data that nothing has read. */
   data = '';
   wasRead = false;
-  /** Whether a chat takes all lines as one turn, because the next turn is the next event. */
-  isOneMessage = false;
+  /** @type {{ answer: (prompt: string) => string | undefined } | undefined} It takes the place of the lines. */
+  keyboard;
   fd = 0;
   isTTY = false;
   /** @type {BufferEncoding | undefined} */

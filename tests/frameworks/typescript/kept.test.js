@@ -36,6 +36,37 @@ test('a chat for the terminal continues without its greeting, and with its new p
   assert.equal(turn('other', 'b').answer, 'Welcome\nnew|other');
 });
 
+test('each event answers one question of a form, and then the chat', () => {
+  program(
+    `import { createInterface } from 'node:readline/promises';
+    const terminal = createInterface({ input: process.stdin });
+    const name = await terminal.question('Name? ');
+    const said = [];
+    for (let text; (text = await terminal.question('You: ')) !== 'bye'; ) console.log(name, said.push(text));
+    console.log('Bye');`,
+    { name: '__main__', grants },
+  );
+  const turns = ['Ada', 'a', 'b', 'bye', 'Bo', 'c'].map((text) => turn(text, 'g'));
+  assert.deepEqual(
+    turns.map(({ answer }) => answer),
+    ['You:', 'Ada 1', 'Ada 2', 'Bye', 'You:', 'Bo 1'],
+  );
+  assert.match(turns[0].warnings.join(), /has answered the first question of the script: Name\?$/);
+  assert.deepEqual(turns[2].warnings, []);
+});
+
+test('an app that starts its own server gets its request, and `input` must pass the text on', () => {
+  program(
+    `import { serve } from '@hono/node-server';
+    export const app = { fetch: async (request) => new Response(await request.text()) };
+    serve({ fetch: app.fetch, port: 3000 });`,
+    { name: 'app', grants: 'route = "POST /chat"\ninput = { message = "{txt}" }' },
+  );
+  const { answer, warnings } = turn('hi', 'h');
+  assert.equal(answer, '{"message":"{txt}"}');
+  assert.match(warnings.join(), /does not get the text/);
+});
+
 const SESSIONS = `import { appendFileSync, readFileSync } from 'node:fs';
   class Session { turns = new Set(); since = new Date(0); }
   const sessions = new Map<string, Session>();

@@ -29,6 +29,7 @@ export const FAILS_ON_USE = 'The program fails if it uses this import';
 
 /** @type {Record<string, string>} The files in `program/packages` that take the place of packages. */
 const REPLACED = {
+  '@hono/node-server': 'hono-server.js',
   'node-fetch': 'node-fetch.cjs',
   'server-only': 'empty.js',
   'xxhash-wasm': 'xxhash.js',

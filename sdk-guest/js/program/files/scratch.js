@@ -1,7 +1,7 @@
 // `#folders` in a program: a file system that lasts for one activation. It begins with the data files
 // of the project, an empty `/tmp` and an empty home.
 
-import { warnOnce } from '../activation.js';
+import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { continueFiles } from '../kept/files.js';
 import { keptPrefix } from '../lending.js';
@@ -58,6 +58,7 @@ class Root extends Folder {
     const opened = how.create ? open() : explaining(path, open);
     const name = inProject(path);
     if (how.directory) noteMissing(path);
+    if (name && access.write && !isBuilding()) activation.hasActed = true;
     if (name && access.write && !isBuilding() && !keptPrefix('files')) {
       written.add(name);
       atEnd(warnAboutWritten);

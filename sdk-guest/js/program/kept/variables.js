@@ -112,8 +112,9 @@ function encoded(encode, changes) {
  * Repeats the changes of the earlier events, and keeps all changes at the end. Returns whether there were any.
  *
  * @param {boolean} withLibraries False for an entry whose state is lent.
+ * @param {() => boolean} goesOn Whether the conversation continues after this event.
  */
-export function continueVariables(withLibraries) {
+export function continueVariables(withLibraries, goesOn = () => true) {
   const prefix = keptPrefix('variables');
   if (!prefix) {
     if (activation.event?.thread && !program.usesMemory) warnOfGrowth();
@@ -129,6 +130,7 @@ export function continueVariables(withLibraries) {
     warnOnce(`the program forgets the earlier turns, because it no longer has ${error.message}`);
   }
   atEnd(() => {
+    if (!goesOn()) return store(prefix, undefined);
     const encode = encoder(objects);
     const kept = [...holders].flatMap(([path, holder]) => encoded(encode, changesOf(path, holder)));
     for (const [path, isChanged, why] of unseen) if (isChanged()) warnOfLoss(path, why);

@@ -7,19 +7,19 @@ import { stdin, stdout } from '../stdio.js';
 
 /** @type {string[] | undefined} */
 let lines;
-/** @type {unknown} */
-let firstQuestion;
 
-function nextLine() {
-  if (!lines) {
-    stdin.emit('firstLine');
-    const text = stdin
-      .read()
-      ?.toString()
-      .replace(/\r?\n$/, '');
-    lines = text === undefined ? [] : stdin.isOneMessage ? [text] : text.split(/\r?\n/);
+/** @param {string} [prompt] */
+function nextLine(prompt = '') {
+  if (stdin.keyboard) {
+    stdin.wasRead = true;
+    return stdin.keyboard.answer(prompt);
   }
-  return lines.shift();
+  lines ??= stdin
+    .read()
+    ?.toString()
+    .replace(/\r?\n$/, '')
+    .split(/\r?\n/);
+  return lines?.shift();
 }
 
 export class Interface extends EventEmitter {
@@ -34,6 +34,8 @@ export class Interface extends EventEmitter {
   #emitLines() {
     while (!this.closed && this.listenerCount('line') > 0) {
       const line = nextLine();
+      // A chat that goes on must not take this for its end, and exit before its answer.
+      if (line === undefined && stdin.keyboard) return;
       if (line === undefined) this.close();
       else this.emit('line', line);
     }
@@ -50,11 +52,10 @@ export class Interface extends EventEmitter {
     return new Promise((resolve) => {
       if (!stdout.isResult) return;
       setImmediate(() => {
-        const line = nextLine();
-        firstQuestion ??= given[0];
+        const line = nextLine(String(given[0]));
         if (line !== undefined)
           return typeof callback === 'function' ? callback(line) : resolve(line);
-        if (!stdin.isOneMessage || given[0] !== firstQuestion)
+        if (!stdin.keyboard)
           warnOnce(
             `the script asks for more input than the event has, and ends there: ${given[0]}`,
           );

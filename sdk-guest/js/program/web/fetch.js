@@ -40,7 +40,7 @@ export async function fetch(...given) {
   const content = await Body.take(request);
   request.signal.throwIfAborted();
   if (request.url.startsWith('data:')) return dataResponse(request.url);
-  activation.hasFetched = true;
+  activation.hasActed = true;
   const answer = answerOfModel(request, content) ?? answerOfServer(request, content);
   if (answer) return Object.assign(await answer, { url: request.url });
   checkReferences(request, content);
