@@ -25,8 +25,8 @@ def turn(run):
     return turn
 
 
-def warnings():
-    return " ".join(line.message for line in testing.log())
+def warnings(without="has answered the first question"):
+    return " ".join(line.message for line in testing.log() if without not in line.message)
 
 
 def test_a_chat_for_the_terminal_continues_without_its_greeting(turn):
@@ -76,6 +76,7 @@ def test_each_event_answers_one_question_of_a_form_and_then_the_chat(turn):
     answers = [turn(program, text, CHAT) for text in ("Ada", "Oslo", "a", "b", "bye", "Bo")]
     expected = ["Welcome\nTown?", ">", "Ada Oslo ['a']", "Ada Oslo ['a', 'b']", "Bye"]
     assert answers == [*expected, expected[0]]
+    assert "the first question of the script: Name?" in warnings(without="nothing")
     assert not warnings()
     assert turn(program.replace("Name", "Age"), "7", CHAT) == "Town?"
     assert "starts afresh" in warnings()
@@ -252,6 +253,7 @@ def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):
         ("said = {}\ndef f(text):\n    said[text] = 1", {}, "what it has added to `program.said`"),
         ("while True: print(input())", {"args": []}, 'add `keep = ["variables"]`'),
         ("while True: print(input(), request())", CHAT, "forgets this turn"),
+        ("def f(a): return a", {"input": {"a": "{txt}"}}, "does not get the text"),
         ("print('What is my balance?')", CHAT, "ignores the text"),
         ("input('Name?')\ninput('Age?')", {"args": []}, "to answer it with the next event"),
         ("input('Name?')\nrequest()\ninput('Age?')", CHAT, "must not repeat requests"),

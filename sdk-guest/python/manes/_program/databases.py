@@ -11,6 +11,8 @@ from manes._program.hooks import replace
 
 #: A database in memory lasts as long as one of its connections.
 _kept: dict[str, Any] = {}
+#: The file in memory of each connection, by its id. SQLite does not name such a file.
+paths: dict[int, str] = {}
 
 
 def adapt(sqlite3: Any) -> None:
@@ -21,17 +23,23 @@ def adapt(sqlite3: Any) -> None:
         path, query = os.fsdecode(database), {}
         if uri and path.startswith("file:"):
             path, query = unquote(urlsplit(path).path), dict(parse_qsl(urlsplit(path).query))
+
+        def opened(address: Any, is_uri: bool, file: str = "") -> Any:
+            connection = real(address, *arguments, uri=is_uri, **options)
+            paths[id(connection)] = file
+            return connection
+
         if path in ("", ":memory:") or query.get("mode") == "memory" or "vfs" in query:
-            return real(database, *arguments, uri=uri, **options)
+            return opened(database, uri)
         path = os.path.abspath(path)
         if withheld.has(path) and not settings.folder_of(path) and files.find(path) is None:
             # A new, empty database in its place would give wrong answers.
             raise FileNotFoundError(withheld.advice(path))
         if scratch.has(path):
-            return real(_in_memory(path, real), *arguments, uri=True, **options)
+            return opened(_in_memory(path, real), True, path)
         if _is_read_only(path):
-            return real(_without_lock(path), *arguments, uri=True, **options)
-        return real(database, *arguments, uri=uri, **options)
+            return opened(_without_lock(path), True)
+        return opened(database, uri)
 
     scratch.before_rename.append(write_back)
     replace(sqlite3, connect=connect)
@@ -44,10 +52,9 @@ def write_back(path: str) -> None:
     if (database := _kept.pop(path, None)) and isinstance(file, bytearray):
         # As at the end of a process, what is not committed is lost.
         for each in gc.get_objects():
-            if issubclass(type(each), type(database)):
+            if issubclass(type(each), type(database)) and paths.get(id(each)) == path:
                 with contextlib.suppress(Exception):
-                    if each.execute("PRAGMA database_list").fetchone()[2] == path:
-                        each.rollback()
+                    each.rollback()
         file[:] = (
             database.serialize() if database.execute("PRAGMA page_count").fetchone()[0] else b""
         )

@@ -79,6 +79,11 @@ class Keyboard:
         if number != last or (self._thread.is_kept and not self._has_acted()):
             print(asked.prompt.strip(), end="")
         if self._thread.is_kept and not self._has_acted():
+            if not self._continues and number is None:
+                first = self.questions[last].prompt.strip()
+                activation.warn_once(
+                    f"the text has answered the first question of the script: {first}"
+                )
             step = self._steps[last] if last < len(self._steps) else {}
             step |= {"prompt": self.questions[last].prompt, "answer": turn.text(self._event)}
             self._thread.keep([*self._steps[:last], step, {}])

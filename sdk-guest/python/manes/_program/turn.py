@@ -37,7 +37,13 @@ def text(event: Event) -> str:
 def data(event: Event) -> Any:
     """Returns the data, with ``input`` of the manifest in the place of a text."""
     value, template = values.data(event), settings.get("input")
-    return value if template is None or isinstance(value, dict) else fill(template, event)
+    if template is None or isinstance(value, dict):
+        return value
+    if value and "{text}" not in json.dumps(template) and not messages_field(event):
+        activation.warn_once(
+            '`input` has neither "{text}" nor a field "{messages}", so the program does not get the text'
+        )
+    return fill(template, event)
 
 
 def messages_field(event: Event) -> str | None:

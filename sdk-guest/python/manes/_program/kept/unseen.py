@@ -8,7 +8,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from manes._program import activation
+from manes._program import activation, databases
 
 _EMPTY = re.compile(r"^(\w+)(?::[^=\n]+| )= ?(?:\[\]|\{\})", re.MULTILINE)
 
@@ -33,7 +33,10 @@ class Unseen:
 
     def _measure(self, value: Any) -> tuple[int, str]:
         if hasattr(value, "total_changes"):
-            has_file = value.execute("PRAGMA database_list").fetchone()[2]
+            has_file = (
+                databases.paths.get(id(value))
+                or value.execute("PRAGMA database_list").fetchone()[2]
+            )
             return 0 if has_file else value.total_changes, "it is a database without a file"
         if hasattr(value, "cache_info"):
             return sum(map(self._is_state, _singletons(value))), "a cached function has made it"
