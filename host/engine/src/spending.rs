@@ -14,7 +14,7 @@ pub use users::ActiveUser;
 use crate::lease::Lease;
 use crate::slots::{AttemptSlot, Wait};
 use manes_format::ids::FlowId;
-use manes_policy::budget::{Amounts, BudgetUse, Budgets, Charge, Spending, Unit};
+use manes_policy::budget::{Amounts, Budgets, Charge, Spending, Unit};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -110,27 +110,6 @@ impl SharedSpending {
     /// Reads or changes the amounts.
     pub fn with<T>(&self, work: impl FnOnce(&mut Spending) -> T) -> T {
         work(&mut self.state().spending)
-    }
-
-    /// What an agent has used of its budgets per hour, day and month, without the reservations of open calls.
-    pub fn settled<T>(
-        &self,
-        budgets: &Budgets,
-        agent: &str,
-        now_ns: u64,
-        view: impl Fn(BudgetUse<'_>) -> T,
-    ) -> Vec<T> {
-        let state = self.state();
-        let [all, reserved] = [&state.spending, &state.reserved]
-            .map(|amounts| amounts.of_periods(budgets, agent, now_ns));
-        all.zip(reserved)
-            .map(|(all, reserved)| {
-                view(BudgetUse {
-                    used: all.used.saturating_sub(reserved.used),
-                    ..all
-                })
-            })
-            .collect()
     }
 
     /// Checks whether `budgets` have room for a call, if the open calls cost nothing.
@@ -486,10 +465,6 @@ mod tests {
         first.settle(None, 1);
         let second = reserve(&spending, &budgets, 2).unwrap().unwrap();
         assert_eq!(second.allowance.tokens, Some(32_000));
-        assert_eq!(
-            spending.settled(&budgets, "a", 0, |budget| budget.used),
-            [4_000]
-        );
         assert!(second.holds(&budgets, HOUR_NS - 1) && !second.holds(&budgets, HOUR_NS));
     }
 

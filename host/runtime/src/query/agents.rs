@@ -61,9 +61,12 @@ pub fn deployed_with(
             .filter_map(provider)
             .collect();
         let budgets = body.map(|body| &body.grants.budgets);
-        let budgets = budgets
-            .into_iter()
-            .flat_map(|budgets| spending.settled(budgets, &agent.name, now_ns, budget_view));
+        let budgets = budgets.into_iter().flat_map(|budgets| {
+            spending.with(|spending| {
+                let of_periods = spending.of_periods(budgets, &agent.name, now_ns);
+                of_periods.map(budget_view).collect::<Vec<_>>()
+            })
+        });
         AgentWithComponent {
             component: body.map(|body| body.component),
             grants: body.map(grants).unwrap_or_default(),

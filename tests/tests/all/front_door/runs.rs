@@ -317,3 +317,19 @@ fn the_reply_to_an_event_has_the_tokens_of_its_flow() {
     assert_ne!(flow["tokens"], 0);
     assert_eq!(reply["outcome"]["flow"]["tokens"], flow["tokens"]);
 }
+
+#[test]
+fn a_budget_shows_the_reservation_of_a_running_call() {
+    let go = Counter::default();
+    let held = go.clone();
+    let model = Mock::new(move |_| Reply::say_slowly(["Hel", "lo"], &held, 1));
+    let desk = clerk(&["budget = [\"100000 tokens per day\"]", &model.section("")]);
+    let (_up, app) = start(&desk);
+    let percent = || manes(&desk, "agents").json()["agents"][0]["budgets"][0]["percent"].as_u64();
+    let mut stream = app.post("/v1/runs", &run("hi"));
+    until_type(&mut stream, "text");
+    assert!(percent() > Some(0));
+    go.add();
+    until_type(&mut stream, "end");
+    assert_eq!(percent(), Some(0));
+}
