@@ -38,6 +38,12 @@ pub(crate) struct CallAssembly {
     calls: Vec<OpenCall>,
 }
 
+/// True if [`CallAssembly::finish`] has made up this id.
+pub(crate) fn is_spare_id(id: &str) -> bool {
+    id.strip_prefix('c')
+        .is_some_and(|rest| rest.len() == 8 && rest.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
 impl OpenCall {
     /// True if the server has only repeated `first`, which has the same number and name.
     fn is_copy_of(&self, first: &Self) -> bool {
@@ -139,6 +145,11 @@ impl CallAssembly {
         }
         call.arguments.push_str(piece.arguments);
         call.signature.push_str(piece.signature);
+    }
+
+    /// The number of calls so far.
+    pub(crate) const fn count(&self) -> usize {
+        self.calls.len()
     }
 
     /// The size of the calls so far.

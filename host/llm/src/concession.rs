@@ -1,7 +1,7 @@
 //! What the host gives up if a server refuses a request.
 //!
 //! If the server refuses something that the host itself has chosen, the endpoint asks again without it. Settings of the
-//! manifest are never given up.
+//! manifest are never given up, except that a model which always thinks takes its lowest effort for none.
 
 use crate::dialect::{Dialect, Format, SchemaSupport};
 use crate::error::EndpointError;
@@ -14,6 +14,7 @@ impl Dialect {
         Self {
             schemas: known.schemas,
             sees_pictures: known.sees_pictures,
+            takes_thinking: known.takes_thinking,
             max_tokens: if self.limit_is_of_model {
                 self.max_tokens
             } else {
@@ -30,6 +31,8 @@ impl Dialect {
             schemas,
             sees_pictures,
             takes_hints,
+            takes_thinking,
+            always_thinks,
             ..
         } = known;
         known
@@ -37,6 +40,8 @@ impl Dialect {
                 schemas,
                 sees_pictures,
                 takes_hints,
+                takes_thinking,
+                always_thinks,
                 ..self
             }
     }
@@ -69,8 +74,17 @@ impl Dialect {
             }
         };
         let is_chat = is_refusal && self.format == Format::Chat;
+        let is_about_thinking =
+            is_refusal && self.format == Format::Anthropic && says(&["thinking"]);
         let mut next = self;
-        if is_chat && reason.contains("/responses") {
+        if is_about_thinking && says(&["signature", "modified"]) {
+            next.takes_thinking = false;
+        } else if is_about_thinking
+            && says(&["disabled"])
+            && prompt.effort.as_deref() == Some("none")
+        {
+            next.always_thinks = true;
+        } else if is_chat && reason.contains("/responses") {
             next.format = Format::Responses;
         } else if is_chat
             && !self.counts_completion

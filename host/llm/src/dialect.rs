@@ -48,6 +48,10 @@ pub(crate) struct Dialect {
     pub(crate) takes_hints: bool,
     /// True if the address lacks the `/v1` at its end.
     pub(crate) lacks_version: bool,
+    /// True if the server takes the thinking of earlier turns back. It refuses that after a change of the messages before it.
+    pub(crate) takes_thinking: bool,
+    /// True if the model cannot switch its thinking off.
+    pub(crate) always_thinks: bool,
 }
 
 impl Dialect {
@@ -82,6 +86,8 @@ impl Dialect {
             sees_pictures: true,
             takes_hints: true,
             lacks_version: false,
+            takes_thinking: true,
+            always_thinks: false,
         }
     }
 }

@@ -6,6 +6,17 @@ use serde_json::Value as Json;
 use std::error::Error;
 use std::time::Duration;
 
+/// Parts of the codes with which providers refuse the content of one request, such as `bio_policy`.
+const OF_THE_REQUEST: [&str; 7] = [
+    "filter",
+    "image",
+    "invalid",
+    "moderation",
+    "policy",
+    "safety",
+    "unsupported",
+];
+
 /// Why an endpoint did not answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EndpointError {
@@ -111,6 +122,7 @@ impl EndpointError {
             "permission_error" => Some(403),
             "not_found_error" | "model_not_found" => Some(404),
             "invalid_request_error" | "invalid_prompt" | "context_length_exceeded" => Some(400),
+            _ if OF_THE_REQUEST.iter().any(|part| kind.contains(part)) => Some(400),
             _ => None,
         });
         let status = number.filter(|code| (400..600).contains(code)).or(named);
@@ -139,6 +151,10 @@ impl EndpointError {
         let is_too_large = status == 429 && words.contains("request too large");
         if kinds(body).any(is_unpaid) || words.contains("insufficient balance") || is_too_large {
             error.may_pass = false;
+        }
+        // llama.cpp refuses a text above its batch size with status 500.
+        if status == 500 && words.contains("too large to process") {
+            (error.status, error.may_pass) = (Some(413), false);
         }
         error
     }
@@ -298,6 +314,13 @@ mod tests {
         assert!(!response(500, &[("x-should-retry", "false")], &json!({})).may_pass);
         let event = |kind| EndpointError::from_event(&json!({ "error": { "type": kind } }));
         assert!(event("overloaded_error").may_pass && !event("invalid_request_error").may_pass);
+        assert!(event("server_error").may_pass && !event("bio_policy").may_pass);
+        let long = response(
+            500,
+            &[],
+            &json!("input (640 tokens) is too large to process"),
+        );
+        assert_eq!((long.status, long.may_pass), (Some(413), false));
         assert_eq!(
             response(502, &[], &json!("<html>secret</html>")).reason,
             "status 502: "

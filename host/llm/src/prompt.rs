@@ -94,6 +94,9 @@ pub(crate) struct TurnState {
     /// Signatures of tool calls, by the id of the call.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) calls: BTreeMap<String, Vec<String>>,
+    /// For each block of thinking, the bytes of text and the number of calls before it. Empty if all of them come first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) places: Vec<(usize, usize)>,
     /// The model that wrote the turn. Other models, such as its fallbacks, would refuse the data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) model: Option<String>,

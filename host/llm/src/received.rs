@@ -70,6 +70,10 @@ pub(crate) struct Received {
     pub(crate) thought_bytes: usize,
     /// Reasoning in the provider's own form.
     pub(crate) state: Vec<StatePart>,
+    /// See [`TurnState::places`].
+    pub(crate) places: Vec<(usize, usize)>,
+    /// The bytes at the beginning of `text` that only comment on the work before the final answer.
+    pub(crate) commentary: usize,
     pub(crate) calls: CallAssembly,
     pub(crate) usage: Usage,
     pub(crate) ending: Option<Ending>,
@@ -148,8 +152,12 @@ impl Received {
         if self.usage.output == 0 {
             self.usage.output = self.bytes() as u64 / TOKEN_BYTES;
         }
+        if self.places.iter().all(|place| *place == (0, 0)) {
+            self.places.clear();
+        }
         let mut state = TurnState {
             parts: self.state,
+            places: self.places,
             model: Some(prompt.model.clone()),
             ..TurnState::default()
         };
@@ -158,7 +166,7 @@ impl Received {
             state.parts.push(StatePart::Reasoning(self.reasoning));
         }
         let mut turn = Turn {
-            text: without_thoughts(&self.text).to_owned(),
+            text: without_thoughts(self.text.get(self.commentary..).unwrap_or_default()).to_owned(),
             ..Turn::default()
         };
         let turns = prompt

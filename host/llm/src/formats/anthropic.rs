@@ -8,6 +8,7 @@ use crate::received::Received;
 use crate::types::{Attachment, Usage};
 use serde_json::{Value as Json, json};
 use std::collections::{HashMap, HashSet};
+use std::iter::repeat;
 
 pub(super) fn request(prompt: &Prompt) -> WireRequest {
     let mut ids = CallIds::default();
@@ -16,7 +17,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         messages.push(match entry {
             Entry::System(_) => continue,
             Entry::User(parts) => ("user", parts.iter().map(part).collect()),
-            Entry::Assistant(turn) => ("assistant", assistant(turn, &mut ids)),
+            Entry::Assistant(turn) => ("assistant", assistant(turn, prompt, &mut ids)),
             Entry::Results(results) => (
                 "user",
                 results.iter().map(|each| result(each, &ids)).collect(),
@@ -46,8 +47,10 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         json!({ "name": tool.name, "description": tool.description, "input_schema": tool.parameters })
     });
     let (effort, thinking) = match prompt.effort.as_deref() {
-        Some("none") => (None, Some(json!({ "type": "disabled" }))),
-        Some("minimal") => (Some("low"), None),
+        Some("none") if !prompt.dialect.always_thinks => {
+            (None, Some(json!({ "type": "disabled" })))
+        }
+        Some("none" | "minimal") => (Some("low"), None),
         effort => (effort, None),
     };
     let format = prompt
@@ -108,20 +111,39 @@ fn file(file: &Attachment) -> Json {
     json!({ "type": if file.is_picture() { "image" } else { "document" }, "source": source })
 }
 
-fn assistant(turn: &SentTurn, ids: &mut CallIds) -> Vec<Json> {
+/// The blocks of a turn in the order in which the model has written them.
+fn assistant(turn: &SentTurn, prompt: &Prompt, ids: &mut CallIds) -> Vec<Json> {
     // Records of version 0.2.0 have the reasoning and its signatures apart.
     let signed = turn.state.reasoning().zip(turn.state.signatures());
     let signed = signed.map(
         |(text, signature)| json!({ "type": "thinking", "thinking": text, "signature": signature }),
     );
-    let mut blocks: Vec<Json> = signed.collect();
-    blocks.extend(turn.state.blocks(&["thinking", "redacted_thinking"]));
-    if !turn.text.is_empty() {
-        blocks.push(json!({ "type": "text", "text": turn.text }));
+    let thinking = signed.chain(turn.state.blocks(&["thinking", "redacted_thinking"]));
+    let places = turn.state.places.iter().copied().chain(repeat((0, 0)));
+    let thinking = thinking
+        .zip(places)
+        .filter(|_| prompt.dialect.takes_thinking);
+    let end = (None, (turn.text.len(), turn.calls.len()));
+    let (mut blocks, mut bytes_sent, mut calls_sent) = (Vec::new(), 0, 0);
+    for (block, (bytes, calls)) in thinking
+        .map(|(block, place)| (Some(block), place))
+        .chain([end])
+    {
+        // The guest may have changed the text.
+        if let Some(text) = turn
+            .text
+            .get(bytes_sent..bytes)
+            .filter(|text| !text.trim().is_empty())
+        {
+            blocks.push(json!({ "type": "text", "text": text }));
+            bytes_sent = bytes;
+        }
+        for call in turn.calls.iter().take(calls).skip(calls_sent) {
+            blocks.push(json!({ "type": "tool_use", "id": ids.add(&call.id), "name": call.name, "input": call.object() }));
+            calls_sent += 1;
+        }
+        blocks.extend(block);
     }
-    blocks.extend(turn.calls.iter().map(|call| {
-        json!({ "type": "tool_use", "id": ids.add(&call.id), "name": call.name, "input": call.object() })
-    }));
     blocks
 }
 
@@ -155,6 +177,9 @@ pub(super) fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointEr
         ("message_stop", ..) => answer.is_over = true,
         (_, "text", _) => answer.text += text(event, "/content_block/text"),
         (_, "thinking" | "redacted_thinking", _) => {
+            answer
+                .places
+                .push((answer.text.len(), answer.calls.count()));
             answer
                 .state
                 .extend(event.get("content_block").cloned().map(StatePart::Other));

@@ -1,7 +1,7 @@
 //! Google's Gemini API.
 
 use super::{WireRequest, count, list, present, text};
-use crate::calls::CallPiece;
+use crate::calls::{CallPiece, is_spare_id};
 use crate::error::EndpointError;
 use crate::prompt::{Entry, Part, Prompt, SentTurn, pictures_of};
 use crate::received::{Ending, Received};
@@ -22,7 +22,10 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
             Entry::Assistant(turn) => contents.push(model(turn, is_old)),
             Entry::Results(results) => {
                 let parts = results.iter().map(|result| {
-                    json!({ "functionResponse": { "name": result.tool, "response": { "output": result.text } } })
+                    let response = json!({
+                        "id": sent_id(&result.id, is_old), "name": result.tool, "response": { "output": result.text },
+                    });
+                    json!({ "functionResponse": present(response) })
                 });
                 contents.push(json!({ "role": "user", "parts": parts.collect::<Json>() }));
                 let pictures = pictures_of(results);
@@ -53,6 +56,11 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         credential: ("x-goog-api-key", ""),
         ..WireRequest::new(path, body, read)
     }
+}
+
+/// Newer models match a response to its call by the id. A server that has sent no id gets none back.
+fn sent_id(id: &str, is_old: bool) -> Option<&str> {
+    (!is_old && !is_spare_id(id)).then_some(id)
 }
 
 /// Models before Gemini 3 take a number of tokens instead of a level.
@@ -89,7 +97,7 @@ fn model(turn: &SentTurn, is_old: bool) -> Json {
             .next()
             .or((!is_old).then_some(UNSIGNED));
         present(json!({
-            "functionCall": { "name": call.name, "args": call.object() },
+            "functionCall": present(json!({ "id": sent_id(&call.id, is_old), "name": call.name, "args": call.object() })),
             "thoughtSignature": turn.state.signature_of(call).or(other.filter(|_| place == 0)),
         }))
     });

@@ -4,10 +4,14 @@ use super::chat::answer_format;
 use super::{WireRequest, count, list, present, text};
 use crate::calls::CallPiece;
 use crate::error::EndpointError;
-use crate::prompt::{Entry, OfferedTool, Part, Prompt, StatePart, pictures_of};
+use crate::prompt::{Entry, OfferedTool, Part, Prompt, SentTurn, StatePart, pictures_of};
 use crate::received::{Ending, Received};
 use crate::types::Usage;
 use serde_json::{Value as Json, json};
+
+/// The field that says whether a message is commentary or the final answer, and the type of the block that keeps it.
+const PHASE: &str = "phase";
+const FINAL: &str = "final_answer";
 
 pub(super) fn request(prompt: &Prompt) -> WireRequest {
     let mut input = Vec::new();
@@ -18,9 +22,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
             Entry::Assistant(turn) => {
                 let reasoning = turn.state.blocks(&["reasoning"]);
                 input.extend(reasoning.filter(|item| item.get("encrypted_content").is_some()));
-                if !turn.text.is_empty() {
-                    input.push(json!({ "role": "assistant", "content": turn.text }));
-                }
+                input.extend(messages(turn));
                 input.extend(turn.calls.iter().map(|call| {
                     json!({ "type": "function_call", "call_id": call.id, "name": call.name, "arguments": call.arguments })
                 }));
@@ -55,6 +57,22 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
     WireRequest::new("responses", body, read)
 }
 
+/// The text of a turn with its phase, after the commentary that came before a final answer.
+fn messages(turn: &SentTurn) -> Vec<Json> {
+    let message = |content: &str, phase: Option<&Json>| {
+        present(json!({ "role": "assistant", "content": content, "phase": phase }))
+    };
+    let phases: Vec<Json> = turn.state.blocks(&[PHASE]).collect();
+    let last = phases.last().and_then(|block| block.get(PHASE));
+    let earlier = phases.iter().take_while(|block| block.get(PHASE) != last);
+    let earlier = earlier.map(|block| (text(block, "/text"), block.get(PHASE)));
+    earlier
+        .chain([(turn.text.as_str(), last)])
+        .filter(|(content, _)| !content.is_empty())
+        .map(|(content, phase)| message(content, phase))
+        .collect()
+}
+
 fn tool(tool: &OfferedTool) -> Json {
     // A strict tool would get a value for each optional argument.
     json!({
@@ -83,6 +101,12 @@ fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
     let response = event.get("response").unwrap_or(&Json::Null);
     match text(event, "/type") {
         "response.output_text.delta" => answer.text += text(event, "/delta"),
+        "response.output_item.added" if text(event, "/item/phase") == FINAL => {
+            let is_final = |part: &StatePart| matches!(part, StatePart::Other(block) if text(block, "/phase") == FINAL);
+            if !answer.state.iter().any(is_final) {
+                answer.commentary = answer.text.len();
+            }
+        }
         "response.output_item.done" => read_item(answer, event.get("item").unwrap_or(event)),
         "response.completed" | "response.incomplete" => read_end(answer, response),
         "response.failed" => return Err(EndpointError::from_event(response)),
@@ -101,9 +125,11 @@ fn read_end(answer: &mut Received, response: &Json) {
         answer.state.clear();
         output.iter().for_each(|item| read_item(answer, item));
     }
+    let is_final = |item: &Json| text(item, "/phase") == FINAL;
+    let has_final = output.iter().any(is_final);
     let messages = output
         .iter()
-        .filter(|item| text(item, "/type") == "message");
+        .filter(|item| text(item, "/type") == "message" && is_final(item) == has_final);
     let parts: Vec<&Json> = messages.flat_map(|item| list(item, "/content")).collect();
     if answer.text.is_empty() {
         let texts = parts
@@ -151,6 +177,13 @@ fn read_item(answer: &mut Received, item: &Json) {
                 .any(|part| text(part, "/type") == "refusal") =>
         {
             answer.ending = Some(Ending::Filtered);
+        }
+        "message" if !text(item, "/phase").is_empty() => {
+            let phase = text(item, "/phase");
+            let parts = list(item, "/content").iter().filter(|_| phase != FINAL);
+            let content: String = parts.map(|part| text(part, "/text")).collect();
+            let block = json!({ "type": PHASE, PHASE: phase, "text": content });
+            answer.state.push(StatePart::Other(block));
         }
         _ => {}
     }

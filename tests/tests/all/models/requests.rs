@@ -96,6 +96,117 @@ fn anthropic_gets_its_signed_thinking_back_and_caches_the_prompt() {
     }
 }
 
+/// An answer of Anthropic with these blocks.
+fn blocks(blocks: &[Value]) -> Reply {
+    let start = |(index, block)| json!({ "type": "content_block_start", "index": index, "content_block": block });
+    let has_call = blocks.iter().any(|block| block["type"] == "tool_use");
+    let reason = if has_call { "tool_use" } else { "end_turn" };
+    let end = json!({ "type": "message_delta", "delta": { "stop_reason": reason } });
+    Reply::events(&Vec::from_iter(
+        blocks.iter().enumerate().map(start).chain([end]),
+    ))
+}
+
+fn thinking_turn() -> [Value; 4] {
+    let thinking =
+        |signature| json!({ "type": "thinking", "thinking": "", "signature": signature });
+    [
+        thinking("one"),
+        json!({ "type": "text", "text": "Één moment." }),
+        thinking("two"),
+        json!({ "type": "tool_use", "id": "t", "name": "x__stock", "input": { "n": 1 } }),
+    ]
+}
+
+#[test]
+fn anthropic_gets_its_thinking_in_order_and_none_once_it_refuses_that() {
+    let requests = round("anthropic/claude-sonnet-5-5", |request| {
+        match request.number {
+            0 => blocks(&thinking_turn()),
+            1 => Reply::error(
+                400,
+                "messages.1.content.0: Invalid `signature` in `thinking` block.",
+            ),
+            _ => blocks(&[json!({ "type": "text", "text": ANSWER })]),
+        }
+    });
+    let [_, text, _, call] = thinking_turn();
+    assert_eq!(
+        requests[1].body["messages"][1]["content"],
+        json!(thinking_turn())
+    );
+    assert_eq!(
+        requests[2].body["messages"][1]["content"],
+        json!([text, call])
+    );
+}
+
+#[test]
+fn a_model_that_always_thinks_gets_its_lowest_effort_for_none() {
+    let model = Mock::new(|request| match request.body.get("thinking") {
+        Some(_) => Reply::error(
+            400,
+            "\"thinking.type.disabled\" is not supported for this model.",
+        ),
+        None => blocks(&[json!({ "type": "text", "text": "Hello." })]),
+    });
+    let desk = clerk(&[&model.model(
+        "default",
+        "anthropic/claude-sonnet-5-5",
+        "reasoning_effort = \"none\"",
+    )]);
+    assert_eq!(ask(&desk, "Hi.").ok().stdout.trim(), "Hello.");
+    assert_eq!(model.requests()[1].body["output_config"]["effort"], "low");
+}
+
+#[test]
+fn commentary_is_not_the_answer_and_goes_back_with_its_phase() {
+    let requests = round("openai_resp/gpt-5.6-sol", |request| {
+        let (mut events, mut said) = (Vec::new(), vec![("commentary", "One moment.")]);
+        said.extend((request.number > 0).then_some(("final_answer", ANSWER)));
+        for (phase, text) in said {
+            let item = json!({ "type": "message", "phase": phase, "content": [{ "type": "output_text", "text": text }] });
+            events.extend([
+                json!({ "type": "response.output_item.added", "item": item }),
+                json!({ "type": "response.output_text.delta", "delta": text }),
+                json!({ "type": "response.output_item.done", "item": item }),
+            ]);
+        }
+        let call = json!({ "type": "function_call", "call_id": "c", "name": "x__stock", "arguments": "{\"n\":1}" });
+        events.extend(
+            (request.number == 0)
+                .then(|| json!({ "type": "response.output_item.done", "item": call })),
+        );
+        events.push(json!({ "type": "response.completed", "response": { "status": "completed" } }));
+        Reply::events(&events)
+    });
+    assert_eq!(requests.len(), 2, "the answer needs no correction");
+    assert_eq!(
+        requests[1].body["input"][2],
+        json!({ "role": "assistant", "content": "One moment.", "phase": "commentary" })
+    );
+}
+
+#[test]
+fn gemini_gets_the_ids_of_its_calls_back() {
+    for id in [json!("k3v9"), Value::Null] {
+        let call = json!({ "functionCall": { "id": id, "name": "x__stock", "args": { "n": 1 } } });
+        let requests = round("gemini/gemini-3.5-flash", move |request| {
+            let part = if request.number == 0 {
+                call.clone()
+            } else {
+                json!({ "text": ANSWER })
+            };
+            Reply::events(&[
+                json!({ "candidates": [{ "content": { "parts": [part] }, "finishReason": "STOP" }] }),
+            ])
+        });
+        let turns = &requests[1].body["contents"];
+        assert_eq!(turns[1]["parts"][0]["functionCall"]["id"], id);
+        assert_eq!(turns[2]["parts"][0]["functionResponse"]["id"], id);
+    }
+}
+
 #[test]
 fn gemini_gets_a_schema_beside_tools_in_its_instructions() {
     let requests = round("gemini/gemini-2.5-pro", |request| {
