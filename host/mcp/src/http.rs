@@ -98,6 +98,19 @@ impl StreamableHttpClient for HttpClient {
     }
 }
 
+/// The scope that the challenge of a response names.
+fn missing_scope(headers: &reqwest::header::HeaderMap) -> Option<String> {
+    let challenge = headers.get("www-authenticate")?.to_str().ok()?;
+    let (_, rest) = challenge.split_once("scope=\"")?;
+    Some(rest.split('"').next()?.chars().take(200).collect())
+}
+
+/// True if the error of JSON-RPC says that the request was not understood, so that no tool has run.
+fn is_about_request(answer: &Json) -> bool {
+    let code = answer.pointer("/error/code").and_then(Json::as_i64);
+    matches!(code, Some(-32700 | -32602..=-32600))
+}
+
 /// Reads the response to the request `id`.
 async fn read(
     response: reqwest::Response,
@@ -112,6 +125,7 @@ async fn read(
     let is_stream =
         kind.is_some_and(|kind| kind.to_ascii_lowercase().starts_with("text/event-stream"));
     let wait = manes_tls::retry_after(response.headers());
+    let scope = missing_scope(response.headers());
     let mut lines = lines(StreamReader::new(
         response.bytes_stream().map_err(std::io::Error::other),
     ));
@@ -157,7 +171,15 @@ async fn read(
                 json!({ RATE_LIMIT: wait.and_then(|wait| u64::try_from(wait.as_millis()).ok()) });
             json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message.trim_end(), "data": data } })
         }
-        _ if is_own => answer,
+        403 if scope.is_some() => {
+            let scope = scope.unwrap_or_default();
+            let message = format!(
+                "the server answered with HTTP {status}, and demands the scope {scope:?}; add it to `scopes` of the section and log in again, or use a key with this scope"
+            );
+            json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message } })
+        }
+        // A gateway may word its own failure as an error of the protocol.
+        _ if is_own && (!status.is_server_error() || is_about_request(&answer)) => answer,
         // The request has not reached the tool. A gateway can send the other statuses after the tool has acted.
         300..=407 | 413 | 415 | 422 => {
             let message = format!("the server answered with HTTP {status} {reason}");
@@ -165,7 +187,10 @@ async fn read(
         }
         _ => {
             return Err(HttpError::UnexpectedServerResponse(
-                format!("HTTP {status}").into(),
+                format!("HTTP {status} {reason}")
+                    .trim_end()
+                    .to_owned()
+                    .into(),
             ));
         }
     };

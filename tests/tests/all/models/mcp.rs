@@ -1,8 +1,10 @@
 //! An MCP server whose tools an agent uses.
 
+use super::mock::{Mock, Reply, mcp};
 use super::{CANARY, ask, files_with, manifest};
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, repository};
+use serde_json::json;
 
 /// A model that calls one tool, and answers with the result.
 const SCRIPT: &str = "
@@ -84,6 +86,50 @@ fn an_agent_calls_the_tools_of_a_server_over_http() {
     let mut found = Vec::new();
     files_with(desk.folder(), CANARY.as_bytes(), &mut found);
     assert!(found.is_empty(), "the credential is in {found:?}");
+}
+
+/// A server that answers each call with an error of JSON-RPC, under this status and these headers.
+fn failing(status: u16, headers: &'static str) -> Mock {
+    Mock::new(move |request| {
+        if request.body["method"] != "tools/call" {
+            let tools = json!([{ "name": "pay", "inputSchema": { "type": "object" } }]);
+            return mcp(request, &tools, &|_| String::new());
+        }
+        let error = json!({ "code": -32603, "message": "no answer from upstream" });
+        let mut reply = Reply::json(
+            status,
+            json!({ "jsonrpc": "2.0", "id": request.body["id"], "error": error }),
+        );
+        reply.headers += headers;
+        reply
+    })
+}
+
+#[test]
+fn a_gateways_error_leaves_a_write_unknown_in_any_wording() {
+    let server = failing(504, "");
+    let desk = connected("pay", &format!("url = \"http://{}/mcp\"", server.address));
+    let ran = ask(&desk, "x").exits(3);
+    assert!(
+        ran.stderr.contains("interrupted: notes/pay"),
+        "{}",
+        ran.stderr
+    );
+    assert_eq!(server.calls().len(), 1);
+}
+
+#[test]
+fn a_missing_scope_is_named() {
+    let server = failing(
+        403,
+        "www-authenticate: Bearer error=\"insufficient_scope\", scope=\"pay:write\"\r\n",
+    );
+    let desk = connected("pay", &format!("url = \"http://{}/mcp\"", server.address));
+    let outcomes = outcomes(&desk);
+    assert!(
+        outcomes.contains("pay:write") && outcomes.contains("`scopes`"),
+        "{outcomes}"
+    );
 }
 
 #[test]
