@@ -25,6 +25,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after the first failure. Each further pause is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// A notification that the receiver refuses for its content gets three tries.
+const PAUSE_AT_LAST_TRY: Duration = Duration::from_secs(4);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Slack refuses a block with more than 3,000 characters.
 const BLOCK_CHARS_MAX: usize = 1400;
@@ -102,7 +104,10 @@ impl Notifier {
         let watch = watches.watch(Subject::Questions);
         let (mut done, mut pause) = (0, FIRST_PAUSE);
         loop {
-            match self.deliver_next(&mut done).await {
+            match self
+                .deliver_next(&mut done, pause >= PAUSE_AT_LAST_TRY)
+                .await
+            {
                 Ok(true) => pause = FIRST_PAUSE,
                 Ok(false) => watch.woken().await,
                 Err((why, wait)) => {
@@ -120,13 +125,17 @@ impl Notifier {
 
     /// Delivers the first open question after the record `done`. Returns false if there is none. An error has the pause that the
     /// receiver has asked for.
-    async fn deliver_next(&self, done: &mut u64) -> Result<bool, (String, Option<Duration>)> {
+    async fn deliver_next(
+        &self,
+        done: &mut u64,
+        is_last_try: bool,
+    ) -> Result<bool, (String, Option<Duration>)> {
         let failed = |error: HostError| (text(&error), None);
         let key = format!("{NOTIFIED}{}", self.group);
         let Some(letter) = self.next(&key, done).await.map_err(failed)? else {
             return Ok(false);
         };
-        self.send(&letter).await?;
+        self.send(&letter, is_last_try).await?;
         *done = letter.record;
         self.host
             .write_memory(key, Some(done.to_string()), None, "host")
@@ -148,7 +157,11 @@ impl Notifier {
         Ok(letter)
     }
 
-    async fn send(&self, letter: &DeadLetter) -> Result<(), (String, Option<Duration>)> {
+    async fn send(
+        &self,
+        letter: &DeadLetter,
+        is_last_try: bool,
+    ) -> Result<(), (String, Option<Duration>)> {
         // Each try reads the secrets, so that a store that has failed once loses no notification.
         let (manifest, group) = (self.host.manifest(), self.group.clone());
         let receiver = spawn_blocking(move || Receiver::read(&manifest, &group)).await;
@@ -189,6 +202,14 @@ impl Notifier {
             .map_err(failed)?;
         match response.status() {
             status if status.is_success() => Ok(()),
+            // The receiver refuses this content, and the later questions must not wait for it.
+            status if matches!(status.as_u16(), 400 | 413 | 422) && is_last_try => {
+                let (group, id) = (&self.group, letter.id.short());
+                tracing::error!(
+                    "{group} is not notified of the question {id}, because the receiver refuses it with status {status}; `manes answer {id}` shows it"
+                );
+                Ok(())
+            }
             status => Err((
                 format!("status {status}"),
                 manes_tls::retry_after(response.headers()),

@@ -1,5 +1,6 @@
 //! MCP over Streamable HTTP. A call of a tool is a run.
 
+use super::chat::frames;
 use super::chat::malformed;
 use super::follow::Run;
 use super::{event, topics};
@@ -7,9 +8,12 @@ use crate::error::RouteError;
 use crate::events;
 use crate::principal::Principal;
 use crate::state::HostState;
+use crate::stream::{Events, PULSE};
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt as _;
@@ -47,7 +51,10 @@ pub(crate) async fn serve(
         sections,
         is_chat,
     };
-    let response = manes_mcp::serve_http(tools, request).await;
+    let mut serving = Box::pin(manes_mcp::serve_http(tools, request));
+    let Ok(response) = timeout(PULSE, &mut serving).await else {
+        return Ok(with_pulses(async { serving.await.map(Body::new) }));
+    };
     let status = response.status();
     if status.is_success() || response.headers().contains_key(CONTENT_TYPE) {
         return Ok(response.map(Body::new));
@@ -56,6 +63,31 @@ pub(crate) async fn serve(
     let Ok(why) = response.into_body().collect().await;
     let why = malformed(&String::from_utf8_lossy(&why.to_bytes()));
     Ok((status, why).into_response())
+}
+
+/// Begins the stream for a response whose headers wait for its first message, because proxies end a silent request.
+fn with_pulses(response: impl Future<Output = Response> + Send + 'static) -> Response {
+    let comment = || Ok(Bytes::from_static(b":\n\n"));
+    let messages = Box::pin(async {
+        let response = response.await;
+        let kind = response.headers().get(CONTENT_TYPE);
+        let is_stream = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));
+        if is_stream {
+            let parts = response.into_body().into_data_stream();
+            return parts.map(|part| Ok(part.unwrap_or_default())).boxed();
+        }
+        let body = response.into_body().collect().await.unwrap_or_default();
+        let data = String::from_utf8_lossy(&body.to_bytes()).into_owned();
+        stream::iter([Ok(frames(std::iter::once(data)).into())]).boxed()
+    });
+    let waiting = stream::unfold(Some(messages), move |messages| async move {
+        let mut messages = messages?;
+        Some(match timeout(PULSE, &mut messages).await {
+            Ok(rest) => (rest, None),
+            Err(_) => (stream::iter([comment()]).boxed(), Some(messages)),
+        })
+    });
+    Events::<Value>::new(stream::iter([comment()]).chain(waiting.flatten())).into_response()
 }
 
 /// The tools of one client.
@@ -135,5 +167,20 @@ impl ToolServer for RunTools {
                 .await;
             result.unwrap_or_else(|RouteError(error)| Err(error.message))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_call_sends_comments_and_then_its_message() {
+        let response = with_pulses(async {
+            tokio::time::sleep(PULSE * 3 / 2).await;
+            Response::new(Body::from("{}"))
+        });
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        assert_eq!(body, ":\n\n:\n\ndata: {}\n\n");
     }
 }

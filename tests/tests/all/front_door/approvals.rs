@@ -90,6 +90,42 @@ fn a_token_replaces_neither_a_signature_nor_another_group() {
 }
 
 #[test]
+fn a_refused_notification_does_not_hold_up_the_next() {
+    let slack = Mock::new(|request| {
+        Reply::json(
+            if request.text.contains("For ada") {
+                400
+            } else {
+                200
+            },
+            "no",
+        )
+    });
+    let Refunds {
+        desk,
+        shop: _shop,
+        _model,
+    } = Refunds::new(&format!(
+        "[notify.leads]\nurl = \"http://{}/hook\"",
+        slack.address
+    ));
+    let (_up, app) = start(&desk);
+    for user in ["ada", "bob"] {
+        let request = json!({ "topic": "clerk", "data": "refund", "user": user });
+        until_type(&mut app.post("/v1/runs", &request), "approval");
+    }
+    let users = until("the second question is announced", || {
+        let users: Vec<_> = slack
+            .requests()
+            .iter()
+            .map(|request| request.body["data"]["user"].clone())
+            .collect();
+        users.contains(&json!("bob")).then_some(users)
+    });
+    assert_eq!(users, ["ada", "ada", "ada", "bob"]);
+}
+
+#[test]
 fn a_group_is_notified_through_failures_and_a_kill() {
     let works = Arc::new(AtomicBool::new(false));
     let is_up = works.clone();
