@@ -58,6 +58,36 @@ pub(crate) async fn record(
     request: SubmitRequest,
     history: Option<String>,
 ) -> Result<Submitted, RouteError> {
+    check(host, client, request, history)
+        .await?
+        .record(host)
+        .await
+}
+
+/// An event that a client may submit.
+pub(crate) struct Checked {
+    pub(crate) submission: Submission,
+    routes: Routes,
+}
+
+impl Checked {
+    pub(crate) async fn record(self, host: &Host) -> Result<Submitted, RouteError> {
+        let receipt = host.submit(self.submission).await?;
+        let known = receipt.new.then(|| Subscriptions {
+            results: host.manifest().results.clone(),
+            routes: self.routes,
+        });
+        Ok(Submitted { receipt, known })
+    }
+}
+
+/// The first half of [`record`].
+pub(crate) async fn check(
+    host: &Host,
+    client: &Principal,
+    request: SubmitRequest,
+    history: Option<String>,
+) -> Result<Checked, RouteError> {
     let malformed = |message| RouteError::new(ErrorCode::Malformed, message);
     let topic = request
         .topic
@@ -109,12 +139,7 @@ pub(crate) async fn record(
                 .collect(),
         },
     };
-    let receipt = host.submit(submission).await?;
-    let known = receipt.new.then(|| Subscriptions {
-        results: host.manifest().results.clone(),
-        routes,
-    });
-    Ok(Submitted { receipt, known })
+    Ok(Checked { submission, routes })
 }
 
 pub(crate) async fn submit(

@@ -2,6 +2,7 @@
 
 use crate::error::RouteError;
 use crate::principal::Principal;
+use crate::runs::retries::Requests;
 use crate::watches::Watches;
 use manes_api::ErrorCode;
 use manes_ledger::Ledger;
@@ -90,6 +91,7 @@ pub(crate) struct HostState {
     pub(crate) run_turns: Arc<Semaphore>,
     pub(crate) webhook_keys: Arc<Mutex<WebhookKeys>>,
     pub(crate) usage: Arc<Mutex<CountedUsage>>,
+    pub(crate) requests: Arc<Requests>,
 }
 
 impl HostState {
@@ -101,6 +103,7 @@ impl HostState {
             )),
             webhook_keys: Arc::default(),
             usage: Arc::default(),
+            requests: Arc::default(),
             host,
             ledger,
         }

@@ -7,6 +7,7 @@ use super::request::{finish, is_for_strangers};
 use crate::error::RouteError;
 use crate::events::random_id;
 use crate::runs::openai;
+use crate::runs::retries::FORWARDED;
 use crate::webhooks;
 use axum::body::Body;
 use axum::response::Response;
@@ -104,7 +105,7 @@ fn make_repeatable(head: &mut Parts) -> bool {
     }
     // The leader refuses to resume a run without its key, and must not start a new one instead.
     if !head.headers.contains_key("last-event-id")
-        && let Ok(id) = HeaderValue::try_from(random_id())
+        && let Ok(id) = HeaderValue::try_from(format!("{FORWARDED}{}", random_id()))
     {
         head.headers.entry("idempotency-key").or_insert(id);
     }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `follow` | the events of a run, from its records and from the text of its models |
 //! | `chat` | the messages that a chat client sends, and the part of a run that it shows |
+//! | `retries` | the flow to which the repeated request of a client belongs |
 //! | `openai`, `ag_ui`, `mcp` | the same run in three protocols |
 
 pub(crate) mod ag_ui;
@@ -11,6 +12,7 @@ pub(crate) mod chat;
 mod follow;
 pub(crate) mod mcp;
 pub(crate) mod openai;
+pub(crate) mod retries;
 
 use crate::error::RouteError;
 use crate::events::{self, Submitted, idempotency_key};

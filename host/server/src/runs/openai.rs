@@ -2,7 +2,7 @@
 
 use super::chat::{Chat, Replies, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
-use super::{Protocol, event, stream, topics};
+use super::{Protocol, event, retries, stream, topics};
 use crate::error::RouteError;
 use crate::events;
 use crate::json::Json;
@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 pub(crate) const COMPLETIONS: &str = "/v1/chat/completions";
 pub(crate) const MODELS: &str = "/v1/models";
-/// OpenAI's clients give up after ten minutes, and send their request again. That would start a second flow.
+/// OpenAI's clients give up after ten minutes, and then report an error or send their request again.
 const WAIT_MAX: Duration = Duration::from_secs(9 * 60);
 const WAITING: &str = "[This request waits for a person.]";
 const UNFINISHED: &str = "[This request is not finished yet.]";
@@ -130,7 +130,12 @@ pub(crate) async fn complete(
     )?;
     // The host has the earlier turns of a thread itself.
     let history = history.filter(|_| event.thread.is_none());
-    let submitted = events::record(&state.host, &client, event, history).await?;
+    let event = events::check(&state.host, &client, event, history).await?;
+    let is_retry = retries::is_retry(&headers);
+    let submitted = match is_retry {
+        Some(is_retry) => retries::record(&state, event, is_retry).await?,
+        None => event.record(&state.host).await?,
+    };
     let completion = Completion {
         flow: submitted.receipt.flow,
         model: request.model,
@@ -155,8 +160,9 @@ pub(crate) async fn complete(
         Ok(Ok(None)) => completion.whole(WAITING, "waiting", None),
         Err(_) => completion.whole(UNFINISHED, "open", None),
         Ok(Err(error)) => {
-            // The flow goes on, so the same request without a key would start it twice.
-            let may_retry = headers.contains_key("idempotency-key").to_string();
+            // The flow goes on, so a request that the host cannot recognise would start it twice.
+            let may_retry =
+                (is_retry.is_some() || headers.contains_key("idempotency-key")).to_string();
             return Ok(([("x-should-retry", may_retry)], error).into_response());
         }
     };

@@ -9,6 +9,7 @@ mod limits;
 mod pages;
 mod privacy;
 mod protocols;
+mod retries;
 mod runs;
 mod tokens;
 mod webhooks;
