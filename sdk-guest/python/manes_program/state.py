@@ -27,7 +27,18 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
         is_lent = not entry and last_name(value) not in ("FastAPI", "Starlette")
         has_state = any(_shared(trees, is_lent or function.endswith("()")))
     reads_back = any(map(_writes, calls)) and not names.isdisjoint({"exists", "is_file", "isfile"})
-    has_files = bool(names & _SAVERS) or (reads_back and not names.isdisjoint({"load", "loads"}))
+    # A program that creates its tables expects to find them again.
+    texts = (
+        node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant)
+    )
+    has_tables = "sqlite3" in names and any(
+        "table if not exists" in str(each).lower() for each in texts
+    )
+    has_files = (
+        bool(names & _SAVERS)
+        or has_tables
+        or (reads_back and not names.isdisjoint({"load", "loads"}))
+    )
     return ["variables"] * has_state + ["files"] * has_files
 
 

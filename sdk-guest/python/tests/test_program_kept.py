@@ -303,6 +303,11 @@ def test_the_memory_cannot_make_the_program_call_something():
         ("cart = {}\ndef add(a): cart[a] = 1\ngraph = create_agent()", "graph", ["variables"]),
         ("helper = Agent()\nagent = Agent()", "agent", []),
         ("def f(text): SQLiteSession('a', 'b.db')", "f", ["files"]),
+        (
+            "def f(text): sqlite3.connect('a.db').execute('CREATE TABLE IF NOT EXISTS a (b)')",
+            "f",
+            ["files"],
+        ),
         ("def f(text): open('report.md', 'w')", "f", []),
         (
             "def f(text):\n    if os.path.exists(p): json.load(open(p))\n    open(p, 'w')",

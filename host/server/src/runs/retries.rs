@@ -13,6 +13,7 @@ use manes_format::ids::Digest;
 use manes_ledger::{Ledger, RecordQuery};
 use manes_runtime::host::SubmissionReceipt;
 use serde_json::json;
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -88,8 +89,8 @@ impl Requests {
             .await?;
         let mut recent = self.recent();
         for (at_ns, content, receipt) in found {
-            if !recent.newest.contains_key(&content) {
-                recent.newest.insert(content, (at_ns, Some(receipt)));
+            if let Entry::Vacant(unknown) = recent.newest.entry(content) {
+                unknown.insert((at_ns, Some(receipt)));
                 recent.order.push_front((at_ns, content));
             }
         }
