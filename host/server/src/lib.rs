@@ -30,6 +30,7 @@ mod openapi;
 mod principal;
 pub mod private;
 mod quality;
+mod recent_requests;
 mod records;
 pub mod replay;
 mod routes;

@@ -25,8 +25,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after the first failure. Each further pause is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// A notification that the receiver refuses for its content gets three tries.
-const PAUSE_AT_LAST_TRY: Duration = Duration::from_secs(4);
+/// The number of times that a receiver may refuse the content of one notification.
+const REFUSALS_MAX: u32 = 3;
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Slack refuses a block with more than 3,000 characters.
 const BLOCK_CHARS_MAX: usize = 1400;
@@ -103,11 +103,10 @@ impl Notifier {
     async fn run(self, watches: Watches) {
         let watch = watches.watch(Subject::Questions);
         let (mut done, mut pause) = (0, FIRST_PAUSE);
+        // The record of the last refused question, and the number of its refusals.
+        let mut refusals = (0, 0);
         loop {
-            match self
-                .deliver_next(&mut done, pause >= PAUSE_AT_LAST_TRY)
-                .await
-            {
+            match self.deliver_next(&mut done, &mut refusals).await {
                 Ok(true) => pause = FIRST_PAUSE,
                 Ok(false) => watch.woken().await,
                 Err((why, wait)) => {
@@ -128,14 +127,14 @@ impl Notifier {
     async fn deliver_next(
         &self,
         done: &mut u64,
-        is_last_try: bool,
+        refusals: &mut (u64, u32),
     ) -> Result<bool, (String, Option<Duration>)> {
         let failed = |error: HostError| (text(&error), None);
         let key = format!("{NOTIFIED}{}", self.group);
         let Some(letter) = self.next(&key, done).await.map_err(failed)? else {
             return Ok(false);
         };
-        self.send(&letter, is_last_try).await?;
+        self.send(&letter, refusals).await?;
         *done = letter.record;
         self.host
             .write_memory(key, Some(done.to_string()), None, "host")
@@ -160,7 +159,7 @@ impl Notifier {
     async fn send(
         &self,
         letter: &DeadLetter,
-        is_last_try: bool,
+        refusals: &mut (u64, u32),
     ) -> Result<(), (String, Option<Duration>)> {
         // Each try reads the secrets, so that a store that has failed once loses no notification.
         let (manifest, group) = (self.host.manifest(), self.group.clone());
@@ -200,10 +199,17 @@ impl Notifier {
             .send()
             .await
             .map_err(failed)?;
+        let is_refusal = matches!(response.status().as_u16(), 400 | 413 | 422);
+        let before = if refusals.0 == letter.record {
+            refusals.1
+        } else {
+            0
+        };
+        *refusals = (letter.record, before + u32::from(is_refusal));
         match response.status() {
             status if status.is_success() => Ok(()),
             // The receiver refuses this content, and the later questions must not wait for it.
-            status if matches!(status.as_u16(), 400 | 413 | 422) && is_last_try => {
+            status if refusals.1 >= REFUSALS_MAX => {
                 let (group, id) = (&self.group, letter.id.short());
                 tracing::error!(
                     "{group} is not notified of the question {id}, because the receiver refuses it with status {status}; `manes answer {id}` shows it"

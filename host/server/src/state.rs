@@ -2,7 +2,7 @@
 
 use crate::error::RouteError;
 use crate::principal::Principal;
-use crate::runs::retries::Requests;
+use crate::recent_requests::Requests;
 use crate::watches::Watches;
 use manes_api::ErrorCode;
 use manes_ledger::Ledger;

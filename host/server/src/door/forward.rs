@@ -7,7 +7,7 @@ use super::request::{finish, is_for_strangers};
 use crate::error::RouteError;
 use crate::events::random_id;
 use crate::runs::openai;
-use crate::runs::retries::FORWARDED;
+use crate::runs::retries::{FORWARDED, Try};
 use crate::webhooks;
 use axum::body::Body;
 use axum::response::Response;
@@ -35,11 +35,12 @@ pub(super) async fn answer(
     place: Arc<Place>,
 ) -> Response {
     let uri = request.uri().clone();
-    let is_unkeyed =
-        uri.path() == openai::COMPLETIONS && !request.headers().contains_key("idempotency-key");
+    let is_unkeyed = uri.path() == openai::COMPLETIONS
+        && !request.headers().contains_key("idempotency-key")
+        && Try::of(request.headers()).is_none();
     let answered = forward(&gateway, request, place).await;
     let mut response = answered.unwrap_or_else(|error| finish(uri.path(), Err(error)));
-    // The flow may have begun, and OpenAI's clients would begin another one: they do not know the key of this host.
+    // The flow may have begun, and a retry that the leader cannot recognise would begin another one.
     if is_unkeyed && response.status().is_server_error() {
         response
             .headers_mut()

@@ -131,9 +131,9 @@ pub(crate) async fn complete(
     // The host has the earlier turns of a thread itself.
     let history = history.filter(|_| event.thread.is_none());
     let event = events::check(&state.host, &client, event, history).await?;
-    let is_retry = retries::is_retry(&headers);
-    let submitted = match is_retry {
-        Some(is_retry) => retries::record(&state, event, is_retry).await?,
+    let counted = retries::Try::of(&headers);
+    let submitted = match counted {
+        Some(this) => retries::record(&state, event, this).await?,
         None => event.record(&state.host).await?,
     };
     let completion = Completion {
@@ -162,7 +162,7 @@ pub(crate) async fn complete(
         Ok(Err(error)) => {
             // The flow goes on, so a request that the host cannot recognise would start it twice.
             let may_retry =
-                (is_retry.is_some() || headers.contains_key("idempotency-key")).to_string();
+                (counted.is_some() || headers.contains_key("idempotency-key")).to_string();
             return Ok(([("x-should-retry", may_retry)], error).into_response());
         }
     };

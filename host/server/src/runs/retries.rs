@@ -6,95 +6,58 @@
 
 use crate::error::RouteError;
 use crate::events::{Checked, Submitted};
+use crate::recent_requests::{FirstTry, Outcome, age, digest};
 use crate::state::HostState;
 use http::HeaderMap;
-use manes_engine::event::{Event, EventContent, EventData};
 use manes_format::ids::Digest;
-use manes_ledger::{Ledger, RecordQuery};
-use manes_runtime::host::SubmissionReceipt;
-use serde_json::json;
-use std::collections::hash_map::Entry;
-use std::collections::{HashMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use manes_ledger::RecordQuery;
+use manes_runtime::host::{HostError, SubmissionReceipt};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::OnceCell;
+use tokio::sync::SetOnce;
 use tokio::time::timeout;
 
 /// The beginning of the key that a host gives to a request without one, before it passes the request to the leader.
 pub(crate) const FORWARDED: &str = "forwarded-";
 const COUNT: &str = "x-stainless-retry-count";
-/// How long after its first try a request is recognised. Three tries of ten minutes are the clients' default.
-const REMEMBERED: Duration = Duration::from_secs(3600);
-/// How long after the end of its flow a try can still arrive.
+/// The headers with the seconds for one try, in Python and in JavaScript.
+const TIMEOUTS: [&str; 2] = ["x-stainless-read-timeout", "x-stainless-timeout"];
+const USUAL_TIMEOUT: Duration = Duration::from_secs(600);
+/// How long after the end of its flow, or after a timeout, a try can still arrive.
 const LATE_MAX: Duration = Duration::from_secs(60);
-/// The most requests that are remembered.
-const REQUESTS_MAX: usize = 50_000;
 /// A flow is open if the router has not reported its end in this time.
 const END_CHECK: Duration = Duration::from_secs(1);
 
-/// Whether the request is a retry. `None` if its client does not say so, or has a key of its own.
-pub(super) fn is_retry(headers: &HeaderMap) -> Option<bool> {
-    let key = headers.get("idempotency-key");
-    if key.is_some_and(|key| !key.as_bytes().starts_with(FORWARDED.as_bytes())) {
-        return None;
-    }
-    let count: u32 = headers.get(COUNT)?.to_str().ok()?.parse().ok()?;
-    Some(count > 0)
+/// What a client says about its try.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Try {
+    is_retry: bool,
+    /// The time after which it gives a try up.
+    timeout: Duration,
 }
 
-/// The recent requests that a retry could belong to.
-#[derive(Debug, Default)]
-pub(crate) struct Requests {
-    recent: Mutex<Recent>,
-    /// Set when those of earlier hosts have been read.
-    loaded: OnceCell<()>,
-}
-
-#[derive(Debug, Default)]
-struct Recent {
-    /// The newest try with each content, with its time. It has no receipt if the host has refused it.
-    newest: HashMap<Digest, (u64, Option<SubmissionReceipt>)>,
-    /// The oldest first.
-    order: VecDeque<(u64, Digest)>,
-}
-
-impl Requests {
-    fn recent(&self) -> MutexGuard<'_, Recent> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn note(&self, content: Digest, now_ns: u64, receipt: Option<SubmissionReceipt>) {
-        let mut recent = self.recent();
-        recent.newest.insert(content, (now_ns, receipt));
-        recent.order.push_back((now_ns, content));
-        while let Some(&(at_ns, old)) = recent.order.front()
-            && (recent.order.len() > REQUESTS_MAX || !is_within(REMEMBERED, at_ns, now_ns))
-        {
-            recent.order.pop_front();
-            if recent
-                .newest
-                .get(&old)
-                .is_some_and(|(newest_ns, _)| *newest_ns == at_ns)
-            {
-                recent.newest.remove(&old);
-            }
+impl Try {
+    /// `None` if the client does not count its tries, or has a key of its own.
+    pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
+        let key = headers.get("idempotency-key");
+        if key.is_some_and(|key| !key.as_bytes().starts_with(FORWARDED.as_bytes())) {
+            return None;
         }
+        let number = |name| headers.get(name)?.to_str().ok()?.parse::<f64>().ok();
+        let timeout = TIMEOUTS.into_iter().find_map(number);
+        let timeout = timeout.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        Some(Self {
+            is_retry: number(COUNT)? > 0.0,
+            timeout: timeout.unwrap_or(USUAL_TIMEOUT),
+        })
     }
 
-    async fn load(&self, state: &HostState) -> Result<(), RouteError> {
-        let now_ns = state.host.now_ns();
-        let found = state
-            .ledger
-            .run(move |ledger| recorded(&**ledger, now_ns))
-            .await?;
-        let mut recent = self.recent();
-        for (at_ns, content, receipt) in found {
-            if let Entry::Vacant(unknown) = recent.newest.entry(content) {
-                unknown.insert((at_ns, Some(receipt)));
-                recent.order.push_front((at_ns, content));
-            }
-        }
-        Ok(())
+    /// True if a try of this age has just run into the timeout, as one does whose connection is lost without a sign.
+    fn has_timed_out(self, age: Duration) -> bool {
+        (1..=3).any(|tries| {
+            let late = age.checked_sub(self.timeout.saturating_mul(tries));
+            late.is_some_and(|late| late <= LATE_MAX)
+        })
     }
 }
 
@@ -102,11 +65,13 @@ impl Requests {
 pub(super) async fn record(
     state: &HostState,
     event: Checked,
-    is_retry: bool,
+    this: Try,
 ) -> Result<Submitted, RouteError> {
     let sent = &event.submission;
     let content = digest(&sent.submitter, &sent.topic, &sent.content);
-    if is_retry && let Some(first) = first_try(state, content).await? {
+    if this.is_retry
+        && let Some(first) = flow_of(state, content, this).await?
+    {
         let receipt = SubmissionReceipt {
             new: false,
             ..first
@@ -116,94 +81,78 @@ pub(super) async fn record(
             known: None,
         });
     }
-    let state = state.clone();
+    let (host, outcome) = (state.host.clone(), Arc::new(SetOnce::new()));
+    let first = FirstTry {
+        at_ns: host.now_ns(),
+        outcome: outcome.clone(),
+    };
+    let earlier = state.requests.note(content, first);
     // A client that disconnects now has to find its event.
     let work = tokio::spawn(async move {
-        let submitted = event.record(&state.host).await;
-        let receipt = submitted.as_ref().ok().map(|submitted| submitted.receipt);
-        state.requests.note(content, state.host.now_ns(), receipt);
+        let submitted = event.record(&host).await;
+        let _is_the_only_writer = outcome.set(match &submitted {
+            Ok(submitted) => Outcome::Recorded(submitted.receipt),
+            Err(_) => {
+                Outcome::Refused(earlier.and_then(|earlier| earlier.outcome.get()?.receipt()))
+            }
+        });
         submitted
     });
-    work.await
-        .map_err(|_| manes_runtime::host::HostError::Stopped)?
+    work.await.map_err(|_| HostError::Stopped)?
 }
 
-async fn first_try(
+/// The flow that a retry joins.
+async fn flow_of(
     state: &HostState,
     content: Digest,
+    this: Try,
 ) -> Result<Option<SubmissionReceipt>, RouteError> {
-    let requests = &state.requests;
-    requests
-        .loaded
-        .get_or_try_init(|| requests.load(state))
-        .await?;
-    let Some((at_ns, Some(receipt))) = requests.recent().newest.get(&content).copied() else {
+    let newest = state
+        .requests
+        .newest(content, state.host.ledger(), state.host.now_ns());
+    let Some(first) = newest.await? else {
         return Ok(None);
     };
-    if !is_within(REMEMBERED, at_ns, state.host.now_ns()) {
+    let outcome = *first.outcome.wait().await;
+    let waited = age(first.at_ns, state.host.now_ns());
+    let Some(receipt) = outcome.receipt() else {
         return Ok(None);
-    }
+    };
     let Ok(ended) = timeout(END_CHECK, state.host.flow_ended(&receipt)).await else {
         return Ok(Some(receipt));
     };
     ended?;
+    if matches!(outcome, Outcome::Refused(_)) {
+        return Ok(None);
+    }
     let end_ns = state.ledger.run(move |ledger| {
         let last = ledger.positions(&RecordQuery::Flow(receipt.flow))?.pop();
         let last = ledger.read(last.unwrap_or(receipt.index), 1)?.pop();
         Ok(last.map_or(0, |entry| entry.envelope.time_ns))
     });
-    Ok(is_within(LATE_MAX, end_ns.await?, state.host.now_ns()).then_some(receipt))
+    let is_recent = age(end_ns.await?, state.host.now_ns()) <= LATE_MAX;
+    Ok((is_recent || this.has_timed_out(waited)).then_some(receipt))
 }
 
-/// The time, the content and the receipt of the recent root events, the newest first.
-fn recorded(
-    ledger: &dyn Ledger,
-    now_ns: u64,
-) -> Result<Vec<(u64, Digest, SubmissionReceipt)>, RouteError> {
-    let mut positions = ledger.positions(&RecordQuery::Roots {
-        last: REQUESTS_MAX,
-        before: u64::MAX,
-    })?;
-    positions.sort_unstable();
-    let mut found = Vec::new();
-    for index in positions.into_iter().rev() {
-        let Some(entry) = ledger.read(index, 1)?.pop() else {
-            continue;
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retry_is_expected_just_after_the_timeout_of_its_client() {
+        let mut headers = HeaderMap::new();
+        assert!(Try::of(&headers).is_none());
+        headers.insert(COUNT, 1.into());
+        let timed_out = |headers: &HeaderMap, seconds| {
+            Try::of(headers)
+                .unwrap()
+                .has_timed_out(Duration::from_secs(seconds))
         };
-        if !is_within(REMEMBERED, entry.envelope.time_ns, now_ns) {
-            break;
-        }
-        let body = entry.body.as_deref();
-        if let Some(event) = body.and_then(|body| Event::from_record(&entry.envelope, body)) {
-            let receipt = SubmissionReceipt {
-                key: event.key,
-                flow: event.flow,
-                index,
-                new: false,
-            };
-            found.push((
-                event.time_ns,
-                digest(&event.source, &event.topic, &event.content),
-                receipt,
-            ));
-        }
+        assert_eq!(
+            [300, 601, 900, 1202].map(|age| timed_out(&headers, age)),
+            [false, true, false, true]
+        );
+        headers.insert("x-stainless-read-timeout", 290.into());
+        assert!(timed_out(&headers, 300));
     }
-    Ok(found)
-}
-
-/// The attributes have the user, the thread and the earlier messages.
-fn digest(sender: &str, topic: &str, content: &EventContent) -> Digest {
-    let text = match &content.data {
-        EventData::Text(text) => Some(text),
-        _ => None,
-    };
-    Digest::of(
-        json!([sender, topic, text, content.extensions])
-            .to_string()
-            .as_bytes(),
-    )
-}
-
-fn is_within(time: Duration, then_ns: u64, now_ns: u64) -> bool {
-    Duration::from_nanos(now_ns.saturating_sub(then_ns)) <= time
 }
