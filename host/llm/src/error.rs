@@ -122,9 +122,12 @@ impl EndpointError {
             "permission_error" => Some(403),
             "not_found_error" | "model_not_found" => Some(404),
             "invalid_request_error" | "invalid_prompt" | "context_length_exceeded" => Some(400),
-            _ if OF_THE_REQUEST.iter().any(|part| kind.contains(part)) => Some(400),
+            "api_error" | "server_error" => Some(500),
             _ => None,
         });
+        let is_of_request =
+            kinds(event).any(|kind| OF_THE_REQUEST.iter().any(|part| kind.contains(part)));
+        let named = named.or(is_of_request.then_some(400));
         let status = number.filter(|code| (400..600).contains(code)).or(named);
         // LM Studio answers a wrong path with status 200.
         let is_misplaced = message(event).contains("Unexpected endpoint");
@@ -315,6 +318,8 @@ mod tests {
         let event = |kind| EndpointError::from_event(&json!({ "error": { "type": kind } }));
         assert!(event("overloaded_error").may_pass && !event("invalid_request_error").may_pass);
         assert!(event("server_error").may_pass && !event("bio_policy").may_pass);
+        let filter = json!({ "error": { "type": "server_error", "code": "content_filter_error" } });
+        assert!(EndpointError::from_event(&filter).may_pass);
         let long = response(
             500,
             &[],

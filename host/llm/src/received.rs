@@ -72,8 +72,10 @@ pub(crate) struct Received {
     pub(crate) state: Vec<StatePart>,
     /// See [`TurnState::places`].
     pub(crate) places: Vec<(usize, usize)>,
-    /// The bytes at the beginning of `text` that only comment on the work before the final answer.
-    pub(crate) commentary: usize,
+    /// Messages that only comment on the work. They become the text of an answer that has no other.
+    pub(crate) commentary: String,
+    /// True while such a message arrives.
+    pub(crate) is_commenting: bool,
     pub(crate) calls: CallAssembly,
     pub(crate) usage: Usage,
     pub(crate) ending: Option<Ending>,
@@ -126,7 +128,11 @@ impl Received {
 
     /// The size of everything that the model has written.
     pub(crate) fn bytes(&self) -> usize {
-        self.text.len() + self.reasoning.len() + self.thought_bytes + self.calls.bytes()
+        self.text.len()
+            + self.commentary.len()
+            + self.reasoning.len()
+            + self.thought_bytes
+            + self.calls.bytes()
     }
 
     /// The whole answer.
@@ -166,7 +172,7 @@ impl Received {
             state.parts.push(StatePart::Reasoning(self.reasoning));
         }
         let mut turn = Turn {
-            text: without_thoughts(self.text.get(self.commentary..).unwrap_or_default()).to_owned(),
+            text: without_thoughts(&self.text).to_owned(),
             ..Turn::default()
         };
         let turns = prompt

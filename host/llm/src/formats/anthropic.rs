@@ -144,6 +144,11 @@ fn assistant(turn: &SentTurn, prompt: &Prompt, ids: &mut CallIds) -> Vec<Json> {
         }
         blocks.extend(block);
     }
+    // A turn that was cut off has lost its calls, and must not end with their thinking.
+    while blocks
+        .pop_if(|block| text(block, "/type").ends_with("thinking"))
+        .is_some()
+    {}
     blocks
 }
 

@@ -15,15 +15,20 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
     let is_old = prompt.model.starts_with("gemini-1") || prompt.model.starts_with("gemini-2");
     let user = |parts: &[Part]| json!({ "role": "user", "parts": parts.iter().map(part).collect::<Json>() });
     let mut contents = Vec::new();
+    let mut takes_ids = false;
     for entry in &prompt.entries {
         match entry {
             Entry::System(_) => {}
             Entry::User(parts) => contents.push(user(parts)),
-            Entry::Assistant(turn) => contents.push(model(turn, is_old)),
+            Entry::Assistant(turn) => {
+                // Only a turn of this model keeps its state.
+                takes_ids = !is_old && turn.state.model.is_some();
+                contents.push(model(turn, is_old, takes_ids));
+            }
             Entry::Results(results) => {
                 let parts = results.iter().map(|result| {
                     let response = json!({
-                        "id": sent_id(&result.id, is_old), "name": result.tool, "response": { "output": result.text },
+                        "id": sent_id(&result.id, takes_ids), "name": result.tool, "response": { "output": result.text },
                     });
                     json!({ "functionResponse": present(response) })
                 });
@@ -59,8 +64,8 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
 }
 
 /// Newer models match a response to its call by the id. A server that has sent no id gets none back.
-fn sent_id(id: &str, is_old: bool) -> Option<&str> {
-    (!is_old && !is_spare_id(id)).then_some(id)
+fn sent_id(id: &str, takes_ids: bool) -> Option<&str> {
+    (takes_ids && !is_spare_id(id)).then_some(id)
 }
 
 /// Models before Gemini 3 take a number of tokens instead of a level.
@@ -87,7 +92,7 @@ fn part(part: &Part) -> Json {
     }
 }
 
-fn model(turn: &SentTurn, is_old: bool) -> Json {
+fn model(turn: &SentTurn, is_old: bool, takes_ids: bool) -> Json {
     let text = (!turn.text.is_empty()).then(|| json!({ "text": turn.text }));
     let calls = turn.calls.iter().enumerate().map(|(place, call)| {
         // Of several calls, only the first one has a signature.
@@ -97,7 +102,7 @@ fn model(turn: &SentTurn, is_old: bool) -> Json {
             .next()
             .or((!is_old).then_some(UNSIGNED));
         present(json!({
-            "functionCall": present(json!({ "id": sent_id(&call.id, is_old), "name": call.name, "args": call.object() })),
+            "functionCall": present(json!({ "id": sent_id(&call.id, takes_ids), "name": call.name, "args": call.object() })),
             "thoughtSignature": turn.state.signature_of(call).or(other.filter(|_| place == 0)),
         }))
     });

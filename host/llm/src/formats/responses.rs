@@ -100,12 +100,12 @@ fn user(parts: &[Part]) -> Json {
 fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
     let response = event.get("response").unwrap_or(&Json::Null);
     match text(event, "/type") {
+        "response.output_text.delta" if answer.is_commenting => {
+            answer.commentary += text(event, "/delta")
+        }
         "response.output_text.delta" => answer.text += text(event, "/delta"),
-        "response.output_item.added" if text(event, "/item/phase") == FINAL => {
-            let is_final = |part: &StatePart| matches!(part, StatePart::Other(block) if text(block, "/phase") == FINAL);
-            if !answer.state.iter().any(is_final) {
-                answer.commentary = answer.text.len();
-            }
+        "response.output_item.added" => {
+            answer.is_commenting = text(event, "/item/phase") == "commentary"
         }
         "response.output_item.done" => read_item(answer, event.get("item").unwrap_or(event)),
         "response.completed" | "response.incomplete" => read_end(answer, response),
@@ -136,6 +136,11 @@ fn read_end(answer: &mut Received, response: &Json) {
             .iter()
             .flat_map(|part| [text(part, "/text"), text(part, "/refusal")]);
         answer.text = texts.collect();
+    }
+    let commentary = std::mem::take(&mut answer.commentary);
+    match answer.text.is_empty() {
+        true => answer.text = commentary,
+        false => answer.thought_bytes += commentary.len(),
     }
     let tokens = Usage {
         input: count(response, "/usage/input_tokens"),

@@ -180,6 +180,26 @@ fn a_message_behind_a_question_in_its_thread_does_not_hang() {
 }
 
 #[test]
+fn a_chat_gets_no_commentary_before_the_final_answer() {
+    let model = Mock::new(|_| {
+        let message = |(phase, text)| {
+            [
+                json!({ "type": "response.output_item.added", "item": { "type": "message", "phase": phase } }),
+                json!({ "type": "response.output_text.delta", "delta": text }),
+            ]
+        };
+        let mut events = [("commentary", "One moment."), ("final_answer", "42")]
+            .map(message)
+            .concat();
+        events.push(json!({ "type": "response.completed", "response": { "status": "completed" } }));
+        Reply::events(&events)
+    });
+    let desk = clerk(&[&model.model("default", "openai_resp/m", "")]);
+    let (_up, app) = start(&desk);
+    assert_eq!(content(app.post(PATH, &chat("hi", true))), "42");
+}
+
+#[test]
 fn a_chat_gets_no_reasoning_and_its_answer_once() {
     let go = Counter::default();
     let held = go.clone();

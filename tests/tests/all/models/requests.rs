@@ -190,7 +190,7 @@ fn commentary_is_not_the_answer_and_goes_back_with_its_phase() {
 #[test]
 fn gemini_gets_the_ids_of_its_calls_back() {
     for id in [json!("k3v9"), Value::Null] {
-        let call = json!({ "functionCall": { "id": id, "name": "x__stock", "args": { "n": 1 } } });
+        let call = json!({ "functionCall": { "id": id, "name": "x__stock", "args": { "n": 1 } }, "thoughtSignature": "s" });
         let requests = round("gemini/gemini-3.5-flash", move |request| {
             let part = if request.number == 0 {
                 call.clone()
