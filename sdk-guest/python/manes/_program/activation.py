@@ -20,8 +20,10 @@ is_script = False
 has_history = False
 #: True if the thread has kept something that the program has changed.
 has_kept = False
-#: True if the program has done something that must not be repeated to get back to a question.
+#: True if the program has sent a request, or has opened a file in a granted folder for writing.
 has_acted = False
+#: The number of changes of the files that the thread keeps.
+file_changes = 0
 #: Functions to call when the program has returned, the last one first.
 at_end: list[Callable[[], None]] = []
 

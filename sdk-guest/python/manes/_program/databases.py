@@ -3,6 +3,7 @@
 import contextlib
 import gc
 import os
+import sys
 from typing import Any
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
@@ -46,13 +47,27 @@ def adapt(sqlite3: Any) -> None:
     replace(sqlite3.dbapi2, connect=connect)
 
 
+def changes() -> int:
+    """Returns the number of rows that the open connections have changed."""
+    total = 0
+    for each in _connections():
+        with contextlib.suppress(Exception):
+            total += each.total_changes
+    return total
+
+
+def _connections() -> list[Any]:
+    kind = sys.modules["sqlite3"].Connection if paths else None
+    return [each for each in gc.get_objects() if issubclass(type(each), kind)] if kind else []
+
+
 def write_back(path: str) -> None:
     """Puts the committed content of a database into its file in memory, if the program has opened it."""
     file = files.find(path)
     if (database := _kept.pop(path, None)) and isinstance(file, bytearray):
         # As at the end of a process, what is not committed is lost.
-        for each in gc.get_objects():
-            if issubclass(type(each), type(database)) and paths.get(id(each)) == path:
+        for each in _connections():
+            if paths.get(id(each)) == path:
                 with contextlib.suppress(Exception):
                     each.rollback()
         file[:] = (

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from manes import _call
 from manes._event import Event
-from manes._program import activation, kept, turn
+from manes._program import activation, databases, kept, turn
 from manes._program.kept.variables import Variables
 
 _GRANT = 'add `keep = ["variables"]` and `memory = ["thread/*"]`'
@@ -27,6 +27,10 @@ class _Question:
     before: Variables | None = None
 
 
+def _writes() -> tuple[int, int]:
+    return activation.file_changes, databases.changes()
+
+
 class Keyboard:
     """``forget_output`` removes what the script has printed so far."""
 
@@ -37,7 +41,7 @@ class Keyboard:
         self._steps, self._continues = thread.steps, bool(thread.steps)
         self.questions: list[_Question] = []
         self._is_answered = self._has_ended = False
-        self._calls = _call.count
+        self._calls, self._writes = _call.count, _writes()
 
     def __call__(self, prompt: object = "") -> str:
         question = _Question(activation.place(), str(prompt))
@@ -51,11 +55,12 @@ class Keyboard:
     def _answer(self, question: _Question) -> str:
         number = len(self.questions)
         self.questions.append(question)
-        if self._has_acted() and self._continues:
+        if self._has_called() and self._continues:
             activation.warn_once(
                 "the script makes requests or writes before its question, and has repeated them for this turn"
             )
         activation.has_acted, self._calls = False, _call.count
+        self._writes = _writes()
         step = self._steps[number] if number < len(self._steps) else {}
         if "answer" in step and step["prompt"] != question.prompt:
             activation.warn_once("the script has other questions now, so it starts afresh")
@@ -71,6 +76,9 @@ class Keyboard:
         return turn.text(self._event)
 
     def _has_acted(self) -> bool:
+        return self._has_called() or _writes() != self._writes
+
+    def _has_called(self) -> bool:
         return activation.has_acted or _call.count > self._calls or "capabilities" in sys.modules
 
     def _end(self, asked: _Question) -> None:

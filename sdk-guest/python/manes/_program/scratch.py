@@ -101,7 +101,8 @@ def note_change(path: Any, is_silent: bool = False) -> None:
         return
     if changed is not None:
         changed.add(path)
-        activation.has_kept = activation.has_acted = True
+        activation.has_kept = True
+        activation.file_changes += 1
     elif not is_silent:
         activation.warn_once(
             f"{path.removeprefix('/')} is written only until this event ends; to keep it, grant its "
