@@ -173,6 +173,10 @@ def test_the_look_for_a_warning_cannot_break_a_program(turn):
     assert turn(program, "a", {"args": []}) == "a"
 
 
+def test_without_keep_a_second_question_is_no_part_of_the_result(turn):
+    assert turn("print(input('Name?'))\ninput('Age?')", "Ada", {"args": []}) == "Ada"
+
+
 def test_a_script_finds_the_session_that_it_has_made_up(turn):
     program = """
         import uuid

@@ -84,7 +84,7 @@ class Keyboard:
     def _end(self, asked: _Question) -> None:
         last = len(self.questions) - 1
         number = self._number_of(asked)
-        if number != last or (self._thread.is_kept and not self._has_acted()):
+        if self._thread.is_kept and (number != last or not self._has_acted()):
             print(asked.prompt.strip(), end="")
         if self._thread.is_kept and not self._has_acted():
             if not self._continues and number is None:
