@@ -125,6 +125,13 @@ impl Browser {
 
     /// Sends a command, and returns its result.
     pub fn send(&mut self, method: &str, params: Value) -> Value {
+        let reply = self.exchange(method, params);
+        assert_eq!(reply["error"], Value::Null, "{method}");
+        reply["result"].clone()
+    }
+
+    /// Sends a command, and returns its reply, which contains a result or an error.
+    fn exchange(&mut self, method: &str, params: Value) -> Value {
         self.commands += 1;
         let id = self.commands;
         let mut command = json!({ "id": id, "method": method, "params": params });
@@ -135,10 +142,7 @@ impl Browser {
         self.input.write_all(text.as_bytes()).expect("a command");
         loop {
             match self.messages.recv_timeout(TIMEOUT) {
-                Ok(message) if message["id"] == id => {
-                    assert_eq!(message["error"], Value::Null, "{method}");
-                    return message["result"].clone();
-                }
+                Ok(message) if message["id"] == id => return message,
                 Ok(message) => self.events.push_back(message),
                 Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
                     panic!("the browser does not answer {method}")
@@ -170,17 +174,20 @@ impl Browser {
         self.send("Page.navigate", json!({ "url": address }));
     }
 
-    /// Waits until an expression is true.
+    /// Waits until an expression is true. The page may load anew meanwhile, which makes a check fail.
     pub fn until(&mut self, expression: &str) {
+        let check = json!({ "expression": format!("Boolean({expression})") });
+        let mut reply = Value::Null;
         for _ in 0..CHECKS {
-            if self.js(&format!("Boolean({expression})")) == true {
+            reply = self.exchange("Runtime.evaluate", check.clone());
+            if reply["result"]["result"]["value"] == true {
                 return;
             }
             std::thread::sleep(TIMEOUT / CHECKS);
         }
         let page = self.text("body");
         let console = self.console();
-        panic!("{expression} did not become true; {console:?}; the page: {page}");
+        panic!("{expression} did not become true: {reply}; {console:?}; the page: {page}");
     }
 
     /// Clicks on the first element with this text.
