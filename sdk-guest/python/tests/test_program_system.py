@@ -295,3 +295,21 @@ def test_written_files_and_databases_come_back_in_a_new_process():
         "['chat.db', 'empty', 'notes', 'sent'] b'\\xff'",
         "[('tea',)]",
     ]
+
+
+def test_a_profile_of_aws_gets_placeholders_and_never_granted_credentials(tmp_path):
+    pytest.importorskip("boto3")
+    script = f"""
+        import os, boto3, botocore.session
+        from manes._program import keys
+        os.environ.clear()
+        os.environ.update(HOME="{tmp_path}", AWS_EC2_METADATA_DISABLED="true")
+        keys.adapt_botocore(botocore.session)
+        print(boto3.Session(profile_name="shop").get_credentials().access_key)
+        os.environ["AWS_ACCESS_KEY_ID"] = "granted"
+        try:
+            boto3.Session(profile_name="shop")
+        except botocore.exceptions.ProfileNotFound:
+            print("refused")
+    """
+    assert printed(script) == ["held-by-the-host", "refused"]

@@ -38,6 +38,8 @@ def adapt_google(client: Any) -> None:
 def adapt_botocore(session: Any) -> None:
     """Gives a session placeholders, unless the manifest grants credentials."""
     real = session.Session.__init__
+    real_profile = session.Session.get_scoped_config
+    real_credentials = session.Session.get_credentials
 
     def create(*args: Any, **kwargs: Any) -> None:
         # Many programs have a default of their own for these variables, so they appear late.
@@ -47,7 +49,22 @@ def adapt_botocore(session: Any) -> None:
             os.environ.setdefault("AWS_DEFAULT_REGION", os.environ.get("AWS_REGION", "us-east-1"))
         real(*args, **kwargs)
 
-    patch(session.Session, __init__=create)
+    def profile(self: Any) -> Any:
+        # The sandbox has no ~/.aws. Real credentials must not pass for those of another account.
+        if os.environ.get("AWS_ACCESS_KEY_ID") == PLACEHOLDER and (
+            name := self.get_config_variable("profile")
+        ):
+            keys = dict.fromkeys(["aws_access_key_id", "aws_secret_access_key"], PLACEHOLDER)
+            self.full_config["profiles"].setdefault(name, keys)
+        return real_profile(self)
+
+    def credentials(self: Any) -> Any:
+        # A session that names its profile ignores the variables.
+        if not real_credentials(self) and profile(self).get("aws_access_key_id") == PLACEHOLDER:
+            self.set_credentials(PLACEHOLDER, PLACEHOLDER)
+        return real_credentials(self)
+
+    patch(session.Session, __init__=create, get_scoped_config=profile, get_credentials=credentials)
 
 
 def has_granted_key(headers: Iterable[tuple[str, str]]) -> bool:
