@@ -24,6 +24,8 @@ COMPONENT_MIB_MAX = 256
 #: The number of bare interpreters that stay in the cache.
 KEPT = 12
 
+#: Python compiles a long sum recursively, and those of sympy need more than the default of 512 KiB.
+_STACK_BYTES = 2 << 20
 _ENTRY = manes_build.SDK / "manes/_program/bare.py"
 _DRIVER = Path(__file__).with_name("snapshot.wat")
 
@@ -133,4 +135,5 @@ def _engine(wasmtime: Any, cache: Path, work: Path) -> Any:
     settings.write_text(f"[cache]\ndirectory = {json.dumps(str(cache), ensure_ascii=False)}\n", "utf-8")
     config = wasmtime.Config()
     config.cache = str(settings)
+    config.max_wasm_stack = _STACK_BYTES
     return wasmtime.Engine(config)

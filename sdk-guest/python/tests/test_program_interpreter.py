@@ -50,6 +50,15 @@ def test_the_whole_memory_is_written_as_it_is_after_the_imports(tmp_path):
     assert interpreter.run(component(), tmp_path, {}, tmp_path) == b"written"
 
 
+def test_an_import_may_need_a_deep_stack(tmp_path):
+    deep = """(func $deep (param i32)
+      (if (local.get 0) (then (call $deep (i32.sub (local.get 0) (i32.const 1))))))
+    (func $count (call $deep (i32.const 40000))"""
+    text = COMPONENT.format(pages=0, size=1 << 16, last=60_000, code=0).replace("(func $count", deep, 1)
+    (tmp_path / "memory").touch()
+    interpreter.run(bytes(wasmtime.wat2wasm(text)), tmp_path, {}, tmp_path)
+
+
 def test_a_failure_of_python_stops_the_snapshot(tmp_path):
     with pytest.raises(interpreter.Stopped, match="unreachable"):
         interpreter.run(component(code=-1), tmp_path, {}, tmp_path)
