@@ -2,12 +2,13 @@
 
 import asyncio
 import importlib
+import shutil
 import sys
 import tomllib
 
 import pytest
 from manes import Denied, Failed, tools
-from manes._program import exchange, settings
+from manes._program import activation, exchange, settings, withheld
 from manes._program.clients import for_mcp, mcp_sections, mcp_server
 
 SECTIONS = {
@@ -78,6 +79,19 @@ def test_the_section_in_the_error_matches():
         assert grant == f'tools = ["{name}/*"]' and "pw" not in str(section)
         settings.get("mcp").update(added)
     assert (mcp_sections.for_command(command), mcp_sections.for_url(url)) == ("server", "server2")
+
+
+def test_the_section_in_the_error_has_the_folders_of_the_project(monkeypatch):
+    monkeypatch.setattr(withheld, "paths", {withheld.digest("/notes")})
+    error = mcp_sections.missing_command(["files", "/", "/notes", "/srv"])
+    assert '["files", ".", "notes", "/srv"]' in str(error)
+
+
+def test_a_program_finds_the_command_of_its_server(monkeypatch):
+    monkeypatch.setattr(shutil, "which", lambda name: None)
+    monkeypatch.setattr(activation, "event", object())
+    for_mcp._find_launchers()
+    assert list(map(shutil.which, ["uvx", "python", "git"])) == ["uvx", "python", None]
 
 
 def test_a_slow_call_delays_no_other_and_can_be_cancelled():

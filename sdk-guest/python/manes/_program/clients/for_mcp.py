@@ -6,12 +6,13 @@ A session is served from the host's tools, so rules, approvals and replay apply 
 import asyncio
 import importlib
 import math
+import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 from manes._failure import Denied
-from manes._program import exchange
+from manes._program import activation, exchange
 from manes._program.clients import mcp_sections
 from manes._program.hooks import patch
 
@@ -32,6 +33,19 @@ def adapt_stdio(module: Any) -> None:
     # An activation can import only those interfaces of the host that the snapshot has.
     importlib.import_module("manes._program.clients.mcp_server")
     patch(module, stdio_client=stdio_client)
+    _find_launchers()
+
+
+def _find_launchers() -> None:
+    """Programs check that the command of their server is installed, which only the host needs."""
+    real = shutil.which
+
+    def which(cmd: Any, *arguments: Any, **options: Any) -> Any:
+        if activation.event and mcp_sections.is_launcher(cmd):
+            return cmd
+        return real(cmd, *arguments, **options)
+
+    patch(shutil, which=which)
 
 
 def adapt_sse(module: Any) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from manes._failure import Denied
-from manes._program import settings
+from manes._program import files, settings, withheld
 
 
 def for_command(command: Sequence[str]) -> str | None:
@@ -19,6 +19,12 @@ def for_command(command: Sequence[str]) -> str | None:
         lambda other: list(other) == list(command),
         lambda other: _essence(other) == _essence(command)[: len(_essence(other))],
     )
+
+
+def is_launcher(program: str) -> bool:
+    """Returns whether a program usually starts servers, or starts that of a section."""
+    commands = (each["command"] for each in _sections().values() if each.get("command"))
+    return program in ("npx", "uvx", *(posixpath.basename(each[0]) for each in commands))
 
 
 def for_url(url: str) -> str | None:
@@ -34,13 +40,20 @@ def for_url(url: str) -> str | None:
 def missing_command(command: Sequence[str], folder: object = None) -> Denied:
     """Returns the error for a command without a section."""
     program, *arguments = command
-    # The program's files are at the root of the sandbox, and the host starts in their folder.
-    words = [re.sub(r"^/(?=.*\.(py|[cm]?[jt]s)$)", "", each) for each in arguments]
+    words = list(map(_on_the_host, arguments))
     words.insert(0, ".venv/bin/python" if _is_python(program) else program)
     lines = [f"command = {json.dumps(words, ensure_ascii=False)}"]
     if place := str(folder or "").strip("/"):
         lines.append(f"cwd = {json.dumps(place, ensure_ascii=False)}")
     return _missing(lines, "env")
+
+
+def _on_the_host(word: str) -> str:
+    """The project is at the root of the sandbox, and the host starts a server in its folder."""
+    if not word.startswith("/") or word.split("/")[1] in ("home", "tmp"):
+        return word
+    is_own = re.search(r"\.(py|[cm]?[jt]s)$", word) or withheld.has(word)
+    return (word[1:] or ".") if is_own or files.find(word) is not None else word
 
 
 def missing_url(url: str) -> Denied:
