@@ -235,6 +235,22 @@ def test_the_lists_of_a_library_are_kept_and_its_other_fields_are_not(turn):
     assert turn(program, "b") == "Namespace(history=['a'], is_connected=False)"
 
 
+def test_an_object_of_a_library_that_is_only_data_is_kept_whole(turn):
+    program = """
+        import argparse, threading
+        board = argparse.Namespace(moves=[], pawns=8, is_white=True)
+        client = argparse.Namespace(lock=threading.Lock(), users=0)
+        def f(text):
+            board.moves.append(text)
+            board.pawns, board.is_white = board.pawns - 1, not board.is_white
+            client.users += 1
+            return f"{board} {client.users}"
+    """
+    for text in "abc":
+        turn(program, text)
+    assert turn(program, "d") == "Namespace(moves=['a', 'b', 'c', 'd'], pawns=4, is_white=True) 1"
+
+
 def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):
     program = """
         import threading

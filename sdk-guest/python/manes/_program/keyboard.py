@@ -57,7 +57,8 @@ class Keyboard:
         self.questions.append(question)
         if self._has_called() and self._continues:
             activation.warn_once(
-                "the script makes requests or writes before its question, and has repeated them for this turn"
+                "the script makes requests or writes before its question, and has repeated them for this turn; "
+                "if they end differently, the kept variables may not fit"
             )
         activation.has_acted, self._calls = False, _call.count
         self._writes = _writes()

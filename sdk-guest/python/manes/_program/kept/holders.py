@@ -9,7 +9,7 @@ from collections.abc import Iterator, MutableMapping
 from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
-from manes._program.kept.encoding import is_plain
+from manes._program.kept.encoding import Encoder, is_plain
 
 Change = tuple[Any, ...]
 COLLECTIONS = (list, deque, set)
@@ -131,6 +131,31 @@ class Fields(Entries):
             owner.__setattr__(self.content, *change[1:])
         elif change[0] == "set":
             vars(self.content)[change[1]] = change[2]
+
+
+class Value(Fields):
+    """A library's object in a variable of the program. If it is only data, its fields belong together."""
+
+    def __init__(self, content: object) -> None:
+        super().__init__(content, False)
+
+    def changes(self) -> Iterator[Change]:
+        self._is_own = self._has_moved() and self._is_data()
+        return super().changes()
+
+    def _has_moved(self) -> bool:
+        # A flag alone may stand for something outside the object, such as a connection.
+        return any(
+            type(new) in (float, int, str) and new is not self.before.get(key)
+            for key, new in self.read().items()
+        )
+
+    def _is_data(self) -> bool:
+        try:
+            Encoder({}).encode(self.read())
+        except TypeError:
+            return False
+        return True
 
 
 def _digest(items: list[Any]) -> int:

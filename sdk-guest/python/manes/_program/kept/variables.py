@@ -14,7 +14,7 @@ from typing import Any
 from manes._program import activation
 from manes._program.kept import unseen
 from manes._program.kept.encoding import MACHINERY, Decoder, Encoder, is_plain
-from manes._program.kept.holders import COLLECTIONS, Entries, Fields, Items, Scope
+from manes._program.kept.holders import COLLECTIONS, Entries, Fields, Items, Scope, Value
 
 
 class Variables:
@@ -75,9 +75,10 @@ class Variables:
         elif package in ("functools", "sqlite3"):
             self._unseen.watch(path, value)
         elif package not in (*MACHINERY, "builtins"):
-            is_own = kind.__module__ in self._modules or (is_own and package == "types")
-            if is_own or self._with_libraries:
-                self._hold(path, Fields(value, is_own), is_own)
+            if kind.__module__ in self._modules or (is_own and package == "types"):
+                self._hold(path, Fields(value, True), True)
+            elif self._with_libraries:
+                self._hold(path, Value(value) if is_own else Fields(value, False), False)
 
     def grown(self) -> str | None:
         """Returns the path of a collection that has become longer."""
