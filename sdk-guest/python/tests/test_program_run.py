@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 from manes import Reject, Retry, Unavailable, testing
-from manes._program import failures
+from manes._program import failures, values
 
 POINT = "import dataclasses\n@dataclasses.dataclass\nclass P:\n x: int\n"
 
@@ -189,3 +189,16 @@ def test_a_decorator_may_supply_further_arguments(run):
         "import functools\ndef g(a, b): return a + b\nf = functools.wraps(g)(lambda a: g(a, '!'))"
     )
     assert run(program, "a").data == "a!"
+
+
+def test_a_message_of_an_early_langchain_has_a_text_and_a_json_form():
+    pydantic = pytest.importorskip("pydantic.v1")
+    message = pydantic.create_model("Message", content=(object, ...))
+    parts = ["a", {"type": "thinking", "text": "?"}, {"type": "text", "text": "b"}]
+    assert [values.text_of(message(content=each)) for each in ("ab", parts)] == ["ab", "ab"]
+    assert values.write([message(content="a")]) == '[{"content":"a"}]'
+
+
+def test_the_error_for_a_process_says_what_to_do():
+    error = OSError(58, "wasi does not support processes.")
+    assert "MCP server" in str(failures.judge(error, []))

@@ -153,7 +153,7 @@ async def _awaited(result: Any) -> Any:
 
 def _joined(pieces: list[Any]) -> Any:
     chunk = getattr(sys.modules.get("langchain_core.messages.base"), "BaseMessageChunk", ())
-    texts = [piece.text if issubclass(type(piece), chunk) else piece for piece in pieces]
+    texts = [values.text_of(each) if issubclass(type(each), chunk) else each for each in pieces]
     # The last delta of a stream often has None as its text.
     is_text = all(isinstance(text, str | None) for text in texts)
     return "".join(filter(None, texts)) if is_text else pieces

@@ -51,6 +51,8 @@ def _hint(error: BaseException) -> str:
         )
     if isinstance(error, AttributeError) and error.obj is None and error.name in _OF_STORES:
         return 'if this is the store of a graph, grant `memory = ["user/store/*", "agent/store/*"]`'
+    if isinstance(error, OSError) and "does not support processes" in str(error):
+        return "move that work into a tool of an MCP server"
     # An error of the SDK has its own advice.
     return "" if "`directories" in str(error) else _HINTS.get(type(error), "")
 

@@ -89,6 +89,13 @@ def arguments(
     return [event.data if kind is str and not isinstance(value, str) else value], {}
 
 
+def text_of(message: Any) -> str:
+    """Returns the text in a message of LangChain, whose `text` differs between versions."""
+    parts = [message.content] if isinstance(message.content, str) else message.content
+    texts = (each for each in parts if isinstance(each, str) or each.get("type") == "text")
+    return "".join(each if isinstance(each, str) else each.get("text") or "" for each in texts)
+
+
 def draft(topic: str, result: object) -> Draft:
     """Returns the event for a result."""
     if isinstance(result, str):
@@ -110,6 +117,9 @@ def write(value: object) -> str:
 def _plain(value: Any) -> Any:
     if hasattr(type(value), "model_dump"):
         return value.model_dump(mode="json")
+    if hasattr(type(value), "__fields__") and hasattr(value, "dict"):
+        # pydantic 1, on which LangChain was built before 0.3.
+        return value.dict()
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         names = [field.name for field in dataclasses.fields(value)]
         return {name: getattr(value, name) for name in names if not name.startswith("_")}

@@ -54,7 +54,7 @@ async def invoke(graph: Any, event: Event) -> Any:
     [last] = _messages(state["messages"][-1:])
     if last.type == "human":
         activation.warn_once("the graph has added no message, so the answer is the user's own text")
-    return str(last.text() if type(last.text).__name__ == "method" else last.text)
+    return values.text_of(last)
 
 
 async def _run(graph: Any, given: Any, **options: Any) -> Any:

@@ -82,8 +82,8 @@ def _chat_model(model: Any) -> None:
     asked = with_tool.invoke("a")
     with_tool.invoke(["a", asked, tool.invoke(asked.tool_calls[0])])
     model.with_structured_output(_shape(), method="json_schema").invoke("a")
-    if agents := sys.modules.get("langchain.agents"):
-        agents.create_agent(model, [tool]).invoke({"messages": _MESSAGES})
+    if create_agent := getattr(sys.modules.get("langchain.agents"), "create_agent", None):
+        create_agent(model, [tool]).invoke({"messages": _MESSAGES})
     list(with_tool.stream("a"))
     asyncio.run(_drain(model.astream("a")))
 
