@@ -14,6 +14,8 @@ from manes_program.sources import Sources, walk
 from manes_program.syntax import required
 
 _MOVE = "If the agent needs it, move that code into a tool of an MCP server"
+#: The host refuses a folder that contains the ledger.
+_WHOLE_PROJECT = ', which also shows it .env, and needs `ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml'
 #: Modules that load, and whose purpose the sandbox does not serve.
 _POINTLESS = {
     **dict.fromkeys(
@@ -84,6 +86,7 @@ def _databases(sources: Sources) -> Iterator[str]:
                 yield (
                     f"{name} stays outside the sandbox; to let the program read it, add "
                     f'`directories = [{{ host = "{name.parent}", guest = "{guest}", access = "read" }}]`'
+                    + ("" if guest.name else _WHOLE_PROJECT)
                 )
 
 

@@ -14,6 +14,8 @@ _PROVIDERS = ("ollama", "groq", "mistral", "openrouter", "together", "fireworks"
 _ADDRESSES = ("api_base", "azure_endpoint", "base_url", "openai_api_base")
 _HAS_OWN_ADDRESS = re.compile(r"Azure.*(OpenAI|Chat)|Bedrock|Vertex")
 _MODEL_IN_DATA = re.compile(r"^[\s\"-]*(?:llm|model)\"?\s*[:=]\s*[\"']?([\w.:/-]+)", re.MULTILINE)
+#: The classes of LlamaIndex and LangChain, which have the same default model.
+_EMBEDDINGS = ("OpenAIEmbedding", "OpenAIEmbeddings")
 _STORES = {"BaseStore", "InMemoryStore", "InjectedStore", "StoreBackend", "get_store", "store"}
 _INTERRUPTS = {
     "HumanInTheLoopMiddleware",
@@ -29,7 +31,9 @@ def of(sources: Sources) -> dict[str, object]:
     trees = [outline.tree for outline in sources.outlines.values()]
     nodes = [node for tree in trees for node in ast.walk(tree)]
     calls = [call for tree in trees for call in calls_in(tree)]
-    words = {last_name(node) or getattr(node, "arg", "") for node in nodes}
+    # Templates pass empty lists of interrupts.
+    used = (node for node in nodes if not isinstance(node, ast.keyword) or literal(node.value) != [])
+    words = {last_name(node) or getattr(node, "arg", "") for node in used}
     packages = {each.module.partition(".")[0] for each in sources.imports}
     has_graph = any(name.startswith(("langgraph", "langchain", "deepagents")) for name in packages)
     has_agent = any(libraries.uses(sources.imports, name) for name in libraries.FRAMEWORKS)
@@ -69,10 +73,16 @@ def _texts(node: ast.AST) -> Iterator[str]:
             yield from (text for item in items for text in _texts(item))
         case ast.Call() if last_name(node) in ("encoding_for_model", "startswith"):
             pass
+        case ast.Call(args=[]) if last_name(node) in _EMBEDDINGS and not _may_name_model(node):
+            yield "text-embedding-ada-002"
         case ast.Call() if name := _with_provider(node):
             yield name
         case _:
             yield from (text for inner in ast.iter_child_nodes(node) for text in _texts(inner))
+
+
+def _may_name_model(call: ast.Call) -> bool:
+    return any(each.arg in (None, "model", "model_name") for each in call.keywords)
 
 
 def _with_provider(call: ast.Call) -> str | None:
@@ -111,12 +121,12 @@ def _servers(nodes: list[ast.AST]) -> Iterator[tuple[str, dict[str, Any]]]:
     for node in nodes:
         if isinstance(node, ast.Dict):
             given = {
-                literal(key): literal(value)
+                literal(key): _setting(value)
                 for key, value in zip(node.keys, node.values, strict=True)
                 if isinstance(key, ast.Constant)
             }
         elif isinstance(node, ast.Call):
-            given = {each.arg: literal(each.value) for each in node.keywords}
+            given = {each.arg: _setting(each.value) for each in node.keywords}
         else:
             continue
         match given:
@@ -127,6 +137,13 @@ def _servers(nodes: list[ast.AST]) -> Iterator[tuple[str, dict[str, Any]]]:
                 )
             case {"url": str(url)} if re.match(r"https?://.*\b(mcp|sse)\b", url):
                 yield _name([url.split("/")[2].rpartition(".")[0]]), {"url": url}
+
+
+def _setting(node: ast.expr) -> Any:
+    """Returns a literal. In a list, the user has to fill in what the program computes."""
+    if isinstance(node, ast.List) and literal(node) is None:
+        return [literal(each) or f"<{last_name(each) or 'value'}>" for each in node.elts]
+    return literal(node)
 
 
 def _name(words: list[str]) -> str:

@@ -77,6 +77,22 @@ def best(project, source=None):
             "__main__",
             {"args": []},
         ),
+        (
+            "ask = commands.add_parser('ask')\nask.add_argument('question')\np.parse_args()",
+            "__main__",
+            {"args": ["ask", "--", "{text}"]},
+        ),
+        (
+            "@click.group()\ndef main(): ...\n"
+            "@main.command()\n@click.argument('query')\ndef look_up(query): ...\nmain()",
+            "__main__",
+            {"args": ["look-up", "--", "{text}"]},
+        ),
+        (
+            "def run(server: MCPServer): ...\ndef main(): run(MCPServer())" + GUARD + "main()",
+            "__main__",
+            {"args": []},
+        ),
         ("p.add_argument('question')\np.parse_args()", "__main__", {"args": ["--", "{text}"]}),
         (
             GRAPH
@@ -200,3 +216,22 @@ def test_a_tool_that_hides_machine_code_is_an_obstacle(write):
 def test_a_web_page_is_no_script(write):
     files = {"app.py": "import streamlit as st\nst.write(main())", "cli.py": "print(input())"}
     assert [each["source"] for each in commands.list_entries(write(files))] == ["cli.py"]
+
+
+def test_a_survey_sees_defaults_and_computed_arguments(write):
+    agent = """
+import mcp
+server = {"command": "npx", "args": ["files", folder]}
+OpenAIEmbeddings(), OpenAIEmbeddings(model=chosen)
+graph = StateGraph(MessagesState).compile(interrupt_before=[])
+"""
+    found = commands.describe(write({"agent.py": GRAPH + agent}), "agent.py", "graph")
+    assert found["texts"].count("text-embedding-ada-002") == 1 and not found["asks"]
+    assert found["mcp"] == {"files": {"command": ["npx", "files", "<folder>"]}}
+
+
+@pytest.mark.parametrize("file", ["shop.db", "data/shop.db"])
+def test_the_advice_to_grant_the_whole_project_moves_the_ledger(write, file):
+    project = write({"agent.py": "import sqlite3", file: ""})
+    [advice] = commands.describe(project, "agent.py", "__main__")["obstacles"]
+    assert ("`ledger = " in advice) == ('host = "."' in advice) == (file == "shop.db")

@@ -8,6 +8,7 @@ from pathlib import Path
 from manes_program.entries.code import Code, Entry, Rank, unlikeness
 from manes_program.syntax import (
     Function,
+    assigned,
     calls_in,
     is_main_guard,
     keyword,
@@ -86,13 +87,39 @@ def _arguments(tree: ast.Module) -> list[str]:
             if (is_needed or distance < 2) and last_name(keyword(call, "type")) in ("", "str"):
                 # argparse drops a sign after a short option, and click keeps it.
                 joint = "=" if flag.startswith("--") or last_name(call) == "add_argument" else ""
-                candidates.append((not is_needed, distance, flag, joint))
+                candidates.append((not is_needed, distance, flag, joint, call))
     if candidates:
-        flag, joint = min(candidates, key=lambda each: each[:2])[2:]
-        return [f"{flag}{joint}{{text}}"] if flag.startswith("-") else ["--", "{text}"]
+        flag, joint, call = min(candidates, key=lambda each: each[:2])[2:]
+        text = [f"{flag}{joint}{{text}}"] if flag.startswith("-") else ["--", "{text}"]
+        return [*_subcommand(tree, call), *text]
     if any(
         last_name(call) == "Argument" or ast.unparse(call.func) == "typer.run"
         for call in calls_in(tree)
     ):
         return ["--", "{text}"]
     return ["{text}"] if any(last_name(node) == "argv" for node in ast.walk(tree)) else []
+
+
+def _subcommand(tree: ast.Module, argument: ast.Call) -> list[str]:
+    """Returns the subcommand of argparse or click that has this argument, if there is one."""
+    groups = {
+        each.name
+        for each in tree.body
+        if isinstance(each, Function) and "group" in map(last_name, each.decorator_list)
+    }
+    for node in ast.walk(tree):
+        name, value = assigned(node) or ("", None)
+        if last_name(value) == "add_parser" and name in names_in(argument.func):
+            return [given] if (given := _given_name(value)) else []
+        if isinstance(node, Function) and argument in node.decorator_list:
+            for each in node.decorator_list:
+                if last_name(each) == "command" and names_in(each) & groups:
+                    usual = re.sub(r"_(cmd|command)$", "", node.name.lower()).replace("_", "-")
+                    return [_given_name(each) or usual]
+    return []
+
+
+def _given_name(call: ast.expr | None) -> str:
+    if not isinstance(call, ast.Call):
+        return ""
+    return str(literal(keyword(call, "name") or next(iter(call.args), None)) or "")
