@@ -6,9 +6,9 @@
 use crate::components;
 use crate::running::RunningHost;
 use anyhow::{Context as _, Result, anyhow};
-use manes_engine::engine::WasmEngine;
 use manes_engine::provider::{HostProviders, ProviderFactory};
 use manes_engine::providers::host_providers;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions};
 use manes_runtime::host::{Host, HostError, PreparedManifest};
 use manes_runtime::manifest::Manifest;

@@ -3,7 +3,7 @@
 use crate::host::fresh_engine;
 use crate::view;
 use anyhow::{Context as _, Result, bail};
-use manes_engine::event::{EventContent, EventData};
+use manes_engine::content::event::{EventContent, EventData};
 use manes_format::ids::FlowId;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, Ledger};

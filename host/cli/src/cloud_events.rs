@@ -5,9 +5,9 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use manes_engine::event::{Event, EventContent, EventData, USER};
-use manes_engine::json_text::{protected, restored};
-use manes_engine::time::rfc3339;
+use manes_engine::content::event::{Event, EventContent, EventData, USER};
+use manes_engine::content::json_text::{protected, restored};
+use manes_engine::content::time::rfc3339;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ impl ForeignEvent {
             content.content_type = kind;
         }
         // The subject of the message alone decides who gets the event.
-        attributes.remove(manes_engine::event::RECIPIENT);
+        attributes.remove(manes_engine::content::event::RECIPIENT);
         let renamed = |(name, value): (String, String)| match OWN.contains(&name.as_str()) {
             true => (format!("ce{name}"), value),
             false => (name, value),

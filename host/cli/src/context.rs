@@ -8,9 +8,9 @@ use crate::{paths, private, shared};
 use manes_build::builder;
 use manes_cluster::SharedLedger;
 use manes_documents::DocumentsFactory;
-use manes_engine::engine::{Compiler, EngineError, WasmEngine};
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
+use manes_engine::sandbox::engine::{Compiler, EngineError, WasmEngine};
 use manes_format::ids::LedgerId;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::{

@@ -5,7 +5,7 @@ mod delayed;
 use crate::cloud_events::{self, ForeignEvent};
 use delayed::DelayedThreads;
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
-use manes_engine::event::{Event, EventContent, EventData, THREAD, USER};
+use manes_engine::content::event::{Event, EventContent, EventData, THREAD, USER};
 use manes_format::ids::{hash, hex};
 use manes_format::record::RecordKind;
 use manes_runtime::host::{Host, HostError, Submission};

@@ -5,7 +5,7 @@ use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
 use console::{Alignment, measure_text_width, pad_str};
 use manes_api::ScoreView;
-use manes_engine::bodies::REFUSED;
+use manes_engine::recorded::bodies::REFUSED;
 use manes_policy::budget::dollars;
 use manes_runtime::query::{ActivationView, CallView, FlowView};
 

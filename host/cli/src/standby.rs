@@ -309,7 +309,7 @@ impl StandbyObserver for StandbyNotes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use manes_engine::engine::WasmEngine;
+    use manes_engine::sandbox::engine::WasmEngine;
 
     fn worker() -> Arc<Worker> {
         let wasm = WasmEngine::with_small_pool(None).unwrap();

@@ -5,20 +5,20 @@
 //! returns an error: every failure is an end with a status, and the status says who is to blame.
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
-use crate::background::BackgroundRunner;
-use crate::bodies::EndBody;
 use crate::call_path::CallPath;
+use crate::content::event::bindings::Agent;
+use crate::content::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
 use crate::deploy::Deployment;
-use crate::event::bindings::Agent;
-use crate::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
-use crate::guest;
 use crate::journal::Journal;
+use crate::journal::background::BackgroundRunner;
+use crate::journal::scope::CallScope;
 use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, STDERR_TAIL_BYTES};
-use crate::prior_calls::PriorCalls;
 use crate::provider::{GuestContext, GuestEnvironment, ProviderSet};
-use crate::quota::{QuotaShare, Quotas};
-use crate::scope::CallScope;
-use crate::store_data::{StoreData, limit_fuel_after_record};
+use crate::recorded::bodies::EndBody;
+use crate::recorded::prior_calls::PriorCalls;
+use crate::sandbox::guest;
+use crate::sandbox::store_data::{StoreData, limit_fuel_after_record};
+use crate::scheduling::quota::{QuotaShare, Quotas};
 use manes_format::record::EndStatus;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
 use manes_policy::cursor::Divergence;

@@ -4,13 +4,13 @@
 //! deployment record contains everything that defines the deployment: component, providers,
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
-use crate::component::CompiledComponent;
-use crate::engine::LoadError;
-use crate::engine::WasmEngine;
 use crate::interface::Interface;
 use crate::limits::Limits;
 use crate::provider::{Capabilities, ComponentConfig, GrantedFolders, HostProviders};
-use crate::threads::{AgentLoad, AttemptComputeTime};
+use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::engine::LoadError;
+use crate::sandbox::engine::WasmEngine;
+use crate::scheduling::threads::{AgentLoad, AttemptComputeTime};
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};

@@ -3,8 +3,8 @@
 use crate::received::EndpointAnswer;
 use crate::schema::{FIELD, is_wrapped};
 use crate::types::{Request, Stop};
-use manes_engine::json_text::{compact, inexact_number, repaired};
-use manes_engine::tool_schema;
+use manes_engine::content::json_text::{compact, inexact_number, repaired};
+use manes_engine::content::tool_schema;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value as Json, json};
 

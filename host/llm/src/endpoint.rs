@@ -17,7 +17,7 @@ use crate::received::{EndpointAnswer, Received};
 use crate::service::Service;
 use crate::types::Request;
 use genai::adapter::AdapterKind;
-use manes_engine::json_text::protected;
+use manes_engine::content::json_text::protected;
 use manes_manifest::{ModelSection, SecretValue};
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Proxy, Response, Url};

@@ -3,7 +3,7 @@
 //! A body is a stream of server-sent events, has one JSON text in each line, or is a single JSON text, because the
 //! server cannot stream. Gateways often name the wrong content type, so only the content decides.
 
-use manes_engine::json_text::repaired;
+use manes_engine::content::json_text::repaired;
 use serde::de::IgnoredAny;
 
 /// The part of a body that is not yet a whole frame.

@@ -1,7 +1,7 @@
 //! Those who get an answer while it arrives.
 
 use crate::relay::RelayedAnswer;
-use manes_engine::live_text::DraftWriter;
+use manes_engine::shared::live_text::DraftWriter;
 use serde_json::Value as Json;
 
 /// The clients that follow the flow, and the guest of a relayed request.

@@ -7,7 +7,7 @@ use crate::schema::{self, Strict};
 use crate::types::{Attachment, Message, Request, ToolCall, Turn};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use manes_engine::tool_schema;
+use manes_engine::content::tool_schema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, HashSet};

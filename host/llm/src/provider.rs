@@ -4,16 +4,16 @@ use crate::listener::Listener;
 use crate::model::{Embedded, ModelCall, ModelSet};
 use crate::relay::{EmbeddingRequest, RelayArguments, RelayedAnswer, Work};
 use crate::types::{Attachment, ChatError, Message, Request, Turn};
-use manes_engine::gate::{Gate, GatePass};
+use manes_engine::content::pictures::Picture;
 use manes_engine::interface::Interface;
-use manes_engine::kept::TURN_STATES;
-use manes_engine::live_text::{DraftSource, LiveText};
-use manes_engine::pictures::Picture;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
-use manes_engine::spending::{CallCost, CostRange};
+use manes_engine::recorded::kept::TURN_STATES;
+use manes_engine::scheduling::gate::{Gate, GatePass};
+use manes_engine::shared::live_text::{DraftSource, LiveText};
+use manes_engine::shared::spending::{CallCost, CostRange};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{DEFAULT_MODEL, RELAY};

@@ -4,8 +4,8 @@ use crate::calls::{CallAssembly, CallPiece};
 use crate::error::EndpointError;
 use crate::prompt::{Entry, Prompt, StatePart, TurnState};
 use crate::types::{Turn, Usage};
-use manes_engine::json_text::restored;
-use manes_engine::thoughts::{ThoughtFilter, without_thoughts};
+use manes_engine::content::json_text::restored;
+use manes_engine::content::thoughts::{ThoughtFilter, without_thoughts};
 use serde_json::Value as Json;
 
 /// Bytes that count as one token, if a server does not report the number of tokens.

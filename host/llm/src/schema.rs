@@ -1,6 +1,6 @@
 //! The schema of an answer, in the forms that providers take. The host checks each answer against the original.
 
-use manes_engine::tool_schema::inner_schemas;
+use manes_engine::content::tool_schema::inner_schemas;
 use serde_json::{Map, Value as Json, json};
 
 /// The field that holds an answer whose root is not an object.

@@ -1,6 +1,6 @@
 //! The types of `wit/llm/llm.wit`.
 
-use manes_engine::pictures;
+use manes_engine::content::pictures;
 use serde::{Deserialize, Serialize};
 
 /// The size of a text that has as many tokens as a large picture. Providers scale pictures down.

@@ -1,9 +1,9 @@
 //! `[code]`, and the capabilities that interpret the code of models.
 
 use super::{CapabilitySection, Manifest, built_component};
+use manes_engine::content::snippet::{LANGUAGES, SERVER, SETTING};
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
-use manes_engine::snippet::{LANGUAGES, SERVER, SETTING};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;

@@ -1004,7 +1004,7 @@ impl Manifest {
                 server.contains('*')
                     || (name.starts_with(PEOPLE) && !self.people.is_empty())
                     || self.has_server(server)
-                    || (server == manes_engine::snippet::SERVER
+                    || (server == manes_engine::content::snippet::SERVER
                         && self.interpreters().next().is_some())
             }
             None => name.contains('*') || name == DEFAULT_MODEL || self.model.contains_key(name),

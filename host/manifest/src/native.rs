@@ -1,9 +1,9 @@
 //! The interface between a host and the native capabilities that depend on its manifest.
 
 use crate::Manifest;
-use manes_engine::embedding::Embedder;
-use manes_engine::live_text::LiveText;
+use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
+use manes_engine::shared::live_text::LiveText;
 use manes_policy::grants::Grants;
 use std::collections::BTreeSet;
 use std::fmt::Debug;

@@ -46,7 +46,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     let build = files.build.map(|build| line("build", &build));
     text += &build.unwrap_or_default();
     let mut config = config.clone();
-    config.remove(manes_engine::snippet::SETTING);
+    config.remove(manes_engine::content::snippet::SETTING);
     for (key, setting) in [
         ("reads", READS_SETTING),
         ("descriptions", DESCRIPTIONS_SETTING),

@@ -1,10 +1,10 @@
 //! Capabilities as servers of tools. What their sections say about tools becomes settings, so that deployment records have it.
 
 use super::{CapabilitySection, Manifest, McpSection, VariableValue};
-use manes_engine::component::{Comments, read_comments};
 use manes_engine::deploy::{
     DESCRIPTIONS_SETTING, READS_SETTING, SECTION_SETTING, VARIABLE_SETTINGS,
 };
+use manes_engine::sandbox::component::{Comments, read_comments};
 use manes_policy::grants::DirectoryGrant;
 use serde_json::json;
 use std::path::{Component, Path, PathBuf};

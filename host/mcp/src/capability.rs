@@ -3,13 +3,13 @@
 use crate::accepted::ServerTools;
 use crate::connection::{CallError, Connector};
 use crate::result::ToolResult;
-use manes_engine::gate::{Gate, GatePass};
+use manes_engine::content::pictures::{PICTURES, Picture};
 use manes_engine::interface::Interface;
-use manes_engine::pictures::{PICTURES, Picture};
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
+use manes_engine::scheduling::gate::{Gate, GatePass};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::grants::EffectClaims;

@@ -10,7 +10,7 @@ use crate::lines::lines;
 use crate::login::Login;
 use confine::Confinement;
 use futures_util::FutureExt as _;
-use manes_engine::gate::Gate;
+use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue};
 use program::{CLOSE_TIMEOUT, Program};
 use rmcp::model::{

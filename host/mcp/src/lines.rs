@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
-use manes_engine::json_text::{protected, repaired, without_nan};
+use manes_engine::content::json_text::{protected, repaired, without_nan};
 use rmcp::model::ContentBlock;
 use serde::Deserialize as _;
 use serde_json::{Value as Json, json};

@@ -1,7 +1,7 @@
 //! The result of a tool in the form that agents and their models can use.
 
-use manes_engine::json_text::{protected, restored};
-use manes_engine::pictures::Picture;
+use manes_engine::content::json_text::{protected, restored};
+use manes_engine::content::pictures::Picture;
 use rmcp::model::{CallToolResult, ContentBlock, ResourceContents};
 use serde_json::Value as Json;
 

@@ -6,15 +6,15 @@ use crate::entries::{Entries, MemoryEntry, MemoryError};
 use crate::memory::Memory;
 use crate::vectors::MemoryBacklog;
 use manes_engine::abort::AbortReason;
-use manes_engine::embedding::Embedder;
+use manes_engine::content::memory_keys;
+use manes_engine::content::time::rfc3339;
 use manes_engine::interface::{WitError, parse_wit};
 use manes_engine::journal::{AttemptContext, MemoryChange, Merge};
-use manes_engine::memory_keys;
+use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
-use manes_engine::time::rfc3339;
 use manes_format::value::Value;
 use manes_search::{Account, CANDIDATES, Meaning, passages};
 use serde_json::{Value as Json, json};

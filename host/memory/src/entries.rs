@@ -3,9 +3,9 @@
 use crate::text::unescaped;
 use crate::user::User;
 use manes_api::MemoryEntryView;
-use manes_engine::bodies::MemoryBody;
+use manes_engine::content::time::rfc3339;
 use manes_engine::journal::Merge;
-use manes_engine::time::rfc3339;
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::records::Records;

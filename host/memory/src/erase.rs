@@ -2,7 +2,7 @@
 
 use crate::entries::{Entries, MemoryError, end_of};
 use crate::keys::SCORES;
-use manes_engine::bodies::MemoryBody;
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;

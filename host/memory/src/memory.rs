@@ -5,8 +5,8 @@
 
 use crate::entries::{Entries, MemoryEntry, MemoryError};
 use crate::keys::SCHEDULES;
-use manes_engine::bodies::MemoryBody;
 use manes_engine::journal::{MemoryChange, Merge};
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::UserId;
 use manes_format::record::{Record, RecordKind};
 use manes_ledger::{Ledger, LedgerError, RecordQuery};

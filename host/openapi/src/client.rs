@@ -6,7 +6,7 @@ use crate::routes::Routes;
 use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use manes_engine::gate::GatePass;
+use manes_engine::scheduling::gate::GatePass;
 use manes_manifest::{Manifest, SecretValue};
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{Request, Response, StatusCode, Url};
@@ -224,7 +224,7 @@ key,
             .and_then(|kind| kind.to_str().ok());
         let text = match bytes.contains(&0) {
             true => format!("(binary data of the type {})", kind.unwrap_or("unknown")),
-            false => manes_engine::json_text::repaired(&bytes).into_owned(),
+            false => manes_engine::content::json_text::repaired(&bytes).into_owned(),
         };
         let mut text = self
             .secrets

@@ -4,12 +4,12 @@ use crate::client::{Call, CallError, Client};
 use crate::operation::Operation;
 use crate::schema::fields_below;
 use crate::spec::Spec;
-use manes_engine::gate::Gate;
 use manes_engine::provider::{
     BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
     ProviderFactory, ProviderFailure,
 };
 use manes_engine::providers::toolbox;
+use manes_engine::scheduling::gate::Gate;
 use manes_format::value::Value;
 use manes_manifest::did_you_mean::suggest;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, NativeCapabilities, OpenApiSection};

@@ -1,7 +1,7 @@
 //! Makes the schema of a tool independent of its file.
 
 use crate::spec::{Spec, fields, text};
-use manes_engine::tool_schema::inner_schemas;
+use manes_engine::content::tool_schema::inner_schemas;
 use serde_json::{Map, Value as Json, json};
 
 /// The size after which further definitions accept any value, and only the server checks them. In some files each type

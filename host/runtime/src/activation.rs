@@ -19,15 +19,15 @@ use commit::Commit;
 use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
+use manes_engine::content::event::{Event, HISTORY};
 use manes_engine::deploy::Deployment;
-use manes_engine::event::{Event, HISTORY};
 use manes_engine::journal::{
     AttemptContext, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
 };
-use manes_engine::kept::Kept;
-use manes_engine::prior_writes::PriorWrites;
 use manes_engine::provider::HostProviders;
-use manes_engine::threads::AgentThreads;
+use manes_engine::recorded::kept::Kept;
+use manes_engine::recorded::prior_writes::PriorWrites;
+use manes_engine::scheduling::threads::AgentThreads;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
 use manes_format::record::{EndStatus, RecordKind};

@@ -1,10 +1,10 @@
 //! The records of one attempt, and the recorded calls in the form that a replay needs.
 
-use manes_engine::bodies::{CallBody, EndBody};
+use manes_engine::content::event::{Event, TRUSTED, WEBHOOK};
+use manes_engine::content::snippet::is_snippet;
 use manes_engine::deploy::DeploymentBody;
-use manes_engine::event::{Event, TRUSTED, WEBHOOK};
 use manes_engine::journal::RootEvent;
-use manes_engine::snippet::is_snippet;
+use manes_engine::recorded::bodies::{CallBody, EndBody};
 use manes_format::cbor::Item;
 use manes_format::history::CallHistory;
 use manes_format::ids::EventKey;

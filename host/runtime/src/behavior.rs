@@ -5,8 +5,8 @@
 
 use crate::router::RecentAttempts;
 use manes_api::{BehaviorView, TraitView};
-use manes_engine::event::{Event, EventData};
-use manes_engine::time::rfc3339;
+use manes_engine::content::event::{Event, EventData};
+use manes_engine::content::time::rfc3339;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::records::Records;

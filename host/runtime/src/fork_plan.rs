@@ -6,7 +6,7 @@ use crate::attempt_record::{AttemptRecord, attempts_of};
 use crate::query::FlowRecord;
 use crate::task_calls::known;
 use crate::undoing;
-use manes_engine::inherited_tasks::key_in_fork;
+use manes_engine::shared::inherited_tasks::key_in_fork;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::record::EndStatus;
 

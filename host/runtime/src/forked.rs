@@ -6,8 +6,8 @@
 
 use crate::attempt_record::AttemptRecord;
 use crate::{task_calls, undoing};
-use manes_engine::inherited_tasks::InheritedTasks;
 use manes_engine::journal::ForkedCalls;
+use manes_engine::shared::inherited_tasks::InheritedTasks;
 use manes_format::cbor::Item;
 use manes_format::ids::{EventKey, FlowId};
 use manes_format::record::{EndStatus, RecordKind};

@@ -2,14 +2,14 @@
 //! and the grants that it would need.
 
 use crate::manifest::text;
-use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::{self, HANDLER};
-use manes_engine::engine::LoadError;
-use manes_engine::engine::WasmEngine;
 use manes_engine::interface::Interface;
-use manes_engine::introspection::{self, Introspection};
 use manes_engine::provider::is_draft;
+use manes_engine::providers::introspection::{self, Introspection};
 use manes_engine::providers::{TOOLBOX, host_providers};
+use manes_engine::sandbox::component::CompiledComponent;
+use manes_engine::sandbox::engine::LoadError;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{DEFAULT_MODEL, MEMORY, MODELS, TOOLS};

@@ -1,8 +1,8 @@
 //! Changes of the memory that do not wait for the end of an attempt.
 
 use crate::activation::HostContext;
-use manes_engine::bodies::MemoryBody;
 use manes_engine::journal::MemoryChange;
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::{FlowId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::Ledger;

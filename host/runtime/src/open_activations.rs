@@ -1,6 +1,6 @@
 //! An open activation: running, waiting, or about to be retried.
 
-use manes_engine::prior_calls::starts_tasks;
+use manes_engine::recorded::prior_calls::starts_tasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId};
 use manes_format::record::CallStatus;
 use manes_ledger::{Entry, Ledger, LedgerError};

@@ -2,9 +2,9 @@
 
 use crate::attempt_record::AttemptRecord;
 use crate::undoing;
-use manes_engine::bodies::CallBody;
 use manes_engine::deploy::Deployment;
-use manes_engine::prior_calls::{HAS_WRITTEN, PriorAttempt, PriorCalls};
+use manes_engine::recorded::bodies::CallBody;
+use manes_engine::recorded::prior_calls::{HAS_WRITTEN, PriorAttempt, PriorCalls};
 use manes_format::history::CallHistory;
 use manes_format::ids::ActivationId;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};

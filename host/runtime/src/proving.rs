@@ -7,7 +7,7 @@ use crate::attempt_record::attempts_of;
 use crate::proof::{self, ProofError, ProvenTasks, SignedProof, TaskProver};
 use crate::query;
 use crate::replay::{ReplayError, Replayer};
-use manes_engine::engine::WasmEngine;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::keys;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::records::Records;

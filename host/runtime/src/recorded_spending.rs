@@ -1,7 +1,7 @@
 //! Reads from records what agents have used of their budgets.
 
 use crate::activation::{AttemptTask, HostContext};
-use manes_engine::spending::{ActiveUser, HOUR_NS};
+use manes_engine::shared::spending::{ActiveUser, HOUR_NS};
 use manes_format::ids::{ActivationId, FlowId, UserId};
 use manes_format::record::{CallStatus, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery, Tag};

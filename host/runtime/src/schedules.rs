@@ -7,9 +7,9 @@
 use crate::host::{Host, HostError, Submission, event_key};
 use crate::manifest::{Manifest, ScheduleSection};
 use crate::native::schedules::{read, write};
-use manes_engine::event::{EventContent, USER};
-use manes_engine::memory_keys::{self, Owner};
-use manes_engine::time::rfc3339;
+use manes_engine::content::event::{EventContent, USER};
+use manes_engine::content::memory_keys::{self, Owner};
+use manes_engine::content::time::rfc3339;
 use manes_format::ids::hex;
 use manes_ledger::{LedgerError, RecordQuery};
 use manes_memory::{MemoryEntry, MemoryError, SCHEDULES, User};

@@ -1,8 +1,8 @@
 //! Reads from the calls of an attempt what it knows about its tasks.
 
 use crate::attempt_record::AttemptRecord;
-use manes_engine::inherited_tasks::{InheritedTask, InheritedTasks};
 use manes_engine::interface::{Interface, WitError, find_function, parse_wit};
+use manes_engine::shared::inherited_tasks::{InheritedTask, InheritedTasks};
 use manes_format::ids::EventKey;
 use manes_format::value::Value;
 use manes_ledger::Entry;

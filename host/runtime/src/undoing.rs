@@ -4,10 +4,10 @@
 //! every retry, so it repeats no effect. Its settings tell the workflow to stop after the last effect, and to undo its steps.
 //! Then the workflow rejects its event with the first reason.
 
-use manes_engine::bodies::{CallBody, EndBody};
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::UNDO;
-use manes_engine::prior_calls::{PriorCalls, starts_tasks};
+use manes_engine::recorded::bodies::{CallBody, EndBody};
+use manes_engine::recorded::prior_calls::{PriorCalls, starts_tasks};
 use manes_format::cbor::Item;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;

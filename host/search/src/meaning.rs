@@ -1,9 +1,9 @@
 //! Embeds queries and new passages. Only a search does so, because then each token has a record and counts for budgets.
 
 use crate::vector::Vector;
-use manes_engine::embedding::{EmbedError, Embedder};
 use manes_engine::provider::GuestContext;
-use manes_engine::spending::{Allowance, CallCost, CostRange};
+use manes_engine::provider::embedding::{EmbedError, Embedder};
+use manes_engine::shared::spending::{Allowance, CallCost, CostRange};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};

@@ -11,8 +11,8 @@ use http::{HeaderMap, StatusCode};
 use manes_api::{
     ErrorCode, FlowOutcome, ForkRequest, RequeueRequest, Scopes, SubmitReply, SubmitRequest,
 };
-use manes_engine::bodies::CallBody;
-use manes_engine::event::{EventContent, EventData, HISTORY, RECIPIENT, THREAD, USER};
+use manes_engine::content::event::{EventContent, EventData, HISTORY, RECIPIENT, THREAD, USER};
+use manes_engine::recorded::bodies::CallBody;
 use manes_format::ids::{ActivationId, hex};
 use manes_policy::topic::Topic;
 use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};

@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use bytes::Bytes;
 use futures_util::stream::unfold;
 use manes_api::{ErrorCode, TextChunk};
-use manes_engine::live_text::{Draft, DraftReader, DraftSource};
+use manes_engine::shared::live_text::{Draft, DraftReader, DraftSource};
 use manes_format::ids::FlowId;
 use serde_json::json;
 use std::convert::Infallible;

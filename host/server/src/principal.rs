@@ -9,7 +9,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use http::request::Parts;
 use manes_api::{DeadLetter, ErrorCode, FlowView, Scopes};
-use manes_engine::event::Event;
+use manes_engine::content::event::Event;
 use manes_format::ids::FlowId;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery};

@@ -1,6 +1,6 @@
 //! The first tries of the last hour by their content, so that `runs::retries` finds the flow of a retry.
 
-use manes_engine::event::{Event, EventContent, EventData};
+use manes_engine::content::event::{Event, EventContent, EventData};
 use manes_format::ids::Digest;
 use manes_ledger::{Ledger, LedgerError, RecordQuery};
 use manes_runtime::host::{HostError, SubmissionReceipt};

@@ -10,7 +10,7 @@ use manes_api::{
     ApiError, ErrorCode, PolicyReply, PolicyRequest, ReplayReply, ReplayRequest, SkippedAttempt,
     SuggestedGrants,
 };
-use manes_engine::engine::COMPONENT_BYTES_MAX;
+use manes_engine::sandbox::engine::COMPONENT_BYTES_MAX;
 use manes_ledger::Ledger;
 use manes_ledger::records::Records;
 use manes_runtime::attempt_record::AttemptRecord;

@@ -10,7 +10,7 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt as _;
 use manes_api::{ErrorCode, SubmitReply};
-use manes_engine::event::{EventContent, EventData, TRUSTED, WEBHOOK};
+use manes_engine::content::event::{EventContent, EventData, TRUSTED, WEBHOOK};
 use manes_runtime::host::{HostError, Submission};
 use manes_runtime::manifest::{Manifest, SignatureScheme, WebhookSection};
 use std::sync::Arc;

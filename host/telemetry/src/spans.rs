@@ -3,7 +3,7 @@
 //! A span's id is the beginning of a record's hash, so every export of a record gives the same span. The trace
 //! id is the id of the flow.
 
-use manes_engine::bodies::{CallBody, EndBody};
+use manes_engine::recorded::bodies::{CallBody, EndBody};
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, FlowId};
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};

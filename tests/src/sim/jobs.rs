@@ -3,7 +3,7 @@
 use super::machine::{CutPoint, Machine};
 use crate::Seed;
 use anyhow::{Context as _, Result, anyhow, bail};
-use manes_engine::event::{EventContent, EventData};
+use manes_engine::content::event::{EventContent, EventData};
 use manes_format::ids::EventKey;
 use manes_ledger::{KeyChange, LedgerError};
 use manes_runtime::host::{Host, HostError, Submission};

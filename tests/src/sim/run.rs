@@ -14,7 +14,7 @@ use crate::{Seed, TestHost};
 use anyhow::{Context as _, Result};
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
-use manes_engine::threads::ComputeTurns;
+use manes_engine::scheduling::threads::ComputeTurns;
 use manes_format::ids::Digest;
 use manes_ledger::{EmbeddedLedger, Ledger, LedgerOptions, OpenError, RollbackPolicy};
 use manes_runtime::host::{Host, PreparedManifest};

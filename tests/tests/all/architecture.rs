@@ -54,8 +54,17 @@ fn a_crate_uses_only_the_rows_below_its_own() {
 fn modules_do_not_use_each_other_in_a_circle() {
     for entry in fs::read_dir(repository().join("host")).unwrap() {
         let sources = entry.unwrap().path().join("src");
-        let circular = circular_uses(uses(&sources));
+        let circular = circular_uses(uses(&sources, "crate::"));
         assert!(circular.is_empty(), "{}: {circular:?}", sources.display());
+    }
+}
+
+#[test]
+fn the_modules_in_a_group_of_the_engine_form_no_circle_either() {
+    for group in ["content", "recorded", "sandbox", "scheduling", "shared"] {
+        let sources = repository().join("host/engine/src").join(group);
+        let circular = circular_uses(uses(&sources, &format!("crate::{group}::")));
+        assert!(circular.is_empty(), "{group}: {circular:?}");
     }
 }
 
@@ -83,9 +92,9 @@ fn all_paths_in_the_architecture_exist() {
     assert!(missing.is_empty(), "{missing:?}");
 }
 
-/// The top-level modules of a crate, with the modules that each of them uses. Tests may use
+/// The modules below `root`, with the modules that each of them uses. Tests may use
 /// everything, so they are left out.
-fn uses(sources: &Path) -> Uses {
+fn uses(sources: &Path, root: &str) -> Uses {
     let mut uses = Uses::new();
     let mut folders = vec![sources.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -98,7 +107,7 @@ fn uses(sources: &Path) -> Uses {
                 folders.push(path);
                 continue;
             }
-            let source = fs::read_to_string(&path).unwrap();
+            let source = fs::read_to_string(&path).unwrap().replace(root, "crate::");
             let used = used_modules(&source.replace(&path_to_root(sources, &path), "crate::"));
             uses.entry(module).or_default().extend(used);
         }
@@ -115,7 +124,9 @@ fn module(sources: &Path, path: &Path) -> Option<String> {
     if parts.clone().any(|part| is_test(&part)) {
         return None;
     }
-    parts.next().filter(|part| part != "lib" && part != "main")
+    parts
+        .next()
+        .filter(|part| !["lib", "main", "mod"].contains(&part.as_str()))
 }
 
 /// The relative path from a module to the root of its crate, such as `super::super::`.

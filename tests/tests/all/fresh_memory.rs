@@ -6,7 +6,7 @@
 //! Method: one instance fills its memory, and the next one compares the same memory with its initial content.
 //! `just test-fresh-memory` runs these tests with swap and with the rights that they need.
 
-use manes_engine::engine::WasmEngine;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_tests::host::fresh_engine;
 use manes_tests::skip;
 use rustix::mm::{Advice, madvise};

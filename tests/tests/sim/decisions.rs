@@ -6,7 +6,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use manes_api::FlowView;
-use manes_engine::event::EventContent;
+use manes_engine::content::event::EventContent;
 use manes_engine::interface::parse_wit;
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,

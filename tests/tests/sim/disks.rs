@@ -2,7 +2,7 @@
 //! refuses new events, keeps the current work, and resumes it as soon as there is space.
 
 use anyhow::{Result, ensure};
-use manes_engine::event::{EventContent, EventData};
+use manes_engine::content::event::{EventContent, EventData};
 use manes_ledger::{Ledger, LedgerError, RollbackPolicy};
 use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query;

@@ -3,7 +3,7 @@
 //! Goal: the next host either has the whole user, or finishes the erasure by itself. The simulated disk has no SQLite file.
 
 use anyhow::{Context as _, Result, ensure};
-use manes_engine::event::{EventContent, USER};
+use manes_engine::content::event::{EventContent, USER};
 use manes_ledger::LedgerReader;
 use manes_memory::Entries;
 use manes_runtime::host::{PreparedManifest, Submission};

@@ -4,7 +4,7 @@
 //! in one entry on a simulated machine. Each run kills the host at another step, and the next host finishes the work.
 
 use anyhow::{Context as _, Result, ensure};
-use manes_engine::event::EventContent;
+use manes_engine::content::event::EventContent;
 use manes_ledger::LedgerReader;
 use manes_memory::Entries;
 use manes_runtime::host::{PreparedManifest, Submission};

@@ -7,14 +7,14 @@
 use super::decisions::each;
 use anyhow::{Context as _, Result, ensure};
 use manes_api::FlowView;
-use manes_engine::event::EventContent;
-use manes_engine::gate::Gate;
+use manes_engine::content::event::EventContent;
 use manes_engine::interface::{offer_started, parse_wit};
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFactory,
 };
 use manes_engine::providers::toolbox;
+use manes_engine::scheduling::gate::Gate;
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;

@@ -5,7 +5,7 @@
 //! finishes the task. The same holds if a person has to approve the payment, and for a fork.
 
 use anyhow::{Context as _, Result, ensure};
-use manes_engine::event::EventContent;
+use manes_engine::content::event::EventContent;
 use manes_format::ids::EventKey;
 use manes_ledger::LedgerReader;
 use manes_llm::ModelFactory;

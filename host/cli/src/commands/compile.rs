@@ -6,7 +6,7 @@ use crate::output::print_note;
 
 /// Compiles the component on standard input. Only a host starts this, and it reads standard error.
 pub(crate) fn compile(args: &CompileArgs) -> CommandExit {
-    match manes_engine::engine::serve(&args.cache, args.bytes) {
+    match manes_engine::sandbox::engine::serve(&args.cache, args.bytes) {
         Ok(()) => CommandExit::Done,
         Err(error) => {
             print_note!("{error}");

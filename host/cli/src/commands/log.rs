@@ -156,7 +156,7 @@ fn print(global: &Global, record: &RecordView) {
     print_line!(
         "{:>7}  {}  {flow:<8}  {:<10}  {agent:<12}  {}",
         record.record,
-        style.dim(&manes_engine::time::rfc3339(record.time_ns)),
+        style.dim(&manes_engine::content::time::rfc3339(record.time_ns)),
         record.kind,
         render::plain(&detail(record))
     );

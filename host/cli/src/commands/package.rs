@@ -6,7 +6,7 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{build, context, files, render};
 use anyhow::Context as _;
-use manes_engine::time::rfc3339;
+use manes_engine::content::time::rfc3339;
 use manes_format::ids::Digest;
 use manes_registry::{PackageAddress, RegistryError};
 use manes_runtime::manifest::{

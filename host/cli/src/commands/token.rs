@@ -6,7 +6,7 @@ use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::{context, render};
 use manes_api::{Scopes, TokenRequest, TokenView};
-use manes_engine::time::rfc3339;
+use manes_engine::content::time::rfc3339;
 use manes_memory::Entries;
 use manes_runtime::host::token_views;
 use manes_system::System;

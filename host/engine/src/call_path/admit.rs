@@ -3,11 +3,11 @@
 use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
-use crate::gate::{Gate, GatePass};
 use crate::journal::CallRecord;
-use crate::leader::{BudgetChoice, BudgetRequest};
-use crate::slots::WaitEnd;
-use crate::spending::{Allowance, CallCharge, CostRange, Reservation};
+use crate::scheduling::gate::{Gate, GatePass};
+use crate::scheduling::slots::WaitEnd;
+use crate::shared::leader::{BudgetChoice, BudgetRequest};
+use crate::shared::spending::{Allowance, CallCharge, CostRange, Reservation};
 use manes_format::value::Value;
 use manes_policy::budget::Amounts;
 

@@ -7,11 +7,11 @@
 use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
-use crate::bodies::{AnswerBody, QuestionBody};
 use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
-use crate::prior_writes::GivenAnswer;
-use crate::scope::CallScope;
+use crate::journal::scope::CallScope;
+use crate::recorded::bodies::{AnswerBody, QuestionBody};
+use crate::recorded::prior_writes::GivenAnswer;
 use manes_format::ids::Digest;
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;

@@ -4,7 +4,7 @@ use super::call::{CallPath, decode};
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
-use crate::prior_calls::{PriorCalls, is_effect};
+use crate::recorded::prior_calls::{PriorCalls, is_effect};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::Classification;

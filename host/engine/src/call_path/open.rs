@@ -4,7 +4,7 @@ use super::pieces::Pieces;
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
-use crate::quota::QuotaShare;
+use crate::scheduling::quota::QuotaShare;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification, Effect, RELAY};

@@ -3,10 +3,10 @@
 use super::call::CallPath;
 use super::snippet::SnippetRole;
 use crate::abort::AbortReason;
-use crate::bodies::REFUSED;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
+use crate::recorded::bodies::REFUSED;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{Classification, Effect};

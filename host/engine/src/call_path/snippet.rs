@@ -1,12 +1,12 @@
-//! Makes the calls that a [snippet](crate::snippet) asks for, as calls of its agent.
+//! Makes the calls that a [snippet](crate::content::snippet) asks for, as calls of its agent.
 
 use super::call::CallPath;
 use super::open::{CallState, OpenCall};
 use super::pieces::Pieces;
 use crate::abort::AbortReason;
+use crate::content::snippet::{CONTINUE, Continuation, Pause, Request, Transcript, is_snippet};
+use crate::content::tool_result;
 use crate::interface::{CallForm, InterfaceFunction, tools_function};
-use crate::snippet::{CONTINUE, Continuation, Pause, Request, Transcript, is_snippet};
-use crate::tool_result;
 use manes_format::value::Value;
 use manes_policy::classifier::TOOLS;
 use serde_json::json;

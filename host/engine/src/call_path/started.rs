@@ -13,7 +13,7 @@ use crate::abort::AbortReason;
 use crate::interface::{CallForm, InterfaceFunction, has_no_answer};
 use crate::journal::{CallEnd, CallRecord, JournalAnswer, StartedMark};
 use crate::limits::LimitKey;
-use crate::prior_calls::is_effect;
+use crate::recorded::prior_calls::is_effect;
 use manes_format::value::{Shape, Value};
 use manes_policy::classifier::{Classification, Effect};
 use manes_policy::cursor::RecordedOutcome;

@@ -3,11 +3,11 @@
 use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
+use crate::content::memory_keys;
 use crate::journal::CallRecord;
-use crate::leader::BudgetChoice;
-use crate::memory_keys;
-use crate::scope::CallScope;
-use crate::spending::{CallCharge, CostRange, HOUR_NS};
+use crate::journal::scope::CallScope;
+use crate::shared::leader::BudgetChoice;
+use crate::shared::spending::{CallCharge, CostRange, HOUR_NS};
 use manes_format::value::Value;
 use manes_policy::budget::Spending;
 use manes_policy::classifier::CallFacts;

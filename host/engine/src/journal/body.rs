@@ -1,7 +1,7 @@
 //! Encodes the bodies of call records, and creates the outcomes of interrupted calls.
 
 use crate::abort::AbortReason;
-use crate::bodies::call_body;
+use crate::recorded::bodies::call_body;
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{CallStatus, Envelope, Record, RecordKind};

@@ -2,12 +2,12 @@
 
 use super::AttemptContext;
 use crate::abort::AbortReason;
-use crate::gate::{Gate, GatePass};
-use crate::leader::{BudgetChoice, BudgetRequest, Leader};
 use crate::limits::LimitKey;
-use crate::quota::Quota;
-use crate::slots::Wait;
-use crate::spending::{CallCharge, CostRange, Reservation};
+use crate::scheduling::gate::{Gate, GatePass};
+use crate::scheduling::quota::Quota;
+use crate::scheduling::slots::Wait;
+use crate::shared::leader::{BudgetChoice, BudgetRequest, Leader};
+use crate::shared::spending::{CallCharge, CostRange, Reservation};
 use manes_policy::budget::{Amounts, Charge};
 
 impl AttemptContext {

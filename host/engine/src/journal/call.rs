@@ -2,16 +2,16 @@
 
 use super::memory::MemoryChanges;
 use crate::abort::AbortReason;
-use crate::background::Background;
-use crate::event::Audience;
-use crate::flow_events::FlowEvents;
-use crate::inherited_tasks::InheritedTasks;
-use crate::kept::Kept;
-use crate::leader::Leader;
-use crate::scope::CallScope;
-use crate::slots::AttemptSlot;
-use crate::spending::{CallCharge, SharedSpending};
-use crate::tasks::SharedTasks;
+use crate::content::event::Audience;
+use crate::journal::background::Background;
+use crate::journal::scope::CallScope;
+use crate::recorded::kept::Kept;
+use crate::scheduling::slots::AttemptSlot;
+use crate::shared::flow_events::FlowEvents;
+use crate::shared::inherited_tasks::InheritedTasks;
+use crate::shared::leader::Leader;
+use crate::shared::spending::{CallCharge, SharedSpending};
+use crate::shared::tasks::SharedTasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::record::Envelope;
 use manes_format::value::Value;

@@ -3,7 +3,7 @@
 use super::body::{encoded, text};
 use super::{CallRecord, ForkedCalls, Journal, JournalMode, LiveJournal};
 use crate::abort::AbortReason;
-use crate::bodies::{StoredArgs, call_body};
+use crate::recorded::bodies::{StoredArgs, call_body};
 use manes_format::cbor::Item;
 use manes_format::ids::FlowId;
 use manes_format::record::{CallStatus, Envelope, RecordKind};

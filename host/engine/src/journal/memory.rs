@@ -4,7 +4,7 @@
 //! events, if the attempt ends successfully.
 
 use super::call::AttemptContext;
-use crate::memory_keys;
+use crate::content::memory_keys;
 use manes_format::value::Value;
 use manes_policy::classifier::{MEMORY, SCHEDULES};
 use manes_policy::function::FunctionId;

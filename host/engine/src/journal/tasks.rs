@@ -3,8 +3,8 @@
 use super::buffer::stored_bytes;
 use super::{Journal, LiveJournal};
 use crate::abort::AbortReason;
-use crate::bodies::WaitBody;
-use crate::tasks::TaskWait;
+use crate::recorded::bodies::WaitBody;
+use crate::shared::tasks::TaskWait;
 use manes_format::record::{Envelope, Record, RecordKind};
 
 impl Journal {

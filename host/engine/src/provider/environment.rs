@@ -1,9 +1,9 @@
 //! The guest that a provider serves: its settings, grants and journal.
 
 use super::{CommandRun, GrantedFolders, HostProviders};
+use crate::content::snippet::CurrentSnippet;
 use crate::journal::Journal;
 use crate::limits::STDERR_TAIL_BYTES;
-use crate::snippet::CurrentSnippet;
 use manes_policy::grants::Grants;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -8,6 +8,7 @@
 //! the provider.
 
 mod command;
+pub mod embedding;
 mod environment;
 mod folders;
 mod native;
@@ -22,9 +23,9 @@ pub use secrets::{SendableSecret, SendableSecrets};
 pub use set::{HostProviders, ProviderSet};
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
-use crate::gate::{Gate, GatePass};
 use crate::interface::Interface;
-use crate::spending::{Allowance, CallCost, CostRange};
+use crate::scheduling::gate::{Gate, GatePass};
+use crate::shared::spending::{Allowance, CallCost, CostRange};
 use futures_util::FutureExt as _;
 pub use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;

@@ -3,9 +3,9 @@
 use super::{
     BoxFuture, GuestContext, Provider, ProviderFactory, ProviderFailure, ProviderIdentity,
 };
-use crate::gate::Gate;
 use crate::interface::Interface;
-use crate::spending::CostRange;
+use crate::scheduling::gate::Gate;
+use crate::shared::spending::CostRange;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;

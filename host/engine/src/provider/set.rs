@@ -8,10 +8,10 @@ use super::{
     ProviderFailure, SendableSecrets, WASI, is_draft,
 };
 use crate::abort::AbortReason;
-use crate::gate::Gate;
 use crate::journal::CallRecord;
-use crate::quota::Quotas;
-use crate::spending::CostRange;
+use crate::scheduling::gate::Gate;
+use crate::scheduling::quota::Quotas;
+use crate::shared::spending::CostRange;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{MEMORY, REQUESTS};

@@ -1,16 +1,16 @@
-//! The server `code`, which runs [snippets](crate::snippet). Each language has an interpreter: a toolbox with one tool.
+//! The server `code`, which runs [snippets](crate::content::snippet). Each language has an interpreter: a toolbox with one tool.
 
 mod run;
 
 use super::{ComponentCapability, toolbox};
+use crate::content::snippet::{Pause, Request, SERVER, SETTING, Snippet, Transcript};
+use crate::content::tool_result;
 use crate::interface::WitError;
 use crate::limits::FUEL_PER_SECOND;
 use crate::provider::{
     BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
     ProviderFailure,
 };
-use crate::snippet::{Pause, Request, SERVER, SETTING, Snippet, Transcript};
-use crate::tool_result;
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;

@@ -5,18 +5,18 @@
 use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
-use crate::component::CompiledComponent;
 use crate::deploy::{self, READS_SETTING, SECTION_SETTING};
-use crate::guest;
 use crate::interface::Interface;
+use crate::journal::scope::CallScope;
 use crate::limits::{LimitKey, Limits};
 use crate::provider::{
     Capabilities, CommandRun, ComponentConfig, GrantedFolders, GuestContext, GuestEnvironment,
     Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity,
     ProviderSet,
 };
-use crate::scope::CallScope;
-use crate::store_data::StoreData;
+use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::guest;
+use crate::sandbox::store_data::StoreData;
 use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::record::EndStatus;

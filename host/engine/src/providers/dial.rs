@@ -9,7 +9,7 @@
 use crate::journal::Journal;
 use crate::provider::secrets::hide;
 use crate::provider::{GuestContext, SendableSecrets};
-use crate::quota::{QuotaShare, Quotas};
+use crate::scheduling::quota::{QuotaShare, Quotas};
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http::HeaderValue;

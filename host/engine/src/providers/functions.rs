@@ -1,14 +1,14 @@
 //! A toolbox in front of a component that is none. Each of its functions is a tool.
 
 use super::{ComponentCapability, toolbox};
-use crate::component::FunctionTool;
+use crate::content::tool_result;
 use crate::deploy::DESCRIPTIONS_SETTING;
 use crate::interface::{Interface, WitError};
 use crate::provider::{
     BoxFuture, CommandRun, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
-use crate::tool_result;
+use crate::sandbox::component::FunctionTool;
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;

@@ -2,10 +2,10 @@
 //! capabilities are such instances.
 
 use crate::interface::Interface;
-use crate::interpose::{
+use crate::provider::ProviderFailure;
+use crate::sandbox::interpose::{
     AdapterVisitor, HandlePassing, TypedParams, TypedResult, adapter, from_val, to_val,
 };
-use crate::provider::ProviderFailure;
 use manes_format::value::{FunctionType, Handle, Origin, Value};
 use manes_policy::function::FunctionId;
 use std::collections::{BTreeMap, HashMap};

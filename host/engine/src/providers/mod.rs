@@ -6,7 +6,9 @@ mod component;
 mod dial;
 mod functions;
 mod instance;
+pub mod introspection;
 mod request;
+pub mod script;
 pub(crate) mod sealed;
 mod stub;
 mod tools;
@@ -23,8 +25,8 @@ pub use tools::{
 };
 pub use wasi::{WasiBridge, WasiError};
 
-use crate::engine::WasmEngine;
 use crate::provider::{HostProviders, SendableSecrets};
+use crate::sandbox::engine::WasmEngine;
 use std::sync::Arc;
 
 /// The providers of a host without native capabilities.

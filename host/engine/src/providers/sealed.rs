@@ -2,14 +2,14 @@
 
 use super::ComponentInstance;
 use crate::call_path::CallPath;
-use crate::component::CompiledComponent;
-use crate::guest;
+use crate::journal::scope::CallScope;
 use crate::journal::{AttemptContext, Journal};
 use crate::limits::Limits;
 use crate::provider::{
     Capabilities, GuestContext, GuestEnvironment, HostProviders, ProviderFailure, ProviderSet,
 };
-use crate::scope::CallScope;
+use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::guest;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::cursor::{ReplayCursor, Strictness};

@@ -1,14 +1,14 @@
 //! Stubs of a test as a provider. They answer the calls that they have an answer for, and pass the
 //! other calls on to the real provider, if the test allows that.
 
-use crate::gate::Gate;
 use crate::interface::Interface;
 use crate::provider::{
     BASE, Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
     ProviderFactory, ProviderFailure, ProviderIdentity,
 };
-use crate::script::StubScript;
-use crate::spending::CostRange;
+use crate::providers::script::StubScript;
+use crate::scheduling::gate::Gate;
+use crate::shared::spending::CostRange;
 use futures_util::future::BoxFuture;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;

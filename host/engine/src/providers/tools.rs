@@ -5,16 +5,16 @@
 
 use super::{ComponentCapability, FunctionToolbox, code};
 use crate::abort::AbortReason;
-use crate::gate::Gate;
+use crate::content::json_text::inexact_number;
+use crate::content::tool_schema;
+use crate::content::{snippet, tool_result};
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
-use crate::json_text::inexact_number;
 use crate::provider::{
     GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity,
 };
-use crate::spending::CostRange;
-use crate::tool_schema;
-use crate::{snippet, tool_result};
+use crate::scheduling::gate::Gate;
+use crate::shared::spending::CostRange;
 use futures_util::future::BoxFuture;
 use manes_format::ids::{Digest, hash};
 use manes_format::record::EndStatus;

@@ -9,16 +9,16 @@
 use super::dial::Dialler;
 use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
-use crate::component::host_interfaces;
-use crate::engine::WasmEngine;
-use crate::guest::enable_interruption;
 use crate::interface::Interface;
 use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, HTTP_FIELDS_BYTES_MAX, RANDOM_BYTES_MAX};
 use crate::provider::{
     GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity, WASI,
 };
-use crate::quota::{QuotaShare, Quotas};
+use crate::sandbox::component::host_interfaces;
+use crate::sandbox::engine::WasmEngine;
+use crate::sandbox::guest::enable_interruption;
+use crate::scheduling::quota::{QuotaShare, Quotas};
 use futures_util::future::BoxFuture;
 use manes_format::value::{Origin, Value};
 use manes_policy::function::FunctionId;
@@ -132,8 +132,8 @@ impl WasiBridge {
         let error = |error: wasmtime::Error| WasiError(format!("{error:#}"));
         let engine = wasm.engine();
         let component = Component::from_binary(engine, WASI_BRIDGE).map_err(error)?;
-        let exports =
-            crate::component::exports(wasm, &component).map_err(|e| WasiError(e.to_string()))?;
+        let exports = crate::sandbox::component::exports(wasm, &component)
+            .map_err(|e| WasiError(e.to_string()))?;
         let mut linker = Linker::new(engine);
         wasmtime_wasi::p2::add_to_linker_async(&mut linker).map_err(error)?;
         wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker).map_err(error)?;

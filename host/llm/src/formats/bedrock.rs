@@ -2,7 +2,7 @@
 //! the host handles Converse.
 
 use super::{WireRequest, anthropic, count, present, text};
-use manes_engine::json_text::repaired;
+use manes_engine::content::json_text::repaired;
 use serde_json::{Value as Json, json};
 
 /// The size of a frame's lengths and their checksum.

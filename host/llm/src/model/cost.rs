@@ -3,7 +3,7 @@
 use super::Model;
 use crate::prompt::TokenLimit;
 use crate::types::{Request, Usage};
-use manes_engine::spending::{Allowance, CallCost};
+use manes_engine::shared::spending::{Allowance, CallCost};
 use manes_manifest::ModelPrice;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use super::document::{self, Identity};
 use super::events::Events;
 use super::{GuestFormat, Relayed, at, converse};
 use crate::types::{Reply, Stop, Turn, Usage};
-use manes_engine::json_text::restored;
+use manes_engine::content::json_text::restored;
 use manes_engine::provider::PieceSender;
 use serde_json::Value as Json;
 use std::borrow::Cow;

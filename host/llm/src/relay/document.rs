@@ -7,7 +7,7 @@ use super::{GuestFormat, at, set, take, with};
 use crate::formats::{append, chat_call, count, list, present, text};
 use crate::prompt::TurnState;
 use crate::types::{Reply, Stop, Usage};
-use manes_engine::json_text::protected;
+use manes_engine::content::json_text::protected;
 use serde_json::{Value as Json, json};
 
 /// The texts of a message in Chat Completions that arrive in pieces.

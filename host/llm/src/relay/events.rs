@@ -5,7 +5,7 @@
 use super::document::{CHAT_TEXTS, MESSAGE, PARTS};
 use super::{GuestFormat, at, set, take, with};
 use crate::formats::{list, present, text};
-use manes_engine::json_text::restored;
+use manes_engine::content::json_text::restored;
 use serde_json::{Value as Json, json};
 use std::collections::HashMap;
 

@@ -4,7 +4,7 @@ use super::{Host, HostError, SubmissionReceipt};
 use crate::open_activations::{ActivationPhase, OpenActivation};
 use crate::query;
 use crate::router::RouterCommand;
-use manes_engine::bodies::{AnswerBody, QuestionBody};
+use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::ids::{ActivationId, Digest, PublicKey};
 use manes_format::keys::{self, answer_payload};
 use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};

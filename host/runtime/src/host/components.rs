@@ -3,7 +3,7 @@
 
 use super::prepared::{ComponentSource, ComponentWithBytes, PreparedManifest};
 use super::{Host, HostError};
-use manes_engine::component::CompiledComponent;
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::program::{self, component_digest};
 use std::collections::HashMap;

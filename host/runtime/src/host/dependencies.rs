@@ -4,10 +4,10 @@
 use super::HostError;
 use crate::did_you_mean;
 use crate::manifest::check_name;
-use manes_engine::component::CompiledComponent;
 use manes_engine::deploy;
 use manes_engine::interface::Interface;
 use manes_engine::provider::ProviderFactory;
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_policy::grants::Grants;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -12,14 +12,14 @@ use crate::did_you_mean::suggest;
 use crate::manifest::Manifest;
 use crate::router::RouterCommand;
 use manes_api::CapabilityView;
-use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::{self, ACTIVE, AGENT, Deployment, DeploymentBody, REMOVED, WAITING};
 use manes_engine::interface::Interface;
-use manes_engine::introspection::{self, Introspection};
 use manes_engine::provider::{Capabilities, GrantedFolders, ProviderFactory};
+use manes_engine::providers::introspection::{self, Introspection};
 use manes_engine::providers::{
     ComponentCapability, ToolCapability, check_toolbox, component_servers, with_stubs,
 };
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::record::Record;
 use manes_format::value::Value;

@@ -7,7 +7,7 @@ use super::{Host, HostError, check_name};
 use crate::query;
 use crate::router::RouterCommand;
 use manes_api::{DeadLetter, ForgetReply};
-use manes_engine::bodies::MemoryBody;
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::{FlowId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::records::Records as _;

@@ -3,8 +3,8 @@
 use super::{Host, HostError, users};
 use crate::activation::HostContext;
 use crate::memory_writer::MemoryWriter;
+use manes_engine::content::memory_keys::{self, Owner};
 use manes_engine::journal::MemoryChange;
-use manes_engine::memory_keys::{self, Owner};
 use manes_format::ids::{FlowId, UserId};
 use manes_ledger::RecordQuery;
 use manes_memory::{Memory, check_change};

@@ -3,11 +3,11 @@
 use super::HostError;
 use super::deploying::LoadedComponents;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest};
-use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::{self, ACTIVE, AGENT, AgentHosts, DeploymentBody};
-use manes_engine::engine::WasmEngine;
 use manes_engine::provider::Capabilities;
 use manes_engine::providers::ComponentCapability;
+use manes_engine::sandbox::component::CompiledComponent;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::{Ledger, RecordQuery};

@@ -5,9 +5,9 @@
 use super::registry::values;
 use super::{Host, HostError};
 use crate::router::RouterCommand;
-use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::{self, AGENT, Deployment, DeploymentBody};
 use manes_engine::provider::Capabilities;
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_ledger::RecordQuery;
 use manes_ledger::records::Records as _;

@@ -17,16 +17,16 @@ use crate::router::{
     self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot, Routes,
 };
 use crate::workers::WorkerSessions;
-use manes_engine::engine::LoadError;
-use manes_engine::engine::{EngineError, WasmEngine};
-use manes_engine::event::{Event, EventContent};
+use manes_engine::content::event::{Event, EventContent};
 use manes_engine::interface::WitError;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
-use manes_engine::live_text::LiveText;
 use manes_engine::providers::host_providers;
-use manes_engine::script::StubScript;
-use manes_engine::spending::SharedSpending;
-use manes_engine::threads::{AgentThreads, use_agent_priority};
+use manes_engine::providers::script::StubScript;
+use manes_engine::sandbox::engine::LoadError;
+use manes_engine::sandbox::engine::{EngineError, WasmEngine};
+use manes_engine::scheduling::threads::{AgentThreads, use_agent_priority};
+use manes_engine::shared::live_text::LiveText;
+use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::{ActivationId, EventKey, FlowId, UserId};
 use manes_ledger::{Ledger, LedgerError};
 use manes_memory::{Memory, MemoryError};

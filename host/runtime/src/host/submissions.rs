@@ -3,7 +3,7 @@
 
 use super::{HostError, Submission, SubmissionReceipt};
 use crate::activation::HostContext;
-use manes_engine::event::{Event, USER};
+use manes_engine::content::event::{Event, USER};
 use manes_format::ids::{EventKey, LedgerId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};

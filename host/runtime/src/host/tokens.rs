@@ -6,7 +6,7 @@
 use super::{Host, HostError};
 use crate::manifest::check_name;
 use manes_api::{Scopes, TokenReply, TokenRequest, TokenView};
-use manes_engine::memory_keys::user_segment;
+use manes_engine::content::memory_keys::user_segment;
 use manes_format::ids::{Digest, hex};
 use manes_memory::{Entries, MemoryError, TOKENS};
 use serde::{Deserialize, Serialize};

@@ -6,7 +6,7 @@
 
 use super::{Host, HostError};
 use crate::activation::HostContext;
-use manes_engine::event::{Audience, EventContent, Named, THREAD, USER};
+use manes_engine::content::event::{Audience, EventContent, Named, THREAD, USER};
 use manes_format::ids::{UserId, UserKey};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_memory::{MemoryError, User};

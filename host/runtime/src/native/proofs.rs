@@ -11,7 +11,7 @@ use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
-use manes_engine::tasks::TaskWait;
+use manes_engine::shared::tasks::TaskWait;
 use manes_format::ids::{EventKey, hex};
 use manes_format::value::Value;
 use manes_ledger::Ledger;

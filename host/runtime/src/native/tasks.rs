@@ -8,9 +8,7 @@ mod inherited;
 use crate::task_calls::contract;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::Emitted;
-use manes_engine::bodies::EndBody;
-use manes_engine::event::{Event, EventContent, EventData, Payload};
-use manes_engine::inherited_tasks::{InheritedTask, key_in_fork};
+use manes_engine::content::event::{Event, EventContent, EventData, Payload};
 use manes_engine::interface::WitError;
 use manes_engine::journal::{AttemptContext, Journal};
 use manes_engine::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX};
@@ -18,7 +16,9 @@ use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFailure,
 };
-use manes_engine::tasks::{TaskOutcome, TaskWait};
+use manes_engine::recorded::bodies::EndBody;
+use manes_engine::shared::inherited_tasks::{InheritedTask, key_in_fork};
+use manes_engine::shared::tasks::{TaskOutcome, TaskWait};
 use manes_format::ids::{Digest, EventKey};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_format::value::Value;

@@ -6,7 +6,7 @@ use manes_api::{
     AgentView, AgentWithComponent, BudgetView, CapabilityWithComponent, DeploymentsView,
 };
 use manes_engine::deploy::{self, ACTIVE, DeploymentBody, REMOVED};
-use manes_engine::spending::SharedSpending;
+use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;

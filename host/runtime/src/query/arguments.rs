@@ -4,7 +4,7 @@
 //! view of the flow has each item once. A short text takes the place of the repeated ones.
 
 use super::relayed::is_relayed;
-use manes_engine::bodies::CallBody;
+use manes_engine::recorded::bodies::CallBody;
 use manes_format::cbor::{CborError, CborReader, Item};
 use manes_format::history::{CallHistory, RepeatedArgs};
 use manes_ledger::Entry;

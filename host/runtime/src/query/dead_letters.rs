@@ -3,8 +3,8 @@
 use super::questions;
 use super::view::beginning;
 use manes_api::DeadLetter;
-use manes_engine::bodies::EndBody;
-use manes_engine::event::Event;
+use manes_engine::content::event::Event;
+use manes_engine::recorded::bodies::EndBody;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, RecordKind};
@@ -249,7 +249,7 @@ fn letter(end: &Record) -> DeadLetter {
         user: None,
         source: String::new(),
         request: None,
-        time: manes_engine::time::rfc3339(envelope.time_ns),
+        time: manes_engine::content::time::rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
         status: envelope
             .status

@@ -2,8 +2,8 @@
 
 use crate::attempt_record::{AttemptRecord, OpenQuestion};
 use manes_api::{AnswerView, DeadLetter, QuestionView};
-use manes_engine::bodies::{AnswerBody, QuestionBody};
-use manes_engine::time::rfc3339;
+use manes_engine::content::time::rfc3339;
+use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::record::AnswerStatus;
 use manes_format::value::Value;
 use manes_ledger::Entry;

@@ -1,7 +1,7 @@
 //! What a model has said in a relayed call, whose record has the body of a response in the format of a provider.
 
 use manes_api::SaidView;
-use manes_engine::thoughts::without_thoughts;
+use manes_engine::content::thoughts::without_thoughts;
 use manes_policy::classifier::{MODELS, RELAY};
 use manes_policy::function::unversioned;
 use serde_json::Value as Json;

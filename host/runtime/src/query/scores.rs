@@ -2,8 +2,8 @@
 
 use super::gather::FlowRecord;
 use manes_api::ScoreView;
-use manes_engine::bodies::MemoryBody;
-use manes_engine::time::rfc3339;
+use manes_engine::content::time::rfc3339;
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_memory::{MemoryEntry, SCORES};
 use serde_json::Value as Json;
 

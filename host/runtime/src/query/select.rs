@@ -3,8 +3,8 @@
 use super::view::{SUMMARY_CHARS_MAX, beginning, flow_summary};
 use crate::router::RouterSnapshot;
 use manes_api::{FlowSummary, ThreadView};
-use manes_engine::event::{Audience, Event};
-use manes_engine::time::rfc3339;
+use manes_engine::content::event::{Audience, Event};
+use manes_engine::content::time::rfc3339;
 use manes_format::ids::{FlowId, ThreadId, hash};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};

@@ -7,9 +7,9 @@ use super::questions;
 use super::scores::scores;
 use crate::attempt_record::AttemptRecord;
 use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView};
-use manes_engine::bodies::{CallBody, EndBody};
-use manes_engine::event::{Event, EventData};
-use manes_engine::pictures::without_content;
+use manes_engine::content::event::{Event, EventData};
+use manes_engine::content::pictures::without_content;
+use manes_engine::recorded::bodies::{CallBody, EndBody};
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::{ActivationState, NextStep};
@@ -93,7 +93,7 @@ impl FlowCounter {
         let summary = FlowSummary {
             flow,
             topic: root.envelope.topic.clone().unwrap_or_default(),
-            time: manes_engine::time::rfc3339(root.envelope.time_ns),
+            time: manes_engine::content::time::rfc3339(root.envelope.time_ns),
             user: audience.user.map(|user| user.name),
             thread: audience.thread.map(|thread| thread.name),
             status: String::new(),
@@ -206,7 +206,7 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
     let [tokens, cost] = used(record);
     FlowView {
         flow,
-        time: manes_engine::time::rfc3339(begin),
+        time: manes_engine::content::time::rfc3339(begin),
         status: status.into(),
         tokens,
         cost,
@@ -366,7 +366,7 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
         again_at: end
             .and_then(|end| end.envelope.not_before_ns)
             .or(budget.and_then(|wait| wait.until_ns))
-            .map(manes_engine::time::rfc3339),
+            .map(manes_engine::content::time::rfc3339),
         generation: attempt.start.envelope.generation.unwrap_or_default(),
         stderr: body.stderr,
         log_cut: body.log_cut,

@@ -6,10 +6,10 @@
 //! grants are also in the ledger.
 
 use crate::attempt_record::AttemptRecord;
-use manes_engine::bodies::CallBody;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::ObservedCall;
 use manes_engine::provider::is_draft;
+use manes_engine::recorded::bodies::CallBody;
 use manes_format::record::{CallStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::{CallFacts, Effect};

@@ -8,7 +8,7 @@ use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use crate::workers::WorkerEvent;
 use manes_api::AgentView;
 use manes_engine::deploy::Deployment;
-use manes_engine::spending::SharedSpending;
+use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_ledger::LedgerError;
 use manes_policy::topic::{Pattern, Topic};

@@ -1,6 +1,6 @@
 //! Flows with open work: how much work is open, and how many events each flow has had.
 
-use manes_engine::flow_events::FlowEvents;
+use manes_engine::shared::flow_events::FlowEvents;
 use manes_format::ids::FlowId;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;

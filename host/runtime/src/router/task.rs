@@ -15,7 +15,7 @@ use crate::activation::{ActivationError, HostContext};
 use crate::open_activations::ActivationPhase;
 use crate::workers::{AttemptId, WorkerEvent};
 use manes_engine::deploy::Deployment;
-use manes_engine::slots::Slots;
+use manes_engine::scheduling::slots::Slots;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_ledger::Entry;
 use manes_policy::topic::Pattern;

@@ -5,7 +5,7 @@ use super::recent::RecentAttempts;
 use super::state::RouterState;
 use crate::open_activations::ActivationPhase;
 use manes_api::{AgentView, WaitReason, WaitView};
-use manes_engine::slots::Slots;
+use manes_engine::scheduling::slots::Slots;
 use manes_policy::topic::Topic;
 use std::collections::HashMap;
 

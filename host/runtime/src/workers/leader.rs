@@ -9,7 +9,7 @@ use super::wire::open;
 use crate::activation::{ActivationError, AttemptOrder, Executed, HostContext};
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_engine::deploy::Deployment;
-use manes_engine::live_text::LiveText;
+use manes_engine::shared::live_text::LiveText;
 use manes_format::ids::Digest;
 use session::{Connection, Session};
 use std::collections::HashMap;

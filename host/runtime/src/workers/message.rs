@@ -3,8 +3,8 @@
 use super::task::{RecordMessage, TaskMessage};
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_engine::journal::MemoryChange;
-use manes_engine::leader::{BudgetChoice, BudgetRequest};
-use manes_engine::spending::{Allowance, BudgetGrant, CallCharge, CostRange};
+use manes_engine::shared::leader::{BudgetChoice, BudgetRequest};
+use manes_engine::shared::spending::{Allowance, BudgetGrant, CallCharge, CostRange};
 use manes_format::ids::{ActivationId, Digest};
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
@@ -196,7 +196,7 @@ pub(super) struct AnswerMessage {
     pub(super) outcome: OutcomeMessage,
     /// As JSON.
     pub(super) notes: Option<String>,
-    pub(super) cost: Option<manes_engine::spending::CallCost>,
+    pub(super) cost: Option<manes_engine::shared::spending::CallCost>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -14,10 +14,10 @@ use crate::proof::TaskProver;
 use connection::Connection;
 use deployments::{DeploymentFactory, Refusal};
 use link::AttemptLink;
-use manes_engine::engine::WasmEngine;
 use manes_engine::provider::HostProviders;
-use manes_engine::slots::Slots;
-use manes_engine::threads::AgentThreads;
+use manes_engine::sandbox::engine::WasmEngine;
+use manes_engine::scheduling::slots::Slots;
+use manes_engine::scheduling::threads::AgentThreads;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_system::System;
@@ -268,14 +268,15 @@ impl Worker {
     /// Notes the end of a connection. Without a next one, the attempts must not keep the process from stopping.
     fn lose_leader(self: &Arc<Self>) {
         let (worker, mut leaving) = (Arc::downgrade(self), self.leaving.clone());
-        let waiting = self
-            .threads
-            .spawn(manes_engine::threads::AgentLoad::Light, async move {
+        let waiting = self.threads.spawn(
+            manes_engine::scheduling::threads::AgentLoad::Light,
+            async move {
                 if leaving.wait_for(|is_leaving| *is_leaving).await.is_ok() {
                     tokio::time::sleep(LEADERLESS_MAX).await;
                     worker.upgrade().inspect(|worker| worker.give_up());
                 }
-            });
+            },
+        );
         self.state()
             .patience
             .replace(waiting.abort_handle())

@@ -11,7 +11,7 @@ use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use manes_api::{ErrorCode, TokenView};
 use manes_engine::limits::EVENT_BYTES_MAX;
-use manes_engine::quota::{Quota, QuotaShare};
+use manes_engine::scheduling::quota::{Quota, QuotaShare};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

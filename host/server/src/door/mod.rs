@@ -32,7 +32,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use manes_engine::quota::Quota;
+use manes_engine::scheduling::quota::Quota;
 use manes_runtime::manifest::Manifest;
 use places::{Place, Places};
 use std::convert::Infallible;

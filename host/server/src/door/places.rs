@@ -4,7 +4,7 @@
 //! anybody out, also behind a proxy, where all clients have one address. The memory for the bodies of strangers follows the
 //! same rule, with one place for each step.
 
-use manes_engine::quota::{Quota, QuotaShare};
+use manes_engine::scheduling::quota::{Quota, QuotaShare};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio_util::sync::CancellationToken;

@@ -18,7 +18,7 @@ use http::{Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use manes_api::ErrorCode;
-use manes_engine::time::rfc3339;
+use manes_engine::content::time::rfc3339;
 use manes_runtime::host::{Host, Token};
 use std::sync::Arc;
 use std::time::Duration;

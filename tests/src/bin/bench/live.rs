@@ -2,7 +2,7 @@
 
 use super::median;
 use anyhow::{Result, anyhow};
-use manes_engine::event::{EventContent, EventData};
+use manes_engine::content::event::{EventContent, EventData};
 use manes_format::record::RecordKind;
 use manes_ledger::Entry;
 use manes_runtime::host::{Submission, SubmissionReceipt};

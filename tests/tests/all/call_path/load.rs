@@ -2,7 +2,7 @@
 //! before any of its code runs.
 
 use anyhow::{Context as _, Result, ensure};
-use manes_engine::engine::LoadError;
+use manes_engine::sandbox::engine::LoadError;
 use manes_runtime::host::HostError;
 use manes_tests::{TestHost, compile_bombs, components};
 

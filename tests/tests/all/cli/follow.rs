@@ -125,7 +125,7 @@ fn the_log_is_cut_by_time() {
         .ok()
         .json_lines();
     let middle_ns = records[all / 2]["time_ns"].as_u64().expect("a time");
-    let middle = manes_engine::time::rfc3339(middle_ns);
+    let middle = manes_engine::content::time::rfc3339(middle_ns);
     let before = count(&["--until", &middle]);
     let after = count(&["--since", &middle]);
     assert!(

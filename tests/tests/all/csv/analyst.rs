@@ -2,7 +2,7 @@
 
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::{Desk, Up, csv_manifest, question_data};
-use manes_engine::engine::WasmEngine;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_ledger::LedgerReader;
 use manes_runtime::query;
 use manes_runtime::replay::{FuelComparison, Replayer};

@@ -212,8 +212,9 @@ async fn an_emitted_event_has_the_attributes_from_host_and_guest() -> Result<()>
         .events
         .iter()
         .find(|e| e.envelope.topic.as_deref() == Some("a.next"));
-    let next =
-        next.and_then(|e| manes_engine::event::Event::from_record(&e.envelope, e.body.as_deref()?));
+    let next = next.and_then(|e| {
+        manes_engine::content::event::Event::from_record(&e.envelope, e.body.as_deref()?)
+    });
     let next = next.ok_or_else(|| anyhow::anyhow!("no event"))?;
     ensure!(
         next.hops == 1

@@ -1,14 +1,14 @@
 //! The model and the bank, which see the calls of all hosts.
 
 use anyhow::{Result, ensure};
-use manes_engine::gate::Gate;
 use manes_engine::interface::{offer_started, parse_wit};
 use manes_engine::provider::{
     BoxFuture, GuestContext, NativeCapability, NativeInterfaces, Provider, ProviderAnswer,
     ProviderCall, ProviderFactory,
 };
 use manes_engine::providers::toolbox;
-use manes_engine::spending::{CallCost, CostRange};
+use manes_engine::scheduling::gate::Gate;
+use manes_engine::shared::spending::{CallCost, CostRange};
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;

@@ -3,7 +3,7 @@
 use super::outside::{History, LIMIT, NEEDED, USED};
 use anyhow::{Context as _, Result, ensure};
 use manes_api::FlowView;
-use manes_engine::event::{EventContent, THREAD};
+use manes_engine::content::event::{EventContent, THREAD};
 use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
 use manes_memory::Entries;

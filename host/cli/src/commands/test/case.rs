@@ -3,7 +3,7 @@
 
 use super::people::CaseAnswer;
 use crate::exit::usage;
-use manes_engine::event::{EventContent, EventData, THREAD, USER};
+use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
 use manes_format::record::EndStatus;
 use manes_runtime::manifest::text_file;
 use serde::Deserialize;

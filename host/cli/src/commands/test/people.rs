@@ -5,7 +5,7 @@ use super::secrets::RecordedEnvironment;
 use super::write::exact;
 use crate::commands::answer::changed;
 use manes_api::{DeadLetter, QuestionView};
-use manes_engine::bodies::{AnswerBody, QuestionBody};
+use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::AnswerStatus;
 use manes_ledger::Entry;

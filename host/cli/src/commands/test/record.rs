@@ -7,14 +7,14 @@ use super::transcript::CaseOutcome;
 use super::write::{exact, put, texts};
 use crate::exit::usage;
 use anyhow::Context as _;
-use manes_engine::bodies::CallBody;
-use manes_engine::component::CompiledComponent;
+use manes_engine::content::event::{Event, THREAD, USER};
 use manes_engine::deploy::DeploymentBody;
-use manes_engine::engine::WasmEngine;
-use manes_engine::event::{Event, THREAD, USER};
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::BASE;
-use manes_engine::script::{is_ambient, text};
+use manes_engine::providers::script::{is_ambient, text};
+use manes_engine::recorded::bodies::CallBody;
+use manes_engine::sandbox::component::CompiledComponent;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::{Handle, Origin, Value};
@@ -105,7 +105,10 @@ pub(super) fn from(
         let event = body.ok_or_else(|| {
             usage("cannot create a case: the content of the flow's first event is missing")
         })?;
-        document.insert("time", value(manes_engine::time::rfc3339(event.time_ns)));
+        document.insert(
+            "time",
+            value(manes_engine::content::time::rfc3339(event.time_ns)),
+        );
         events.push(root_table(&event, &environment));
     }
     if !environment.shown.is_empty() {

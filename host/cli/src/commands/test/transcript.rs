@@ -4,7 +4,7 @@
 use super::case::{ExpectedEvent, TestCase, canonical, text};
 use super::play::CaseRun;
 use crate::render::{self, Style};
-use manes_engine::event::Event;
+use manes_engine::content::event::Event;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_runtime::attempt_record::AttemptRecord;

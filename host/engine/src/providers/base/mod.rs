@@ -13,8 +13,6 @@ mod manes;
 mod stdio;
 
 use crate::abort::AbortReason;
-use crate::component::host_interfaces;
-use crate::engine::WasmEngine;
 use crate::interface::Interface;
 use crate::journal::Journal;
 use crate::limits::RANDOM_BYTES_MAX;
@@ -22,6 +20,8 @@ use crate::provider::{
     BASE, CommandRun, GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall,
     ProviderFactory, ProviderFailure, ProviderIdentity, is_draft,
 };
+use crate::sandbox::component::host_interfaces;
+use crate::sandbox::engine::WasmEngine;
 use futures_util::future::BoxFuture;
 use manes_format::value::{Handle, Origin, Value};
 use manes_policy::function::FunctionId;

@@ -2,10 +2,10 @@
 
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
+use crate::content::snippet::{Request, SERVER, Snippet};
+use crate::content::tool_result;
 use crate::provider::{BoxFuture, GuestContext, ProviderFailure};
 use crate::providers::{ComponentCapability, TOOLBOX, sealed};
-use crate::snippet::{Request, SERVER, Snippet};
-use crate::tool_result;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_system::{Clock, SeededEntropy, System};

@@ -1,9 +1,9 @@
 //! Lets a fork wait for the tasks that it has inherited from its original attempt.
 
 use super::{Refusal, TaskInstance, draft, own_key};
-use manes_engine::inherited_tasks::{InheritedTask, key_in_fork};
 use manes_engine::provider::ProviderCall;
-use manes_engine::tasks::{TaskOutcome, TaskWait};
+use manes_engine::shared::inherited_tasks::{InheritedTask, key_in_fork};
+use manes_engine::shared::tasks::{TaskOutcome, TaskWait};
 use manes_format::ids::EventKey;
 use manes_format::value::Value;
 use std::collections::HashMap;

@@ -3,7 +3,7 @@
 use super::RouterState;
 use crate::open_activations::{ActivationPhase, OpenActivation, QueuedEvent};
 use crate::undoing;
-use manes_engine::bodies::WaitBody;
+use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
 use manes_format::record::{AnswerStatus, EndStatus};

@@ -2,7 +2,7 @@
 
 use super::{QueuePiece, READ_WINDOW, Router};
 use crate::router::command::RouterError;
-use manes_engine::threads::AgentLoad;
+use manes_engine::scheduling::threads::AgentLoad;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 impl Router {

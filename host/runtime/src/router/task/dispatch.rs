@@ -12,7 +12,7 @@ use crate::router::placement::AttemptPlace;
 use crate::workers::{AttemptId, Ticket};
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::SharedState;
-use manes_engine::slots::{AttemptSlot, Shortage};
+use manes_engine::scheduling::slots::{AttemptSlot, Shortage};
 use manes_format::ids::ActivationId;
 use manes_format::record::{EndStatus, Record};
 use std::collections::VecDeque;

@@ -2,7 +2,7 @@
 
 use super::Router;
 use manes_api::{AgentView, WaitReason, WaitView};
-use manes_engine::slots::{Shortage, Wait};
+use manes_engine::scheduling::slots::{Shortage, Wait};
 
 pub(super) fn full_memory(bytes: u64) -> String {
     format!(

@@ -10,11 +10,11 @@ use crate::workers::message::{AttemptMessage, Hold, Reply, Request, Ticket, ToWo
 use crate::workers::task::{RecordMessage, TaskMessage, own_call};
 use crate::workers::wire::Outgoing;
 use manes_engine::deploy::Deployment;
-use manes_engine::gate::{Gate, LentPlace};
 use manes_engine::journal::AttemptContext;
-use manes_engine::leader::BudgetRequest;
-use manes_engine::live_text::{DraftSource, DraftWriter};
-use manes_engine::spending::{ActiveUser, Reservation, RunningSpender};
+use manes_engine::scheduling::gate::{Gate, LentPlace};
+use manes_engine::shared::leader::BudgetRequest;
+use manes_engine::shared::live_text::{DraftSource, DraftWriter};
+use manes_engine::shared::spending::{ActiveUser, Reservation, RunningSpender};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_format::value::Value;
 use manes_ledger::{Entry, LedgerError};

@@ -11,13 +11,13 @@ use manes_engine::abort::AbortReason;
 use manes_engine::deploy::Deployment;
 use manes_engine::interface::find_function;
 use manes_engine::journal::{AttemptContext, Journal, RecordedPrefix};
-use manes_engine::prior_writes::PriorWrites;
 use manes_engine::provider::{
     Capabilities, GuestContext, GuestEnvironment, Provider, ProviderAnswer, ProviderCall,
     ProviderFactory, ProviderFailure,
 };
 use manes_engine::providers::{ComponentCapability, FunctionToolbox, ToolCapability};
-use manes_engine::spending::CostRange;
+use manes_engine::recorded::prior_writes::PriorWrites;
+use manes_engine::shared::spending::CostRange;
 use manes_format::cbor::CborReader;
 use manes_format::record::Record;
 use manes_format::value::Value;

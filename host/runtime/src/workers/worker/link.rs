@@ -7,10 +7,10 @@ use crate::workers::message::{
 use crate::workers::task::{RecordMessage, own_call};
 use crate::workers::wire::Outgoing;
 use manes_engine::journal::MemoryChanges;
-use manes_engine::leader::{BudgetChoice, BudgetRequest, Leader};
-use manes_engine::lease::Lease;
-use manes_engine::live_text::DraftReader;
-use manes_engine::spending::{CallCharge, CostRange, Reservation};
+use manes_engine::scheduling::lease::Lease;
+use manes_engine::shared::leader::{BudgetChoice, BudgetRequest, Leader};
+use manes_engine::shared::live_text::DraftReader;
+use manes_engine::shared::spending::{CallCharge, CostRange, Reservation};
 use manes_format::ids::Digest;
 use manes_format::record::{Record, RecordKind};
 use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};

@@ -1,9 +1,9 @@
 //! The active agents and capabilities, according to this host's copy of the ledger.
 
 use bytes::Bytes;
-use manes_engine::component::CompiledComponent;
 use manes_engine::deploy::{DeploymentBody, REMOVED};
-use manes_engine::engine::WasmEngine;
+use manes_engine::sandbox::component::CompiledComponent;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;

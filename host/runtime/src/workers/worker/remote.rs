@@ -6,13 +6,13 @@ use crate::workers::message::{
 };
 use crate::workers::task::RecordMessage;
 use manes_engine::abort::AbortReason;
-use manes_engine::component::CompiledComponent;
 use manes_engine::interface::{Interface, find_function};
 use manes_engine::journal::Journal;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::cbor::CborReader;
 use manes_format::ids::Digest;
 use manes_format::value::{Shape, Value};

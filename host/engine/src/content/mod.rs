@@ -1,0 +1,11 @@
+//! What agents, tools and models exchange, in the forms that the host reads and writes. Nothing here does I/O.
+
+pub mod event;
+pub mod json_text;
+pub mod memory_keys;
+pub mod pictures;
+pub mod snippet;
+pub mod thoughts;
+pub mod time;
+pub(crate) mod tool_result;
+pub mod tool_schema;

@@ -1,0 +1,192 @@
+//! Finds the requests, files and other resources whose calls a record can answer.
+//!
+//! Handles end with their attempt. So the calls that share handles form a group, and a later attempt gets the results
+//! of either all of them or none. It gets them if the earlier attempt has closed the resource in time.
+
+use super::read::ReadCall;
+use manes_format::value::{Handle, Shape, Value};
+use manes_policy::classifier::{CallFacts, Effect};
+use manes_policy::cursor::RecordedOutcome;
+use manes_policy::function::BASE;
+use manes_policy::grants::{Grants, OnUnknown};
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+/// Calls that share handles.
+#[derive(Default)]
+struct Group<'a> {
+    calls: Vec<&'a ReadCall>,
+    /// The handles that the guest has not given up.
+    open: HashSet<&'a Handle>,
+}
+
+const STATUS: &str = "[method]incoming-response.status";
+/// The errors of a request that has not reached its server.
+const UNSENT: [&str; 4] = [
+    "DNS-",
+    "destination-",
+    "connection-refused",
+    "connection-timeout",
+];
+
+/// The numbers of the calls with handles that the record answers. `last` is the number of the last effect.
+pub(super) fn answered(calls: &[ReadCall], last: u64, grants: &Grants) -> HashSet<u64> {
+    let is_file = |call: &ReadCall| is_about_files(&call.facts);
+    let (mut answered, mut grouped) = (HashSet::new(), HashSet::new());
+    // A file that is written again may need what the agent did after it opened the file, such as a rename.
+    let mut files_end = last + 1;
+    for (first, group) in collect(calls) {
+        let numbers: HashSet<u64> = group.numbers().collect();
+        let end = group.numbers().max().unwrap_or_default();
+        let is_in_time = if numbers.contains(&last) {
+            // What follows the last effect is decided anew, so the resource must not depend on it.
+            let is_between = |call: &ReadCall| {
+                let number = call.recorded.number;
+                (last..end).contains(&number)
+                    && call.recorded.effect != Effect::Local
+                    && !numbers.contains(&number)
+            };
+            !calls.iter().any(is_between) && !group.is_sent_again(grants)
+        } else {
+            end < last
+        };
+        let of_files = || group.calls.iter().filter(|call| is_file(call));
+        if is_in_time && group.is_complete() && (first < files_end || of_files().next().is_none()) {
+            answered.extend(&numbers);
+        } else if of_files().any(|call| call.recorded.effect == Effect::Write) {
+            files_end = files_end.min(first);
+        }
+        grouped.extend(numbers);
+    }
+    // The other calls about files use only a granted folder.
+    let others = calls
+        .iter()
+        .filter(|call| is_file(call))
+        .map(|call| call.recorded.number);
+    answered.extend(others.filter(|number| *number < files_end && !grouped.contains(number)));
+    answered
+}
+
+fn is_about_files(facts: &CallFacts) -> bool {
+    match facts {
+        CallFacts::Many(all) => all.iter().any(is_about_files),
+        facts => matches!(facts, CallFacts::File { .. }),
+    }
+}
+
+/// The numbers of the calls that belong to requests which certainly had no effect: the server has refused them with a
+/// status from 400 to 499, or was not reached.
+pub(super) fn refused_requests(calls: &[ReadCall]) -> HashSet<u64> {
+    let is_refusal = |call: &&ReadCall| match (call.recorded.function.name.as_str(), &call.returned)
+    {
+        (STATUS, Some(Value::U16(status))) => (400..500).contains(status),
+        ("[method]future-incoming-response.get", Some(outcome)) => {
+            let outcome = outcome.to_string();
+            UNSENT.iter().any(|error| outcome.contains(error))
+        }
+        _ => false,
+    };
+    // Requests that were polled together are one group.
+    let is_refused = |group: &Group<'_>| {
+        group
+            .calls
+            .iter()
+            .copied()
+            .filter(|call| is_refusal(call))
+            .count()
+            >= group.requests().count().max(1)
+    };
+    let groups = collect(calls).into_values().filter(is_refused);
+    groups
+        .flat_map(|group| group.numbers().collect::<Vec<_>>())
+        .collect()
+}
+
+/// The groups, by the number of their first call.
+fn collect(calls: &[ReadCall]) -> BTreeMap<u64, Group<'_>> {
+    let mut groups: BTreeMap<u64, Group<'_>> = BTreeMap::new();
+    let mut owners: HashMap<&Handle, u64> = HashMap::new();
+    // Each attempt opens the granted folders again, and keeps them to its end.
+    for call in calls
+        .iter()
+        .filter(|call| call.facts != CallFacts::Preopens)
+    {
+        let passed = call.args.iter().flat_map(handles);
+        let mut joined: Vec<u64> = passed.filter_map(|h| owners.get(h).copied()).collect();
+        let returned: Vec<&Handle> = call.returned.iter().flat_map(handles).collect();
+        if joined.is_empty() && returned.is_empty() {
+            continue;
+        }
+        joined.sort_unstable();
+        let first = joined.first().copied().unwrap_or(call.recorded.number);
+        let mut group = groups.remove(&first).unwrap_or_default();
+        for other in joined.iter().filter_map(|other| groups.remove(other)) {
+            owners.extend(other.open.iter().map(|handle| (*handle, first)));
+            group.open.extend(other.open);
+            group.calls.extend(other.calls);
+        }
+        let params = call.function.iter().flat_map(|f| &f.signature.params);
+        for (_, arg) in params.zip(&call.args).filter(|((_, shape), _)| owns(shape)) {
+            for handle in handles(arg) {
+                group.open.remove(handle);
+            }
+        }
+        owners.extend(returned.iter().map(|handle| (*handle, first)));
+        group.open.extend(returned);
+        group.calls.push(call);
+        groups.insert(first, group);
+    }
+    groups
+}
+
+impl Group<'_> {
+    fn numbers(&self) -> impl Iterator<Item = u64> {
+        self.calls.iter().map(|call| call.recorded.number)
+    }
+
+    fn is_complete(&self) -> bool {
+        let has_returned =
+            |call: &&ReadCall| matches!(call.recorded.outcome, RecordedOutcome::Returned(_));
+        self.open.is_empty() && self.calls.iter().all(has_returned)
+    }
+
+    /// The calls that send a request.
+    fn requests(&self) -> impl Iterator<Item = &&ReadCall> {
+        let calls = self.calls.iter();
+        calls.filter(|call| {
+            call.recorded.effect == Effect::Write && matches!(call.facts, CallFacts::Http { .. })
+        })
+    }
+
+    /// True for a request that is left to `on-unknown`. The response may be the reason for the retry, so the agent gets
+    /// a new one if the request has failed or is safe to repeat.
+    fn is_sent_again(&self, grants: &Grants) -> bool {
+        let has_succeeded = |call: &&ReadCall| {
+            call.recorded.function.name == STATUS
+                && matches!(call.returned, Some(Value::U16(..400)))
+        };
+        self.requests().any(|request| {
+            grants.on_unknown(&request.facts) == OnUnknown::Repeat
+                || !self.calls.iter().any(has_succeeded)
+        })
+    }
+}
+
+/// The handles in a value, without those of the base world, which each attempt creates again.
+fn handles(value: &Value) -> Vec<&Handle> {
+    let mut found = Vec::new();
+    value.handles(&mut |handle| found.extend((handle.provider != BASE).then_some(handle)));
+    found
+}
+
+/// True if the guest gives up the handles in an argument of this type.
+fn owns(shape: &Shape) -> bool {
+    match shape {
+        Shape::Own(_) => true,
+        Shape::List(inner) | Shape::Option(inner) => owns(inner),
+        Shape::Tuple(parts) => parts.iter().any(owns),
+        Shape::Record(fields) => fields.iter().any(|(_, field)| owns(field)),
+        Shape::Variant(cases) => cases.iter().flat_map(|(_, case)| case).any(owns),
+        Shape::Result(ok, err) => ok.iter().chain(err).any(|inner| owns(inner)),
+        _ => false,
+    }
+}

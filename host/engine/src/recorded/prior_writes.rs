@@ -1,0 +1,247 @@
+//! The writes of earlier attempts of an activation, by idempotency key. With them, a later attempt
+//! reuses a write or repeats it knowingly.
+//!
+//! If an earlier attempt made the same write successfully, and the result has no handles, the result is reused.
+//! If the write failed, it is repeated. A write that started and never reported a result follows the grant's
+//! `on-unknown`: repeat, fail, or ask the operator. Without that setting, a request follows its HTTP method (RFC
+//! 9110, 9.2.2), a file is written again, and every other write fails.
+
+use crate::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
+use manes_format::ids::Digest;
+use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
+use manes_ledger::Entry;
+use manes_policy::classifier::Effect;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// A write of an earlier attempt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PriorWrite {
+    /// The call returned this encoded outcome.
+    Returned {
+        /// The leaf hash of the outcome's record.
+        leaf: Digest,
+        /// The outcome. `None` if its body was not kept.
+        outcome: Option<Vec<u8>>,
+        /// True if an attempt that had this outcome failed by itself.
+        has_failed: bool,
+    },
+    /// The write may have taken place, completely or in part, or not at all.
+    Unknown {
+        /// The leaf hash of the intent's record.
+        leaf: Digest,
+    },
+    /// An operator decided to repeat the write.
+    Answered {
+        /// The leaf hash of the record that the question was about.
+        leaf: Digest,
+    },
+}
+
+/// The writes of earlier attempts, by idempotency key.
+#[derive(Debug, Clone, Default)]
+pub struct PriorWrites {
+    by_key: HashMap<Digest, PriorWrite>,
+    /// The state of each write before its last intent. It applies if the call of that intent was
+    /// not made.
+    before: HashMap<Digest, Option<PriorWrite>>,
+    /// Writes whose key was not kept, by the capability that made them and by function.
+    keyless: HashMap<(Option<String>, Option<String>), Digest>,
+    /// Writes whose outcome was known to an attempt that failed by itself.
+    failed: HashSet<Digest>,
+    /// The records of the writes that an operator decided to repeat.
+    answered: HashSet<Digest>,
+    /// The starts of the attempts that have written something.
+    starts: HashSet<Digest>,
+    /// The writes of the attempts that an operator has released: they may be repeated if they cannot be reused.
+    released: HashSet<Digest>,
+    /// The calls that waited for people, by the leaf hash of the question: their keys, and the groups.
+    questions: HashMap<Digest, (Digest, BTreeSet<String>)>,
+    /// The answers to these questions, by the key of the call.
+    answers: HashMap<Digest, GivenAnswer>,
+}
+
+/// The answer of people to a question.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GivenAnswer {
+    pub status: AnswerStatus,
+    pub answer: AnswerBody,
+    /// The groups that were asked.
+    pub groups: BTreeSet<String>,
+}
+
+impl PriorWrites {
+    /// The writes in these records: intents, outcomes, ends of attempts, questions and answers, in order.
+    #[must_use]
+    pub fn of(records: &[Entry]) -> Self {
+        let mut earlier = Self::default();
+        let mut announced = HashMap::new();
+        for entry in records {
+            earlier.learn(entry, &mut announced);
+        }
+        earlier
+    }
+
+    pub(crate) fn has_approval(&self) -> bool {
+        self.answers
+            .values()
+            .any(|answer| answer.status == AnswerStatus::Approved)
+    }
+
+    fn learn(&mut self, entry: &Entry, announced: &mut HashMap<Digest, Digest>) {
+        if entry.envelope.kind() == RecordKind::Question {
+            let question = QuestionBody::decode(&entry.envelope, entry.body.as_deref());
+            self.questions.extend(question.map(|question| {
+                let groups = question.approvers.into_keys().collect();
+                (entry.leaf, (question.key, groups))
+            }));
+            return;
+        }
+        if entry.envelope.kind() == RecordKind::Answer {
+            let question = entry
+                .envelope
+                .cause
+                .and_then(|leaf| self.questions.get(&leaf));
+            let status = entry.envelope.status.and_then(AnswerStatus::from_number);
+            match (question, status) {
+                (Some((key, groups)), Some(status)) => {
+                    let answer = GivenAnswer {
+                        status,
+                        answer: AnswerBody::decode(entry.body.as_deref()),
+                        groups: groups.clone(),
+                    };
+                    self.answers.insert(*key, answer);
+                }
+                _ if entry
+                    .envelope
+                    .cause
+                    .is_some_and(|leaf| self.starts.contains(&leaf)) =>
+                {
+                    self.released.extend(self.by_key.keys());
+                }
+                _ => self.answered.extend(entry.envelope.cause),
+            }
+            return;
+        }
+        if entry.envelope.kind() == RecordKind::End {
+            let status = entry.envelope.status.and_then(EndStatus::from_number);
+            if status.is_some_and(is_own_failure) {
+                self.failed.extend(self.by_key.keys());
+            }
+            return;
+        }
+        let body = entry
+            .body
+            .as_deref()
+            .and_then(|body| CallBody::decode(body).ok())
+            .unwrap_or_default();
+        let leaf = entry.leaf;
+        if entry.envelope.kind() == RecordKind::Intent {
+            // Data for the body of a request has an intent too. It is repeated if its request is
+            // repeated.
+            if entry.envelope.effect != Some(Effect::Write.as_u64()) {
+                return;
+            }
+            let Some(key) = body.key else {
+                // Without its key, this may be any write of the same function.
+                let envelope = &entry.envelope;
+                self.keyless.insert(
+                    (envelope.principal.clone(), envelope.function.clone()),
+                    leaf,
+                );
+                return;
+            };
+            announced.insert(leaf, key);
+            self.starts.extend(entry.envelope.cause);
+            self.released.remove(&key);
+            let before = self.by_key.insert(key, PriorWrite::Unknown { leaf });
+            self.before.insert(key, before);
+            return;
+        }
+        let Some(key) = entry
+            .envelope
+            .cause
+            .and_then(|intent| announced.get(&intent))
+            .copied()
+        else {
+            return;
+        };
+        match entry.envelope.status.and_then(CallStatus::from_number) {
+            Some(CallStatus::Returned) => {
+                self.failed.remove(&key);
+                self.by_key.insert(
+                    key,
+                    PriorWrite::Returned {
+                        leaf,
+                        outcome: body.outcome,
+                        has_failed: false,
+                    },
+                );
+            }
+            // The call was refused before it was made.
+            Some(CallStatus::Denied) => self.was_not_made(key),
+            Some(CallStatus::Ended) if was_not_made(body.ended.as_deref()) => {
+                self.was_not_made(key)
+            }
+            Some(CallStatus::Ended | CallStatus::Reused | CallStatus::Unknown) | None => {}
+        }
+    }
+
+    /// The call of the last intent was not made, so the state before it applies.
+    fn was_not_made(&mut self, key: Digest) {
+        match self.before.remove(&key).flatten() {
+            Some(write) => drop(self.by_key.insert(key, write)),
+            None => drop(self.by_key.remove(&key)),
+        }
+    }
+
+    /// True if an operator has let the agent decide anew after the write with this key.
+    #[must_use]
+    pub fn is_released(&self, key: &Digest) -> bool {
+        self.released.contains(key)
+    }
+
+    /// The answer to the question about the call with this key.
+    #[must_use]
+    pub fn answer(&self, key: &Digest) -> Option<GivenAnswer> {
+        self.answers.get(key).cloned()
+    }
+
+    /// The state of the write with this key, which `principal` makes with `function`.
+    #[must_use]
+    pub fn get(&self, key: &Digest, principal: Option<&str>, function: &str) -> Option<PriorWrite> {
+        let like = || (principal.map(str::to_owned), Some(function.to_owned()));
+        let keyless = || {
+            self.keyless
+                .get(&like())
+                .map(|leaf| PriorWrite::Unknown { leaf: *leaf })
+        };
+        let mut write = self.by_key.get(key).cloned().or_else(keyless)?;
+        if let PriorWrite::Returned { has_failed, .. } = &mut write {
+            *has_failed = self.failed.contains(key);
+        }
+        let (PriorWrite::Returned { leaf, .. }
+        | PriorWrite::Unknown { leaf }
+        | PriorWrite::Answered { leaf }) = write;
+        Some(if self.answered.contains(&leaf) {
+            PriorWrite::Answered { leaf }
+        } else {
+            write
+        })
+    }
+}
+
+/// True if the code of the agent caused this end, and not its host.
+const fn is_own_failure(status: EndStatus) -> bool {
+    !matches!(
+        status,
+        EndStatus::Interrupted | EndStatus::Cancelled | EndStatus::Fault | EndStatus::Unknown
+    )
+}
+
+/// True if the call was refused or interrupted before it was made.
+pub(crate) fn was_not_made(ended: Option<&str>) -> bool {
+    let not_made = [EndStatus::Denied.name(), EndStatus::Interrupted.name()];
+    ended
+        .and_then(|text| text.split_once(": "))
+        .is_some_and(|(status, _)| not_made.contains(&status))
+}

@@ -1,0 +1,291 @@
+//! A loaded component: its digest, its imports and exports, and the code, which is ready to
+//! instantiate.
+//!
+//! Every import is linked to the call path. A component that uses features which cannot be recorded
+//! and replayed (`async`, `stream`, `future`, imports outside an interface) is refused here, with
+//! the reason, before any of its code runs.
+
+use crate::content::event::bindings::AgentIndices;
+use crate::interface::{Interface, InterfaceFunction, add_started};
+use crate::sandbox::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
+use crate::sandbox::interpose::{self, shape};
+use crate::sandbox::store_data::StoreData;
+use manes_format::ids::Digest;
+use manes_format::program::ProgramParts;
+use manes_policy::function::{FunctionId, compatible};
+use manes_policy::host_package::HostPackage;
+use program::Program;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use wasmtime::component::types::ComponentItem;
+use wasmtime::component::{Component, InstancePre, Linker};
+
+mod comments;
+mod contract;
+mod functions;
+mod program;
+
+pub use comments::{Comments, read_comments};
+pub(crate) use contract::interfaces as host_interfaces;
+pub use functions::{ExportedFunctions, FunctionTool};
+
+/// A compiled and linked component.
+pub struct CompiledComponent {
+    /// Its [digest](manes_format::program::component_digest).
+    pub digest: Digest,
+    /// Size in bytes.
+    pub bytes: usize,
+    /// Imports by compatible name.
+    pub imports: BTreeMap<String, Interface>,
+    /// Exports by compatible name.
+    pub exports: Arc<BTreeMap<String, Interface>>,
+    /// The exports as tools.
+    pub functions: ExportedFunctions,
+    /// The code, linked to the call path.
+    pub pre: InstancePre<StoreData>,
+    /// The positions of the agent's exports, if the component is an agent.
+    pub agent: Option<AgentIndices>,
+    /// The number of the pool's instances that one of its instances counts as.
+    pub(crate) pool_share: u32,
+    pub(crate) program: Option<Program>,
+}
+
+impl std::fmt::Debug for CompiledComponent {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CompiledComponent")
+            .field("digest", &self.digest)
+            .field("imports", &self.imports.keys())
+            .finish_non_exhaustive()
+    }
+}
+
+impl CompiledComponent {
+    /// Compiles and links `bytes`.
+    ///
+    /// # Errors
+    /// Fails if the component is invalid or too large, or uses a feature that cannot be recorded.
+    pub fn new(wasm: &WasmEngine, bytes: &[u8]) -> Result<Arc<Self>, LoadError> {
+        check_header(bytes.len(), bytes)?;
+        let invalid = |error: wasmtime::Error| LoadError::invalid(format!("{error:#}"));
+        let engine = wasm.engine();
+        let program = ProgramParts::of(bytes)
+            .map(|parts| Program::compile(wasm, parts))
+            .transpose()?;
+        let (digest, component) = match &program {
+            Some(program) => (program.digest, Component::clone(&program.interpreter)),
+            None => (Digest::of(bytes), engine::compile(wasm, bytes)?),
+        };
+        let mut names = shape::ResourceNames::default();
+        let mut imports = interfaces(wasm, &component, &mut names, Direction::Import)?;
+        let exports = interfaces(wasm, &component, &mut names, Direction::Export)?;
+        contract::check(wasm, &imports)?;
+        add_started(&mut imports).map_err(|item| LoadError::Unsupported {
+            item,
+            reason: "the host has no such function with this type; generate the bindings from the host's WIT".into(),
+        })?;
+        let mut linker = Linker::<StoreData>::new(engine);
+        interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
+        let pre = linker.instantiate_pre(&component).map_err(invalid)?;
+        let agent = AgentIndices::new(&pre).ok();
+        let ty = component.component_type();
+        let bare = ty.exports(engine).filter_map(|(name, item)| match item.ty {
+            ComponentItem::ComponentFunc(function) => {
+                Some((name.to_owned(), shape::signature(&function, &names)))
+            }
+            _ => None,
+        });
+        let comments = if agent.is_some() {
+            Comments::new()
+        } else {
+            comments::embedded(bytes)
+        };
+        Ok(Arc::new(Self {
+            functions: ExportedFunctions::new(&exports, bare.collect(), &comments),
+            digest,
+            bytes: bytes.len(),
+            imports,
+            exports: Arc::new(exports),
+            pre,
+            agent,
+            pool_share: engine::pool_share(&component),
+            program,
+        }))
+    }
+
+    /// The exported interface with this compatible name.
+    #[must_use]
+    pub fn export(&self, id: &str) -> Option<&Interface> {
+        self.exports.get(id)
+    }
+
+    /// The imported interfaces that neither the base world nor WASI provides. Capabilities have to
+    /// implement them.
+    pub fn foreign_imports(&self) -> impl Iterator<Item = &Interface> {
+        self.imports
+            .values()
+            .filter(|i| HostPackage::of(&i.name).is_none())
+    }
+}
+
+/// Checks the size and the first bytes of a component, without compiling it.
+pub fn check_header(bytes: usize, head: &[u8]) -> Result<(), LoadError> {
+    if bytes > COMPONENT_BYTES_MAX {
+        return Err(LoadError::Size { bytes });
+    }
+    match head {
+        head if head.starts_with(b"\0asm\x01\0\0\0") => Err(LoadError::CoreModule),
+        head if !head.starts_with(b"\0asm") => {
+            Err(LoadError::Invalid("it is not WebAssembly".to_owned()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The imported interfaces of a component.
+///
+/// # Errors
+/// Fails if the component imports something that cannot be recorded.
+pub(crate) fn imports(
+    wasm: &WasmEngine,
+    component: &Component,
+) -> Result<BTreeMap<String, Interface>, LoadError> {
+    interfaces(
+        wasm,
+        component,
+        &mut shape::ResourceNames::default(),
+        Direction::Import,
+    )
+}
+
+/// The exported interfaces of a component. Resources that it also imports keep the name of the
+/// import.
+///
+/// # Errors
+/// Fails if the component imports or exports something that cannot be recorded.
+pub fn exports(
+    wasm: &WasmEngine,
+    component: &Component,
+) -> Result<BTreeMap<String, Interface>, LoadError> {
+    let mut names = shape::ResourceNames::default();
+    interfaces(wasm, component, &mut names, Direction::Import)?;
+    interfaces(wasm, component, &mut names, Direction::Export)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    Import,
+    Export,
+}
+
+fn interfaces(
+    wasm: &WasmEngine,
+    component: &Component,
+    names: &mut shape::ResourceNames,
+    side: Direction,
+) -> Result<BTreeMap<String, Interface>, LoadError> {
+    let engine = wasm.engine();
+    let ty = component.component_type();
+    let items: Vec<(String, ComponentItem)> = match side {
+        Direction::Import => ty
+            .imports(engine)
+            .map(|(name, item)| (name.to_owned(), item.ty))
+            .collect(),
+        Direction::Export => ty
+            .exports(engine)
+            .map(|(name, item)| (name.to_owned(), item.ty))
+            .collect(),
+    };
+    let mut found = BTreeMap::new();
+    for (name, item) in items {
+        check_name(&name)?;
+        match item {
+            ComponentItem::ComponentInstance(instance) => {
+                let exports = instance
+                    .exports(engine)
+                    .map(|(n, e)| (n.to_owned(), e.ty))
+                    .collect();
+                let interface = interface(&name, exports, names)?;
+                merge(&mut found, interface);
+            }
+            // Only `ExportedFunctions` has the functions outside an interface.
+            _ if side == Direction::Export => {}
+            ComponentItem::Type(_) | ComponentItem::Resource(_) => {}
+            ComponentItem::ComponentFunc(_) => {
+                let reason = "a function outside an interface has no provider; import it through an interface".into();
+                return Err(LoadError::Unsupported { item: name, reason });
+            }
+            _ => {
+                let reason =
+                    "components that import modules or components are not supported".into();
+                return Err(LoadError::Unsupported { item: name, reason });
+            }
+        }
+    }
+    Ok(found)
+}
+
+fn check_name(name: &str) -> Result<(), LoadError> {
+    let bytes = name.len();
+    if bytes > NAME_BYTES_MAX {
+        return Err(LoadError::Name {
+            begin: name.chars().take(40).collect(),
+            bytes,
+        });
+    }
+    Ok(())
+}
+
+/// Adds an interface. A component may import two patch versions of the same interface, and the host
+/// treats them as one interface.
+fn merge(found: &mut BTreeMap<String, Interface>, interface: Interface) {
+    match found.entry(interface.id()) {
+        std::collections::btree_map::Entry::Vacant(slot) => drop(slot.insert(interface)),
+        std::collections::btree_map::Entry::Occupied(mut slot) => {
+            let known = slot.get_mut();
+            known.functions.extend(interface.functions);
+            known.resources.extend(interface.resources);
+            known.defines.extend(interface.defines);
+        }
+    }
+}
+
+fn interface(
+    name: &str,
+    items: Vec<(String, ComponentItem)>,
+    names: &mut shape::ResourceNames,
+) -> Result<Interface, LoadError> {
+    let id = compatible(name);
+    let mut interface = Interface {
+        name: name.to_owned(),
+        functions: BTreeMap::new(),
+        resources: Vec::new(),
+        defines: Vec::new(),
+    };
+    for (item, ty) in &items {
+        check_name(item)?;
+        if let ComponentItem::Resource(resource) = ty {
+            let (resource, new) = names.name(*resource, &id, item);
+            if new {
+                interface.defines.push(resource.clone());
+            }
+            interface.resources.push((item.clone(), resource));
+        }
+    }
+    for (item, ty) in items {
+        if let ComponentItem::ComponentFunc(function) = ty {
+            let signature =
+                shape::signature(&function, names).map_err(|reason| LoadError::Unsupported {
+                    item: format!("{name}#{item}"),
+                    reason,
+                })?;
+            interface.functions.insert(
+                item.clone(),
+                InterfaceFunction {
+                    id: FunctionId::new(name, &item),
+                    signature,
+                },
+            );
+        }
+    }
+    Ok(interface)
+}

@@ -1,0 +1,50 @@
+//! The program of a component that is an interpreter: `wit/program/program.wit`.
+
+use crate::sandbox::engine::{self, LoadError, WasmEngine};
+use crate::sandbox::store_data::StoreData;
+use manes_format::ids::Digest;
+use manes_format::program::ProgramParts;
+use std::sync::Arc;
+use wasmtime::Store;
+use wasmtime::component::{Component, ComponentExportIndex, Instance};
+
+const INTERFACE: &str = "manes:program/program@0.1.0";
+
+/// A program with its compiled interpreter.
+pub(crate) struct Program {
+    /// The digest of the whole component.
+    pub(super) digest: Digest,
+    pub(super) interpreter: Arc<Component>,
+    text: String,
+    load: ComponentExportIndex,
+}
+
+impl Program {
+    pub(super) fn compile(wasm: &WasmEngine, parts: ProgramParts<'_>) -> Result<Self, LoadError> {
+        let digest = Digest::of(parts.interpreter);
+        let interpreter = engine::compile_shared(wasm, digest, parts.interpreter)?;
+        let interface = interpreter.get_export_index(None, INTERFACE);
+        let load =
+            interface.and_then(|interface| interpreter.get_export_index(Some(&interface), "load"));
+        let load = load.ok_or_else(|| LoadError::Missing {
+            missing: INTERFACE.to_owned(),
+            help: "a component that ends with a program exports it",
+        })?;
+        Ok(Self {
+            digest: Digest::of(&parts.stub(&digest)),
+            interpreter,
+            text: parts.text.to_owned(),
+            load,
+        })
+    }
+
+    /// Gives the program to a new instance. It is a part of the component, so this step needs no record.
+    pub(crate) async fn load(
+        &self,
+        store: &mut Store<StoreData>,
+        instance: &Instance,
+    ) -> wasmtime::Result<()> {
+        let load = instance.get_typed_func::<(&str,), ()>(&mut *store, &self.load)?;
+        load.call_async(store, (&self.text,)).await
+    }
+}

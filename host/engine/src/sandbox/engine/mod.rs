@@ -1,0 +1,306 @@
+//! The engine: one wasmtime configuration for all components, and its fingerprint.
+//!
+//! Invariant: with the same fingerprint and the same inputs, two runs have the same calls, outcomes
+//! and fuel. Every feature that could make two runs differ is off: variable NaN bits, relaxed SIMD,
+//! threads, garbage collection, concurrency.
+//!
+//! Guests are interrupted by epochs. A thread advances the engine's epoch every millisecond, and a
+//! guest that notices the change lets other guests run. This does not change any result. Fuel only
+//! measures how much a guest computed.
+//!
+//! Fuel is set after the instance is created, and is compared only between equal engines. If the host ended an
+//! attempt (fuel, deadline, limit), the replay compares the calls before that, and then gives the attempt only
+//! the rest of the recorded fuel and about one second more. Memory growth within the limit succeeds or ends the
+//! attempt. It returns -1 only above the maximum that the component itself declares.
+//!
+//! A slot of the instance pool clears the changed pages that it keeps, and returns the others to the kernel.
+//! wasmtime finds these pages with `pagemap_scan`, also if they are in swap or the kernel is moving them.
+
+mod compile;
+mod load_error;
+mod structure;
+
+pub use compile::{CompileLimits, Compiler, serve};
+pub(crate) use compile::{compile, compile_shared};
+pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
+
+use crate::limits;
+use crate::scheduling::capacity::{Capacity, WORKING_INSTANCES};
+use crate::scheduling::quota::Quotas;
+use manes_format::ids::Digest;
+use std::hash::{Hash as _, Hasher};
+use std::path::Path;
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+use thiserror::Error;
+use wasmtime::component::Component;
+use wasmtime::{
+    Cache, CacheConfig, CacheStore, Config, Enabled, Engine, InstanceAllocationStrategy,
+    PoolingAllocationConfig,
+};
+
+/// The time that a guest computes before other guests run. A switch takes about a microsecond. With
+/// many running guests, each one waits for the turns of all others.
+const EPOCH: Duration = Duration::from_millis(1);
+/// The number of live instances in the pool of a host: for the attempts that run, and for those that wait.
+const POOL_INSTANCES: u32 = WORKING_INSTANCES + 4096;
+/// The same number for commands that run one attempt at a time. Creating and freeing a large pool
+/// takes milliseconds.
+const SMALL_POOL_INSTANCES: u32 = 64;
+/// The address space for one memory. Only used pages take memory, and each attempt has its own
+/// limit.
+const POOL_MEMORY_BYTES: usize = 1 << 30;
+/// The memory that an unused slot of the pool clears and keeps for the next instance. Most agents use less.
+const KEPT_MEMORY_BYTES: usize = 64 << 10;
+/// The same for a table.
+const KEPT_TABLE_BYTES: usize = 4 << 10;
+/// The same for a stack. An ordinary attempt uses less, mostly for the host's own calls.
+const KEPT_STACK_BYTES: usize = 52 << 10;
+/// The number of unused slots that may wait for another instance of the component that used them
+/// last.
+const WARM_SLOTS: u32 = 32;
+/// The tables that the pool has for each of its instances.
+const TABLES_PER_INSTANCE: u32 = 4;
+/// The maximum number of core instances in one component. Language runtimes have up to a dozen.
+const CORE_INSTANCES_MAX: u32 = 64;
+
+/// The engine could not be created.
+#[derive(Debug, Error)]
+#[error("failed to set up WebAssembly: {source}")]
+pub struct EngineError {
+    pub source: wasmtime::Error,
+}
+
+/// Compiles and runs components.
+#[derive(Clone)]
+pub struct WasmEngine {
+    engine: Engine,
+    fingerprint: Digest,
+    quotas: Quotas,
+    compiler: Compiler,
+    shared: Arc<compile::SharedCode>,
+}
+
+impl std::fmt::Debug for WasmEngine {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("WasmEngine")
+            .field("fingerprint", &self.fingerprint)
+            .finish_non_exhaustive()
+    }
+}
+
+impl WasmEngine {
+    /// Creates an engine that keeps compiled code in the folder `cache`, if it is given. The folder
+    /// must belong to the host alone. Compiled code from other sources is never loaded.
+    ///
+    /// # Errors
+    /// Fails if wasmtime refuses the configuration, the machine or the cache folder.
+    pub fn new(cache: Option<&Path>) -> Result<Self, EngineError> {
+        Self::with_room(cache, POOL_INSTANCES, None)
+    }
+
+    /// Creates an engine for a command that runs at most one attempt at a time.
+    ///
+    /// # Errors
+    /// As for [`WasmEngine::new`].
+    pub fn with_small_pool(cache: Option<&Path>) -> Result<Self, EngineError> {
+        Self::with_room(cache, SMALL_POOL_INSTANCES, None)
+    }
+
+    /// Creates an engine for the process that compiles. `functions` has the compiled functions of earlier components.
+    fn for_compiling(
+        cache: &Path,
+        functions: Option<Arc<dyn CacheStore>>,
+    ) -> Result<Self, EngineError> {
+        Self::with_room(Some(cache), SMALL_POOL_INSTANCES, functions)
+    }
+
+    fn with_room(
+        cache: Option<&Path>,
+        instances: u32,
+        functions: Option<Arc<dyn CacheStore>>,
+    ) -> Result<Self, EngineError> {
+        let create = |instances| {
+            let mut config = config(cache, instances)?;
+            if let Some(functions) = &functions {
+                config.enable_incremental_compilation(functions.clone())?;
+            }
+            Engine::new(&config)
+        };
+        // Some machines limit the address space. Instances are then created on demand, which is
+        // slower and otherwise the same.
+        let engine = create(Some(instances))
+            .or_else(|_| create(None))
+            .map_err(|source| EngineError { source })?;
+        let fingerprint = fingerprint(&engine);
+        advance_epochs(&engine).map_err(|source| EngineError {
+            source: source.into(),
+        })?;
+        Ok(Self {
+            engine,
+            fingerprint,
+            quotas: Quotas::of_process(instances),
+            compiler: Compiler::InProcess,
+            shared: Arc::default(),
+        })
+    }
+
+    /// Uses `compiler` for components. The default is to compile in this process.
+    #[must_use]
+    pub fn with_compiler(self, compiler: Compiler) -> Self {
+        Self { compiler, ..self }
+    }
+
+    /// Changes the room for attempts that wait.
+    #[must_use]
+    pub fn with_capacity(mut self, change: impl FnOnce(Capacity) -> Capacity) -> Self {
+        self.quotas.capacity = change(self.quotas.capacity);
+        self
+    }
+
+    pub(crate) const fn compiler(&self) -> &Compiler {
+        &self.compiler
+    }
+
+    /// The wasmtime engine.
+    #[must_use]
+    pub const fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// A digest of version, settings and target. Fuel is comparable only between engines with the
+    /// same fingerprint.
+    #[must_use]
+    pub const fn fingerprint(&self) -> Digest {
+        self.fingerprint
+    }
+
+    /// The quotas that all guests of this engine share.
+    #[must_use]
+    pub const fn quotas(&self) -> &Quotas {
+        &self.quotas
+    }
+}
+
+/// Starts the thread that advances the engine's epoch. The thread ends with the engine.
+fn advance_epochs(engine: &Engine) -> std::io::Result<()> {
+    let engine = engine.weak();
+    let advance = move || {
+        while let Some(engine) = engine.upgrade() {
+            engine.increment_epoch();
+            drop(engine);
+            thread::sleep(EPOCH);
+        }
+    };
+    thread::Builder::new()
+        .name("manes-epochs".to_owned())
+        .spawn(advance)
+        .map(drop)
+}
+
+/// `instances` is the size of the instance pool. Without it, the engine has no pool.
+fn config(cache: Option<&Path>, instances: Option<u32>) -> wasmtime::Result<Config> {
+    let mut config = Config::new();
+    config.wasm_component_model(true);
+    config.consume_fuel(true);
+    config.epoch_interruption(true);
+    config.cranelift_nan_canonicalization(true);
+    config.relaxed_simd_deterministic(true);
+    config.concurrency_support(false);
+    config.wasm_threads(false);
+    config.shared_memory(false);
+    config.wasm_gc(false);
+    config.wasm_function_references(false);
+    config.wasm_exceptions(false);
+    config.wasm_memory64(false);
+    config.memory_init_cow(true);
+    if let Some(instances) = instances {
+        config.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
+        // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
+        config.async_stack_zeroing(true);
+    }
+    if let Some(folder) = cache {
+        let mut cache = CacheConfig::new();
+        cache.with_directory(folder);
+        config.cache(Some(Cache::new(cache)?));
+    }
+    Ok(config)
+}
+
+fn pool(instances: u32) -> PoolingAllocationConfig {
+    let mut pool = PoolingAllocationConfig::new();
+    pool.total_component_instances(instances);
+    pool.total_core_instances(instances * CORE_INSTANCES_MAX);
+    pool.total_memories(instances);
+    pool.total_tables(instances * TABLES_PER_INSTANCE);
+    pool.total_stacks(instances);
+    pool.async_stack_keep_resident(KEPT_STACK_BYTES);
+    pool.max_unused_warm_slots(WARM_SLOTS);
+    pool.max_core_instances_per_component(CORE_INSTANCES_MAX);
+    pool.max_memories_per_component(8);
+    pool.max_tables_per_component(CORE_INSTANCES_MAX);
+    pool.max_memory_size(POOL_MEMORY_BYTES);
+    pool.table_elements(limits::TABLE_ELEMENTS_MAX);
+    pool.table_keep_resident(KEPT_TABLE_BYTES);
+    // Pages that stay in memory save page faults for the next instance. With this system call, wasmtime clears only
+    // the pages that were changed. Without the call, clearing takes longer than the page faults. A page that the call
+    // misses would show the data of one instance to the next, so run `just test-fresh-memory` after an update.
+    if PoolingAllocationConfig::is_pagemap_scan_available() {
+        pool.pagemap_scan(Enabled::Yes);
+        pool.linear_memory_keep_resident(KEPT_MEMORY_BYTES);
+    }
+    pool
+}
+
+/// The number of the pool's instances whose memories or tables one instance of `component` takes.
+pub(crate) fn pool_share(component: &Component) -> u32 {
+    let share = component.resources_required().map(|needs| {
+        needs
+            .num_memories
+            .max(needs.num_tables.div_ceil(TABLES_PER_INSTANCE))
+    });
+    share.unwrap_or_default().max(1)
+}
+
+fn fingerprint(engine: &Engine) -> Digest {
+    /// Collects the data that wasmtime hashes for its own compatibility check.
+    #[derive(Default)]
+    struct Sink(Vec<u8>);
+    impl Hasher for Sink {
+        fn finish(&self) -> u64 {
+            0
+        }
+        fn write(&mut self, bytes: &[u8]) {
+            self.0.extend_from_slice(bytes);
+        }
+    }
+    let mut sink = Sink::default();
+    engine.precompile_compatibility_hash().hash(&mut sink);
+    Digest(manes_format::ids::hash(
+        "engine",
+        &[b"wasmtime 48", &sink.0],
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_component_counts_with_all_its_memories_and_tables() {
+        let engine = WasmEngine::with_small_pool(None).unwrap();
+        for (item, count, share) in [
+            ("", 1, 1),
+            ("(memory 1)", 2, 2),
+            ("(table 1 funcref)", 9, 3),
+        ] {
+            let instances = "(core instance (instantiate 0))".repeat(count);
+            let text = format!("(component (core module {item}) {instances})");
+            assert_eq!(
+                pool_share(&Component::new(engine.engine(), text).unwrap()),
+                share
+            );
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Everything that drives wasmtime: compiling a component, defining its imports, and creating its instance.
+
+pub mod component;
+pub mod engine;
+pub mod guest;
+pub mod interpose;
+pub mod store_data;
