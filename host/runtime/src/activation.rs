@@ -11,7 +11,7 @@ mod commit;
 
 pub(crate) use commit::{EndRules, commit_for_worker};
 
-use crate::attempt_record::{AttemptRecord, root_event};
+use crate::attempt_record::root_event;
 use crate::forked::ForkRecords;
 use crate::open_activations::OpenActivation;
 use crate::{prior_attempts, undoing};
@@ -25,6 +25,7 @@ use manes_engine::journal::{
     AttemptContext, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
 };
 use manes_engine::provider::HostProviders;
+use manes_engine::recorded::calls;
 use manes_engine::recorded::kept::Kept;
 use manes_engine::recorded::prior_writes::PriorWrites;
 use manes_engine::scheduling::threads::AgentThreads;
@@ -416,11 +417,7 @@ fn prefix(begun: BegunAttempt, fork: Option<ForkedCalls>) -> RecordedPrefix {
                 .retain(|(leaf, _)| Some(*leaf) != call.envelope.cause);
         }
     }
-    let attempt = AttemptRecord {
-        calls,
-        ..AttemptRecord::started(start)
-    };
-    match attempt.stored_calls() {
+    match calls::stored(&calls) {
         Ok(own) => prefix.agent_calls = own,
         Err(missing) => prefix.missing = Some(missing.to_string()),
     }

@@ -4,23 +4,21 @@ use manes_engine::content::event::{Event, TRUSTED, WEBHOOK};
 use manes_engine::content::snippet::is_snippet;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::RootEvent;
-use manes_engine::recorded::bodies::{CallBody, EndBody};
+use manes_engine::recorded::bodies::EndBody;
+use manes_engine::recorded::calls::{self, MissingRecord};
 use manes_format::cbor::Item;
-use manes_format::history::CallHistory;
 use manes_format::ids::EventKey;
-use manes_format::record::{CallStatus, EndStatus, RecordKind};
+use manes_format::record::EndStatus;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError};
 use manes_manifest::workflow_in;
-use manes_policy::classifier::{Effect, TOOLS};
+use manes_policy::classifier::TOOLS;
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
-use manes_policy::function::FunctionId;
 use manes_policy::grants::Evidence;
 use manes_workflow::Workflow;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use thiserror::Error;
 
 /// One attempt, with its records.
 #[derive(Debug, Clone)]
@@ -75,27 +73,6 @@ pub struct OpenQuestion {
     pub answers: Vec<Entry>,
 }
 
-/// Reason why an attempt cannot be replayed from this ledger.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum MissingRecord {
-    /// A body was erased or never stored.
-    #[error("expired: the {what} of record {index} was erased or never stored")]
-    Expired {
-        /// The missing part.
-        what: &'static str,
-        /// Index of the record.
-        index: u64,
-    },
-    /// A body cannot be decoded.
-    #[error("record {index} cannot be read: {why}")]
-    Malformed {
-        /// Index of the record.
-        index: u64,
-        /// The reason.
-        why: String,
-    },
-}
-
 impl AttemptRecord {
     /// Adds the bodies that [`crate::query::gather_without_bodies`] has left out.
     ///
@@ -125,27 +102,6 @@ impl AttemptRecord {
                 entry.body.clone_from(&found.body);
             }
         })
-    }
-
-    /// An attempt of which only the start is known.
-    #[must_use]
-    pub const fn started(start: Entry) -> Self {
-        Self {
-            start,
-            calls: Vec::new(),
-            end: None,
-            emitted: Vec::new(),
-            tasks: Vec::new(),
-            wait: None,
-            event: None,
-            root: None,
-            question: None,
-            decided: Vec::new(),
-            parked: None,
-            memory: Vec::new(),
-            deployment: None,
-            later_deployments: Vec::new(),
-        }
     }
 
     /// Status of the end, or `None` while the attempt is open.
@@ -236,17 +192,7 @@ impl AttemptRecord {
     /// # Errors
     /// A body is missing or cannot be decoded.
     pub fn recorded_calls(&self) -> Result<Vec<RecordedCall>, MissingRecord> {
-        let mut calls = self.stored_calls()?;
-        let mut history = CallHistory::default();
-        for call in &mut calls {
-            call.expand(&history)
-                .map_err(|why| MissingRecord::Malformed {
-                    index: self.start.index,
-                    why: format!("call {}: {why}", call.number),
-                })?;
-            call.add_to(&mut history);
-        }
-        Ok(calls)
+        calls::whole(&self.calls)
     }
 
     /// The agent's own calls, in the form that a replay needs. Arguments that repeat earlier data stay
@@ -255,72 +201,7 @@ impl AttemptRecord {
     /// # Errors
     /// A body is missing or cannot be decoded.
     pub fn stored_calls(&self) -> Result<Vec<RecordedCall>, MissingRecord> {
-        let own = self
-            .calls
-            .iter()
-            .filter(|entry| entry.envelope.parent.is_none());
-        let mut calls: BTreeMap<u64, RecordedCall> = BTreeMap::new();
-        for entry in own {
-            let number = entry.envelope.call.unwrap_or_default();
-            let index = entry.index;
-            let bytes = entry.body.as_deref().ok_or(MissingRecord::Expired {
-                what: "arguments or outcome",
-                index,
-            })?;
-            let body = CallBody::decode(bytes).map_err(|why| MissingRecord::Malformed {
-                index,
-                why: why.to_string(),
-            })?;
-            let malformed = |why: &str| MissingRecord::Malformed {
-                index,
-                why: why.to_owned(),
-            };
-            let intent = calls.remove(&number);
-            let key = body
-                .key
-                .or_else(|| intent.as_ref().and_then(|intent| intent.key));
-            let (args, edits) = match (intent, body.args, body.edits) {
-                // If a call was repeated after an unknown outcome, it has two intents. The edits of the
-                // second one refer to the first one.
-                (Some(intent), ..) => (intent.args, intent.edits),
-                (None, Some(args), _) => (args, None),
-                (None, None, Some(edits)) => (Vec::new(), Some(edits)),
-                (None, None, None) => {
-                    return Err(malformed("an outcome without arguments or intent"));
-                }
-            };
-            let outcome = match entry.envelope.kind() {
-                RecordKind::Intent => RecordedOutcome::Unknown,
-                _ => outcome(entry, body.outcome, body.ended)
-                    .ok_or_else(|| malformed("no outcome"))?,
-            };
-            let function = entry
-                .envelope
-                .function
-                .as_deref()
-                .and_then(FunctionId::parse);
-            let function = function.ok_or_else(|| malformed("no function"))?;
-            let effect = entry
-                .envelope
-                .effect
-                .and_then(Effect::from_u64)
-                .unwrap_or(Effect::Write);
-            calls.insert(
-                number,
-                RecordedCall {
-                    number,
-                    function,
-                    effect,
-                    args,
-                    edits,
-                    outcome,
-                    key,
-                    started: entry.envelope.started,
-                    position: index,
-                },
-            );
-        }
-        Ok(calls.into_values().collect())
+        calls::stored(&self.calls)
     }
 }
 
@@ -364,17 +245,4 @@ pub(crate) fn root_event(record: &Entry) -> Option<Arc<RootEvent>> {
 fn is_schedule_of_agent(source: &str) -> bool {
     let name = source.strip_prefix("schedule/");
     name.is_some_and(|name| name.contains('/'))
-}
-
-fn outcome(
-    entry: &Entry,
-    outcome: Option<Vec<u8>>,
-    ended: Option<String>,
-) -> Option<RecordedOutcome> {
-    match CallStatus::from_number(entry.envelope.status?)? {
-        CallStatus::Returned | CallStatus::Reused => outcome.map(RecordedOutcome::Returned),
-        CallStatus::Denied => outcome.map(RecordedOutcome::Denied),
-        CallStatus::Ended => ended.map(RecordedOutcome::Ended),
-        CallStatus::Unknown => Some(RecordedOutcome::Unknown),
-    }
 }

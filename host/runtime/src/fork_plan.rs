@@ -107,7 +107,7 @@ impl<'a> ForkPlan<'a> {
             .rev()
             .filter(is_of_owner)
             .find_map(|attempt| {
-                let mut tasks = known(attempt).into_iter();
+                let mut tasks = known(&attempt.calls).into_iter();
                 let (id, task) = tasks.find(|(id, _)| keys(attempt, *id).contains(&key))?;
                 let parked = attempt
                     .parked
@@ -134,7 +134,7 @@ impl<'a> ForkPlan<'a> {
             let ForkPoint { attempt, call, .. } = *point;
             let from = call + u64::from(self.has_answer && point.task.is_none());
             repeated.push((attempt, from));
-            for (id, task) in known(attempt) {
+            for (id, task) in known(&attempt.calls) {
                 if task.started >= from || (task.is_unfinished(call) && Some(id) != point.task) {
                     again.extend(keys(attempt, id));
                 }

@@ -4,9 +4,9 @@
 //! attributes of the original event. The journal answers the first calls from the original attempt and records
 //! them again as reused, so a fork can be replayed without the original.
 
-use crate::attempt_record::AttemptRecord;
 use crate::{task_calls, undoing};
 use manes_engine::journal::ForkedCalls;
+use manes_engine::recorded::calls;
 use manes_engine::shared::inherited_tasks::InheritedTasks;
 use manes_format::cbor::Item;
 use manes_format::ids::{EventKey, FlowId};
@@ -125,15 +125,12 @@ impl ForkRecords {
     pub fn calls(self) -> Result<ForkedCalls, String> {
         let is_around_another = self.is_around_another();
         let Self { fork, attempt, .. } = self;
-        let mut records = attempt.into_iter();
-        let start = records.next().ok_or("the original attempt is missing")?;
-        let attempt = AttemptRecord {
-            calls: records.collect(),
-            ..AttemptRecord::started(start)
-        };
+        let (_start, records) = attempt
+            .split_first()
+            .ok_or("the original attempt is missing")?;
         let answer = field(&fork, "answer").and_then(|answer| serde_json::from_str(&answer).ok());
         let number = fork.envelope.call.unwrap_or_default();
-        let mut calls = attempt.stored_calls().map_err(|why| why.to_string())?;
+        let mut calls = calls::stored(records).map_err(|why| why.to_string())?;
         if is_around_another {
             undoing::leave_to_original(&mut calls);
         }

@@ -1,10 +1,11 @@
 //! What a new attempt learns from the records of the earlier attempts of its activation.
 
-use crate::attempt_record::AttemptRecord;
 use crate::undoing;
 use manes_engine::deploy::Deployment;
 use manes_engine::recorded::bodies::CallBody;
-use manes_engine::recorded::prior_calls::{HAS_WRITTEN, PriorAttempt, PriorCalls};
+use manes_engine::recorded::calls;
+use manes_engine::recorded::ends::HAS_WRITTEN;
+use manes_engine::recorded::prior_calls::{PriorAttempt, PriorCalls};
 use manes_format::history::CallHistory;
 use manes_format::ids::ActivationId;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
@@ -49,9 +50,6 @@ pub(crate) fn calls(
     let undone = undone.and_then(|end| end.envelope.attempt);
     let mut attempts = Vec::new();
     for (number, calls) in by_attempt {
-        let Some(first) = calls.first().cloned() else {
-            continue;
-        };
         let start = start_of(&calls).unwrap_or_default();
         let has_note = |entry: &&Entry| {
             let is_write = entry.envelope.effect == Some(Effect::Write.as_u64());
@@ -66,11 +64,7 @@ pub(crate) fn calls(
             .filter(has_note)
             .filter_map(|entry| entry.envelope.call)
             .collect();
-        let record = AttemptRecord {
-            calls,
-            ..AttemptRecord::started(first)
-        };
-        let mut calls = record.stored_calls().map_err(|why| why.to_string())?;
+        let mut calls = calls::stored(&calls).map_err(|why| why.to_string())?;
         let mut history = CallHistory::default();
         for call in &mut calls {
             // Without its arguments, the call differs from every other call.

@@ -11,7 +11,7 @@ mod decisions;
 
 pub use manes_api::{FuelComparison, ReplayReport};
 
-use crate::attempt_record::{AttemptRecord, MissingRecord, root_event};
+use crate::attempt_record::{AttemptRecord, root_event};
 use crate::undoing;
 use compare::{compare, is_imposed};
 use manes_engine::abort::AbortReason;
@@ -22,6 +22,7 @@ use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall}
 use manes_engine::limits::FUEL_AFTER_END;
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
+use manes_engine::recorded::calls::MissingRecord;
 use manes_engine::recorded::prior_calls::PriorCalls;
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_engine::sandbox::engine::LoadError;

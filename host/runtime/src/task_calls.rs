@@ -1,7 +1,7 @@
 //! Reads from the calls of an attempt what it knows about its tasks.
 
-use crate::attempt_record::AttemptRecord;
 use manes_engine::interface::{Interface, WitError, find_function, parse_wit};
+use manes_engine::recorded::calls;
 use manes_engine::shared::inherited_tasks::{InheritedTask, InheritedTasks};
 use manes_format::ids::EventKey;
 use manes_format::value::Value;
@@ -29,9 +29,9 @@ pub(crate) struct KnownTask {
 }
 
 /// The tasks of an attempt by their ids. It has none if its calls were erased.
-pub(crate) fn known(attempt: &AttemptRecord) -> HashMap<EventKey, KnownTask> {
+pub(crate) fn known(records: &[Entry]) -> HashMap<EventKey, KnownTask> {
     let mut tasks = HashMap::new();
-    let (Ok(contract), Ok(calls)) = (contract(), attempt.recorded_calls()) else {
+    let (Ok(contract), Ok(calls)) = (contract(), calls::whole(records)) else {
         return tasks;
     };
     let id = |id: &Value| id.as_str()?.parse::<EventKey>().ok();
@@ -96,10 +96,6 @@ pub(crate) fn inherited(records: &[Entry], call: u64, forked: Option<EventKey>) 
     let Some((start, calls)) = records.split_first() else {
         return InheritedTasks::new();
     };
-    let attempt = AttemptRecord {
-        calls: calls.to_vec(),
-        ..AttemptRecord::started(start.clone())
-    };
     let inherit = |(id, task): (EventKey, KnownTask)| {
         let inherited = if Some(id) == forked {
             InheritedTask::Forked
@@ -113,5 +109,5 @@ pub(crate) fn inherited(records: &[Entry], call: u64, forked: Option<EventKey>) 
         };
         (task.started < call).then_some((id, inherited))
     };
-    known(&attempt).into_iter().filter_map(inherit).collect()
+    known(calls).into_iter().filter_map(inherit).collect()
 }

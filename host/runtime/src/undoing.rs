@@ -97,7 +97,7 @@ fn function(entry: &Entry) -> Option<FunctionId> {
 /// The steps that an attempt got as its setting.
 fn recorded_workflow(earlier: &[Entry], attempt: u64) -> Option<Workflow> {
     own_calls(earlier, Some(attempt)).find_map(|entry| {
-        let outcome = CallBody::decode(entry.body.as_deref()?).ok()?.outcome?;
+        let outcome = CallBody::of(entry)?.outcome?;
         workflow_read(&function(entry)?, &outcome)
     })
 }

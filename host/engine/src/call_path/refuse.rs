@@ -6,12 +6,11 @@ use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::limits::LimitKey;
-use crate::recorded::bodies::REFUSED;
+use crate::recorded::ends::refusal_notes;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{Classification, Effect};
 use manes_policy::grants::{budget_value, denied_value};
-use serde_json::json;
 use std::collections::HashMap;
 
 /// Counts equal calls of tools and models with equal results. An agent that makes them is in a loop.
@@ -115,7 +114,7 @@ impl CallPath {
             Refusal::Deny(_) => denied_value(function.signature.result.as_ref(), &text),
             Refusal::End(_) => None,
         };
-        call.notes = Some(json!({ REFUSED: text }));
+        call.notes = Some(refusal_notes(reason));
         let end = match &value {
             Some(value) => CallEnd::Returned(Some(value)),
             None => CallEnd::Ended(reason),

@@ -5,7 +5,7 @@ use super::call::{CallPath, UNKNOWN, decode};
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
-use crate::recorded::prior_calls::keeps_response;
+use crate::recorded::ends::has_changed_nothing;
 use crate::recorded::prior_writes::PriorWrite;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification};
@@ -42,12 +42,7 @@ impl CallPath {
                     .as_ref()
                     .map(|shape| decode(shape, &bytes))
                     .transpose()?;
-                // The earlier call failed: it did nothing, or its error says that it can be
-                // retried.
-                if matches!(outcome, Some(Value::Result(Err(_)))) {
-                    return Ok(None);
-                }
-                if !keeps_response(&classification.facts, outcome.as_ref()) {
+                if has_changed_nothing(&classification.facts, outcome.as_ref()) {
                     return Ok(None);
                 }
                 // The earlier call changed a resource of that attempt, not the same resource of

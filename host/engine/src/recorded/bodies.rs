@@ -4,6 +4,7 @@ use manes_format::cbor::Item;
 use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey};
 use manes_format::record::Envelope;
+use manes_ledger::Entry;
 use manes_policy::grants::Approvers;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -78,6 +79,12 @@ pub struct CallBody {
 pub const REFUSED: &str = "refused";
 
 impl CallBody {
+    /// The body of an intent or an outcome. `None` if it is missing or unreadable.
+    #[must_use]
+    pub fn of(record: &Entry) -> Option<Self> {
+        Self::decode(record.body.as_deref()?).ok()
+    }
+
     /// True if the host refused the call with this body although the grants allow it, for example because of a budget.
     #[must_use]
     pub fn is_refusal(bytes: &[u8]) -> bool {

@@ -1,6 +1,8 @@
 //! The records of calls: their bodies, and what a later attempt or another reader learns from them.
 
 pub mod bodies;
+pub mod calls;
+pub mod ends;
 pub mod kept;
 pub mod prior_calls;
 pub mod prior_writes;

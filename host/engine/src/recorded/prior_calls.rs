@@ -13,6 +13,7 @@
 mod read;
 mod resources;
 
+use super::ends::is_safe;
 use crate::interface::Interface;
 use manes_format::ids::{ActivationId, Digest, hash};
 use manes_format::value::{Handle, Origin, Value};
@@ -23,9 +24,6 @@ use manes_policy::grants::Grants;
 use read::ReadCall;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-/// The note of a call that returned an error although its capability had caused an effect.
-pub const HAS_WRITTEN: &str = "has_written";
-
 /// The agent's own calls in an attempt that has ended.
 #[derive(Debug)]
 pub struct PriorAttempt {
@@ -34,7 +32,7 @@ pub struct PriorAttempt {
     pub start: Digest,
     /// The calls with their whole arguments.
     pub calls: Vec<RecordedCall>,
-    /// The numbers of the calls with the note [`HAS_WRITTEN`].
+    /// The numbers of the calls with the note [`super::ends::HAS_WRITTEN`].
     pub have_written: HashSet<u64>,
 }
 
@@ -71,24 +69,6 @@ pub(crate) fn is_effect(function: &FunctionId, effect: Effect, facts: &CallFacts
         CallFacts::Http { method, .. } if is_safe(method) => false,
         _ => effect == Effect::Write || starts_tasks(function),
     }
-}
-
-/// False for the response to a started request that a later attempt should send again: the request only reads, or the server
-/// has refused it. True for all other outcomes.
-pub(crate) fn keeps_response(facts: &CallFacts, outcome: Option<&Value>) -> bool {
-    let (CallFacts::Http { method, .. }, Some(Value::Result(Ok(Some(response))))) =
-        (facts, outcome)
-    else {
-        return true;
-    };
-    match response.field("status") {
-        Some(Value::U16(status)) => !is_safe(method) && !(400..500).contains(status),
-        _ => true,
-    }
-}
-
-fn is_safe(method: &str) -> bool {
-    ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method)
 }
 
 /// True for the function that starts tasks.

@@ -6,6 +6,7 @@
 //! `on-unknown`: repeat, fail, or ask the operator. Without that setting, a request follows its HTTP method (RFC
 //! 9110, 9.2.2), a file is written again, and every other write fails.
 
+use super::ends::{ending, was_not_made};
 use crate::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
@@ -129,11 +130,7 @@ impl PriorWrites {
             }
             return;
         }
-        let body = entry
-            .body
-            .as_deref()
-            .and_then(|body| CallBody::decode(body).ok())
-            .unwrap_or_default();
+        let body = CallBody::of(entry).unwrap_or_default();
         let leaf = entry.leaf;
         if entry.envelope.kind() == RecordKind::Intent {
             // Data for the body of a request has an intent too. It is repeated if its request is
@@ -179,7 +176,7 @@ impl PriorWrites {
             }
             // The call was refused before it was made.
             Some(CallStatus::Denied) => self.was_not_made(key),
-            Some(CallStatus::Ended) if was_not_made(body.ended.as_deref()) => {
+            Some(CallStatus::Ended) if ending(entry).is_some_and(was_not_made) => {
                 self.was_not_made(key)
             }
             Some(CallStatus::Ended | CallStatus::Reused | CallStatus::Unknown) | None => {}
@@ -236,12 +233,4 @@ const fn is_own_failure(status: EndStatus) -> bool {
         status,
         EndStatus::Interrupted | EndStatus::Cancelled | EndStatus::Fault | EndStatus::Unknown
     )
-}
-
-/// True if the call was refused or interrupted before it was made.
-pub(crate) fn was_not_made(ended: Option<&str>) -> bool {
-    let not_made = [EndStatus::Denied.name(), EndStatus::Interrupted.name()];
-    ended
-        .and_then(|text| text.split_once(": "))
-        .is_some_and(|(status, _)| not_made.contains(&status))
 }

@@ -242,7 +242,7 @@ impl FlowProgress {
     fn call(&mut self, entry: &Entry) -> Option<RunEvent> {
         let record = &*entry.envelope;
         let attempt = self.attempts.get_mut(&record.activation?)?;
-        let body = CallBody::decode(entry.body.as_deref()?).ok()?;
+        let body = CallBody::of(entry)?;
         let args = attempt.arguments.read(entry, &body);
         if let Some(usage) = body
             .notes

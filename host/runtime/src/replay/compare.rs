@@ -7,6 +7,7 @@ use manes_engine::attempt::AttemptResult;
 use manes_engine::content::event::Event;
 use manes_engine::journal::{Journal, Merge};
 use manes_engine::recorded::bodies::{CallBody, MemoryBody};
+use manes_engine::recorded::ends::ending;
 use manes_format::cbor::Item;
 use manes_format::record::{CallStatus, EndStatus, Envelope};
 use manes_ledger::Entry;
@@ -86,15 +87,9 @@ fn compare_memory(recorded: &AttemptRecord, journal: &Journal) -> Option<Diverge
 /// fault comes from the host itself, for example because it had no room for the instance. The same holds for
 /// a question to the operator.
 pub(super) fn is_imposed(recorded: &AttemptRecord, status: EndStatus) -> bool {
-    let was_cancelled = |entry: &Entry| {
-        let ended = entry
-            .body
-            .as_deref()
-            .and_then(|body| CallBody::decode(body).ok()?.ended);
-        ended.is_some_and(|text| AbortReason::from_text(&text).is_cancellation())
-    };
     let answered = |entry: &Entry| {
-        entry.envelope.status == Some(CallStatus::Ended.number()) && !was_cancelled(entry)
+        entry.envelope.status == Some(CallStatus::Ended.number())
+            && ending(entry) != Some(EndStatus::Cancelled)
     };
     status.is_imposed_by_host()
         || (matches!(status, EndStatus::Fault | EndStatus::Unknown)

@@ -9,8 +9,8 @@ use crate::attempt_record::AttemptRecord;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::ObservedCall;
 use manes_engine::provider::is_draft;
-use manes_engine::recorded::bodies::CallBody;
-use manes_format::record::{CallStatus, RecordKind};
+use manes_engine::recorded::ends::ending;
+use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_policy::classifier::{CallFacts, Effect};
 use manes_policy::cursor::Divergence;
@@ -134,12 +134,7 @@ fn recorded_decisions(entry: &Entry, asked: &ObservedCall) -> Vec<bool> {
     let allowed = match envelope.status.and_then(CallStatus::from_number) {
         Some(CallStatus::Denied) => false,
         Some(CallStatus::Ended) => {
-            let ended = entry
-                .body
-                .as_deref()
-                .and_then(|body| CallBody::decode(body).ok())
-                .and_then(|body| body.ended);
-            let denied = ended.is_some_and(|text| text.starts_with("denied: "));
+            let denied = ending(entry) == Some(EndStatus::Denied);
             let is_capability = matches!(
                 asked.classification.facts,
                 CallFacts::Capability { .. } | CallFacts::Tool { .. }

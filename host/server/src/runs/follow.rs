@@ -9,7 +9,7 @@ use crate::watches::{Subject, Watch};
 use manes_api::{ErrorCode, RunEnd, RunEvent, RunResult};
 use manes_engine::content::event::{Event, EventContent};
 use manes_engine::provider::BoxFuture;
-use manes_engine::recorded::bodies::{CallBody, REFUSED};
+use manes_engine::recorded::ends::was_over_budget;
 use manes_engine::shared::live_text::DraftReader;
 use manes_format::ids::FlowId;
 use manes_format::record::EndStatus;
@@ -261,16 +261,7 @@ fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64
 
 /// True if an attempt has failed after a budget had refused one of its calls.
 fn has_lacked_budget(attempt: &AttemptRecord) -> bool {
-    // The records have only the text of a refusal, and other refusals name a loop or a person.
-    let is_by_budget = |call: &Entry| {
-        let notes = CallBody::decode(call.body.as_deref()?).ok()?.notes?;
-        Some(notes.get(REFUSED)?.as_text()?.starts_with("the budget \""))
-    };
-    attempt.status() != Some(EndStatus::Done)
-        && attempt
-            .calls
-            .iter()
-            .any(|call| is_by_budget(call) == Some(true))
+    attempt.status() != Some(EndStatus::Done) && attempt.calls.iter().any(was_over_budget)
 }
 
 /// A result as a text for people.

@@ -13,6 +13,7 @@ use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::BASE;
 use manes_engine::providers::script::{is_ambient, text};
 use manes_engine::recorded::bodies::CallBody;
+use manes_engine::recorded::ends::status_in;
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
@@ -437,7 +438,7 @@ impl CaseRecorder<'_> {
                 );
             }
             (RecordedOutcome::Returned(_), None) => {}
-            (RecordedOutcome::Ended(why), _) if why.starts_with(EndStatus::Fault.name()) => {
+            (RecordedOutcome::Ended(why), _) if status_in(why) == EndStatus::Fault => {
                 table.insert("fails", value(self.environment.hide(why)));
             }
             // The same grants deny a call in a test, too. For an unknown outcome there is no

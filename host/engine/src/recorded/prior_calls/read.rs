@@ -1,7 +1,8 @@
 //! Reads the recorded calls of an attempt as values, with their facts and keys.
 
-use super::{digest, is_effect, keeps_response, starts_tasks};
+use super::{digest, is_effect, starts_tasks};
 use crate::interface::{Interface, InterfaceFunction, find_function};
+use crate::recorded::ends::{has_changed_nothing, status_in, was_not_made};
 use manes_format::ids::{ActivationId, Digest};
 use manes_format::value::{Handle, Value};
 use manes_policy::classifier::{CallClassifier, CallFacts, Effect, MEMORY};
@@ -78,14 +79,10 @@ impl ReadCall {
     pub(super) fn may_have_taken_effect(&self) -> bool {
         let call = &self.recorded;
         let was_made = match &call.outcome {
-            // An error says that the call did nothing.
             RecordedOutcome::Returned(_) => {
-                !matches!(self.returned, Some(Value::Result(Err(_))))
-                    && keeps_response(&self.facts, self.returned.as_ref())
+                !has_changed_nothing(&self.facts, self.returned.as_ref())
             }
-            RecordedOutcome::Ended(why) => {
-                call.key.is_some() && !crate::recorded::prior_writes::was_not_made(Some(why))
-            }
+            RecordedOutcome::Ended(why) => call.key.is_some() && !was_not_made(status_in(why)),
             RecordedOutcome::Unknown => true,
             RecordedOutcome::Denied(_) => false,
         };

@@ -1,0 +1,78 @@
+//! What the outcome of a call says about its end. No other module reads a meaning from the texts in these records.
+
+use super::bodies::{CallBody, REFUSED};
+use crate::abort::AbortReason;
+use manes_format::record::{CallStatus, EndStatus};
+use manes_format::value::Value;
+use manes_ledger::Entry;
+use manes_policy::classifier::CallFacts;
+use serde_json::{Value as Json, json};
+
+/// The note of a call that returned an error although its capability had caused an effect.
+pub const HAS_WRITTEN: &str = "has_written";
+/// The note of a call that a budget has refused.
+const OVER_BUDGET: &str = "over_budget";
+
+/// The status with which a call has ended its attempt, if it has.
+#[must_use]
+pub fn ending(outcome: &Entry) -> Option<EndStatus> {
+    outcome
+        .envelope
+        .status
+        .filter(|status| *status == CallStatus::Ended.number())?;
+    Some(status_in(&CallBody::of(outcome)?.ended?))
+}
+
+/// The status in the `ended` of a call's body.
+#[must_use]
+pub fn status_in(ended: &str) -> EndStatus {
+    AbortReason::from_text(ended).status()
+}
+
+/// True if a call that ended with this status was stopped before it was made.
+pub(super) const fn was_not_made(status: EndStatus) -> bool {
+    matches!(status, EndStatus::Denied | EndStatus::Interrupted)
+}
+
+/// True if a later attempt may make a call again that has returned this: an error, the response to a request that only reads, or a
+/// server's refusal.
+pub(crate) fn has_changed_nothing(facts: &CallFacts, returned: Option<&Value>) -> bool {
+    match (facts, returned) {
+        (_, Some(Value::Result(Err(_)))) => true,
+        (CallFacts::Http { method, .. }, Some(Value::Result(Ok(Some(response))))) => {
+            match response.field("status") {
+                Some(Value::U16(status)) => is_safe(method) || is_refusal((*status).into()),
+                _ => false,
+            }
+        }
+        _ => false,
+    }
+}
+
+pub(super) fn is_safe(method: &str) -> bool {
+    ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method)
+}
+
+/// True if a server answers with this HTTP status instead of performing a request.
+pub(super) fn is_refusal(status: u64) -> bool {
+    (400..500).contains(&status)
+}
+
+/// The notes of a call that the host refuses for this reason, although the grants allow it.
+pub(crate) fn refusal_notes(reason: &AbortReason) -> Json {
+    match reason {
+        AbortReason::Budget(why) => json!({ REFUSED: why, OVER_BUDGET: true }),
+        _ => json!({ REFUSED: reason.to_string() }),
+    }
+}
+
+/// True if a budget has refused the call.
+#[must_use]
+pub fn was_over_budget(outcome: &Entry) -> bool {
+    let Some(notes) = CallBody::of(outcome).and_then(|body| body.notes) else {
+        return false;
+    };
+    // Up to version 0.3, the records contained only the text of a refusal.
+    let old = notes.get(REFUSED).and_then(|why| why.as_text());
+    notes.get(OVER_BUDGET).is_some() || old.is_some_and(|why| why.starts_with("the budget \""))
+}
