@@ -406,6 +406,14 @@ async fn run(
     Err(ToolchainError::Failed(name, what, text))
 }
 
+/// The error of a build that has turned out to need the compiler of another language.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct LackingCompiler {
+    pub toolchain: Toolchain,
+    pub(crate) message: String,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@ use crate::{paths, render};
 use manes_build::builder;
 use manes_build::interpreters::Interpreter;
 use manes_build::sources::{self, BuildTarget, Sources};
-use manes_build::toolchain::{InstalledToolchain, Toolchain};
+use manes_build::toolchain::{InstalledToolchain, LackingCompiler, Toolchain};
 use manes_runtime::manifest::{MCP_FUNCTION, Manifest};
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, IsTerminal as _};
@@ -39,23 +39,23 @@ pub(crate) async fn build(manifest: &Manifest, targets: Vec<BuildTarget>) -> any
     .await
 }
 
-/// Runs a build. Only the build finds out whether Python's extensions need further compilers. Its error then names one,
+/// Runs a build. Only the build finds out whether Python's extensions need further compilers. Its error then says which one,
 /// and it runs again if the user agrees to install that compiler.
 async fn with_compilers<F: Future<Output = anyhow::Result<()>>>(
     home: &Path,
     build: impl Fn() -> F,
 ) -> anyhow::Result<()> {
-    let mut unasked = vec![
-        (Toolchain::Zig, "`manes setup zig`"),
-        (Toolchain::Rust, "Rust lacks the target"),
-    ];
+    let mut unasked = vec![Toolchain::Zig, Toolchain::Rust];
     while let Err(error) = build().await {
         let why = render::error(&error);
+        let lacking = error
+            .downcast_ref()
+            .map(|lack: &LackingCompiler| lack.toolchain);
         match unasked
             .iter()
-            .position(|(_, words)| can_ask() && why.contains(words))
+            .position(|toolchain| can_ask() && lacking == Some(*toolchain))
         {
-            Some(place) => offer(unasked.remove(place).0, why, home).await?,
+            Some(place) => offer(unasked.remove(place), why, home).await?,
             None => return Err(coded(CommandExit::Failed, why)),
         }
     }

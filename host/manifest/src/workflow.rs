@@ -61,18 +61,9 @@ impl WorkflowSection {
         }
     }
 
-    /// The index of the step that an error of [`Workflow::check`] names, if only one step has this name.
-    fn step_of(&self, error: &str) -> Option<usize> {
-        let (name, _) = error.strip_prefix("step ")?.split_once(": ")?;
-        let is_named = |step: &Step| step.name() == name;
-        let first = self.steps.iter().position(is_named)?;
-        (self.steps.iter().rposition(is_named) == Some(first)).then_some(first)
-    }
-
     /// The agent that executes the workflow.
     fn agent(&self, name: &str) -> Result<AgentSection, String> {
         let workflow = self.workflow();
-        workflow.check()?;
         let mut topics = BTreeSet::from([format!("{name}.done")]);
         let mut tools = BTreeSet::new();
         for target in workflow.targets() {
@@ -115,9 +106,13 @@ impl Manifest {
                 let message = format!("another section is also named {name}; rename one of them");
                 return Err((step_path(name, None), message));
             }
+            section
+                .workflow()
+                .check_steps()
+                .map_err(|(step, why)| (step_path(name, step), why))?;
             let agent = section
                 .agent(name)
-                .map_err(|why| (step_path(name, section.step_of(&why)), why))?;
+                .map_err(|why| (step_path(name, None), why))?;
             self.agent.insert(name.clone(), agent);
             add_result(&mut self.results, name);
         }

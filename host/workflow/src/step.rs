@@ -351,15 +351,26 @@ impl Workflow {
     /// # Errors
     /// The first mistake, and how to correct it.
     pub fn check(&self) -> Result<(), String> {
+        self.check_steps().map_err(|(_, why)| why)
+    }
+
+    /// Like [`Workflow::check`].
+    ///
+    /// # Errors
+    /// The first mistake, with the index of its step if it belongs to one.
+    pub fn check_steps(&self) -> Result<(), (Option<usize>, String)> {
         if self.steps.is_empty() {
-            return Err("a workflow needs steps, as in steps = [{ do = \"writer\" }]".to_owned());
+            return Err((
+                None,
+                "a workflow needs steps, as in steps = [{ do = \"writer\" }]".to_owned(),
+            ));
         }
         let mut names = BTreeSet::from([EVENT]);
         for (place, step) in self.steps.iter().enumerate() {
             let name = step.name();
-            let wrong = |why: String| Err(format!("step {name}: {why}"));
+            let wrong = |why: String| Err((Some(place), format!("step {name}: {why}")));
             if step.targets.iter().next().is_none() {
-                return Err(format!("step {}: `do` is empty", place + 1));
+                return Err((Some(place), format!("step {}: `do` is empty", place + 1)));
             }
             if matches!(&step.targets, Names::Many(many) if many.len() > 1) && step.name.is_none() {
                 return wrong("a step with several targets needs a `name`".to_owned());
@@ -477,7 +488,7 @@ impl Workflow {
         }
         match &self.answer {
             Some(answer) if self.place(answer).is_none() => {
-                Err(format!("`answer` names no step: {answer:?}"))
+                Err((None, format!("`answer` names no step: {answer:?}")))
             }
             _ => Ok(()),
         }

@@ -16,6 +16,10 @@ from .recipes import Unavailable
 RUST_TARGET = "wasm32-wasip2"
 #: The version that `manes setup zig` installs.
 ZIG_VERSION = "0.17."
+#: The exit codes with which a build asks the host to offer `manes setup rust` or `manes setup zig`.
+LACKS_RUST, LACKS_ZIG = 10, 11
+#: The codes of the compilers that this process has sought in vain.
+lacking: list[int] = []
 
 
 class Failed(Exception):
@@ -67,6 +71,7 @@ def find_rust() -> RustTools:
         raise Unavailable("Rust is not installed; get it from https://rustup.rs, and run `manes setup rust`")
     libraries = ask("rustc", "--print=target-libdir", f"--target={RUST_TARGET}")
     if not os.path.isdir(libraries):
+        lacking.append(LACKS_RUST)
         raise Unavailable(f"Rust lacks the target {RUST_TARGET}; run `manes setup rust`")
     linker = Path(native).parent / "bin/rust-lld"
     if not linker.is_file():
@@ -79,4 +84,5 @@ def find_zig(home: Path) -> Path:
     for program in [shutil.which("zig"), *managed]:
         if program and ask(program, "version").startswith(ZIG_VERSION):
             return Path(program)
+    lacking.append(LACKS_ZIG)
     raise Unavailable("the C compiler for WebAssembly is not installed; run `manes setup zig`")

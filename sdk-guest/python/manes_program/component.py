@@ -3,6 +3,7 @@
 import hashlib
 import json
 import shutil
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -139,6 +140,9 @@ class Component:
                     self._installed.site, [each.name for each in packages]
                 )
             except manes_extensions.Unavailable as error:
+                if lacking := manes_extensions.tools.lacking:
+                    print(error, file=sys.stderr)
+                    sys.exit(lacking[-1])
                 raise Problem(str(error)) from None
             for path, file in built.items():
                 (site / path).parent.mkdir(parents=True, exist_ok=True)

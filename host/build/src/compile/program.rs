@@ -6,6 +6,7 @@ use crate::encode;
 use crate::language::Language;
 use crate::sources::BuildTarget;
 use crate::sources::program::OUTPUT;
+use crate::toolchain::{LackingCompiler, Toolchain};
 use anyhow::{Context as _, Result, bail, ensure};
 use std::os::fd::AsFd as _;
 use std::path::Path;
@@ -52,11 +53,16 @@ pub(super) async fn build(
         .spawn()
         .with_context(|| format!("cannot run the tools for {}", language.title()))?;
     let ended = running.wait_with_output().await?;
-    ensure!(
-        ended.status.success(),
-        "{}",
-        String::from_utf8_lossy(&ended.stderr).trim()
-    );
+    if !ended.status.success() {
+        let message = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
+        // `manes_extensions/tools.py` defines these exit codes.
+        let toolchain = match (language, ended.status.code()) {
+            (Language::Python, Some(10)) => Toolchain::Rust,
+            (Language::Python, Some(11)) => Toolchain::Zig,
+            _ => bail!("{message}"),
+        };
+        return Err(LackingCompiler { toolchain, message }.into());
+    }
     let interpreter = std::fs::read(&output).context("the build made no component")?;
     let text = std::fs::read_to_string(output.with_extension("program"))
         .context("the build made no program")?;

@@ -17,6 +17,7 @@ use manes_engine::journal::UNDO;
 use manes_engine::recorded::bodies::REFUSED;
 use manes_format::ids::FlowId;
 use manes_policy::toml::quoted;
+use manes_runtime::router::NO_SUBSCRIBER;
 use std::collections::BTreeSet;
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -285,7 +286,7 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
             "; if it is a result, add to the manifest: results = [{}]",
             quoted(&event.topic)
         );
-        let help = if why.contains("no agent subscribes") {
+        let help = if why == NO_SUBSCRIBER {
             result_hint.as_str()
         } else {
             ""

@@ -12,7 +12,7 @@ use crate::shared::spending::Reservation;
 use manes_format::value::{Handle, Value};
 use manes_policy::classifier::{Classification, Effect, TASKS};
 use manes_policy::function::FunctionId;
-use manes_policy::grants::{Decision, denial_message, denied_value};
+use manes_policy::grants::{Decision, denial_message_in, denied_value};
 use std::borrow::Cow;
 
 /// Marks the numbers of calls that are not in the record. They occur only in a what-if replay.
@@ -158,20 +158,10 @@ impl CallPath {
         call: &CallRecord<'_>,
         decision: &Decision,
     ) -> Result<Option<Value>, AbortReason> {
-        let mut message = denial_message(&function.id, decision);
         // The denial is logged under the agent's name. For a capability, the message must name the
         // capability's own section.
-        if let (
-            CallScope::Capability { .. },
-            Decision::Deny {
-                allow_with: Some(_),
-                ..
-            },
-        ) = (&self.scope, decision)
-            && let Some((reason, line)) = message.rsplit_once("; allow with: ")
-        {
-            message = format!("{reason}; allow in {} with: {line}", self.section());
-        }
+        let section = (self.scope != CallScope::Agent).then(|| self.section());
+        let message = denial_message_in(section.as_deref(), &function.id, decision);
         tracing::debug!(agent = self.journal.subject().agent, function = %function.id, "{message}");
         match denied_value(function.signature.result.as_ref(), &message) {
             Some(value) => {

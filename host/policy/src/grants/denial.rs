@@ -20,6 +20,16 @@ const DENIED_CASES: [&str; 5] = [
 /// the refused function and the reason. Empty if the call is allowed.
 #[must_use]
 pub fn denial_message(function: &FunctionId, decision: &Decision) -> String {
+    denial_message_in(None, function, decision)
+}
+
+/// Like [`denial_message`], and names the section of the manifest to which the suggested line belongs.
+#[must_use]
+pub fn denial_message_in(
+    section: Option<&str>,
+    function: &FunctionId,
+    decision: &Decision,
+) -> String {
     match decision {
         Decision::Allow { .. } => String::new(),
         Decision::Deny {
@@ -33,7 +43,10 @@ pub fn denial_message(function: &FunctionId, decision: &Decision) -> String {
             } else {
                 ""
             };
-            format!("{what}{missing}; allow with: {line}")
+            let place = section
+                .map(|name| format!(" in {name}"))
+                .unwrap_or_default();
+            format!("{what}{missing}; allow{place} with: {line}")
         }
         Decision::Deny {
             rule,

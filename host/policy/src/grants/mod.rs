@@ -41,7 +41,7 @@ pub use approval::{
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
 pub use conditions::{ConditionError, Conditions};
 pub use decision::Decision;
-pub use denial::{budget_value, denial_message, denied_value};
+pub use denial::{budget_value, denial_message, denial_message_in, denied_value};
 pub use directory::{DirectoryAccess, DirectoryGrant, DirectoryGrantError};
 pub use effects::EffectClaims;
 pub use egress::{is_public, may_dial, vet_addresses};

@@ -24,6 +24,6 @@ pub use manes_api::AgentView;
 pub(crate) use recent::RecentAttempts;
 pub use routes::Routes;
 pub use snapshot::RouterSnapshot;
-pub use state::{FullQueue, OpenEvents};
+pub use state::{FullQueue, NO_SUBSCRIBER, OpenEvents};
 pub use task::start;
 pub(crate) use view::Peer;

@@ -68,11 +68,14 @@ pub struct UnroutedEvent {
     pub topic: String,
 }
 
+/// The `rule` of an unrouted event whose topic has no subscribers.
+pub const NO_SUBSCRIBER: &str = "no agent subscribes to it";
+
 /// Why no agent handles an event.
 pub(crate) fn no_subscriber(event: &Envelope) -> String {
     match &event.agent {
         Some(agent) => format!("the agent {agent} does not subscribe to it"),
-        None => "no agent subscribes to it".to_owned(),
+        None => NO_SUBSCRIBER.to_owned(),
     }
 }
 
