@@ -5,6 +5,7 @@
 //! same state from the records.
 
 pub mod activation;
+mod assembly;
 pub mod attempt_record;
 mod behavior;
 pub mod compaction;

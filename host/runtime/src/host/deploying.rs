@@ -8,7 +8,7 @@ use super::registry::{
     DeploymentSettings, RecordedDeployment, Registry, ToolParameters, body, values,
 };
 use super::{ApplyOutcome, Host, HostError};
-use crate::did_you_mean::suggest;
+use crate::assembly::{self, Parts};
 use crate::manifest::Manifest;
 use crate::router::RouterCommand;
 use manes_api::CapabilityView;
@@ -16,18 +16,13 @@ use manes_engine::deploy::{self, ACTIVE, AGENT, Deployment, DeploymentBody, REMO
 use manes_engine::interface::Interface;
 use manes_engine::provider::{Capabilities, GrantedFolders, ProviderFactory};
 use manes_engine::providers::introspection::{self, Introspection};
-use manes_engine::providers::{
-    ComponentCapability, ToolCapability, check_toolbox, component_servers, with_stubs,
-};
+use manes_engine::providers::{ComponentCapability, ToolCapability, check_toolbox, with_stubs};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::record::Record;
-use manes_format::value::Value;
-use manes_policy::budget::Budget;
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{EffectClaims, Grants};
-use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -47,14 +42,14 @@ pub(super) struct LoadedComponents {
 
 /// A planned deployment state, with the records that describe it.
 pub(super) struct DeploymentPlan {
-    manifest: Arc<Manifest>,
-    components: LoadedComponents,
+    pub(super) manifest: Arc<Manifest>,
+    pub(super) components: LoadedComponents,
     dependencies: DependencyGraph,
     capabilities: BTreeMap<String, Arc<ComponentCapability>>,
     /// The native capabilities for this manifest.
     native: Vec<Arc<dyn ProviderFactory>>,
     claims: HashMap<Digest, EffectClaims>,
-    tools: HashMap<Digest, Arc<ToolParameters>>,
+    pub(super) tools: HashMap<Digest, Arc<ToolParameters>>,
     agents: Vec<Deployment>,
     changes: Vec<DeploymentChange>,
 }
@@ -246,103 +241,17 @@ impl Host {
         if uses_tools {
             plan.native.pop();
             let components = plan.capabilities.values().cloned();
-            let mut servers =
-                component_servers(components, |name| plan.manifest.names_server(name))?;
-            servers.extend(plan.native.iter().cloned());
-            plan.native.push(Arc::new(ToolCapability::new(servers)?));
+            let tools = assembly::tools(components, &plan.native, |name| {
+                plan.manifest.names_server(name)
+            })?;
+            plan.native.push(tools);
         }
         for (name, grants) in agent_grants {
             Box::pin(self.check_tools(&mut plan, &name, &grants)).await?;
-            self.plan_agent(registry, &mut plan, &name, grants);
+            self.plan_agent(registry, &mut plan, &name, &grants);
         }
         self.plan_removals(registry, &mut plan)?;
         Ok(plan)
-    }
-
-    /// Checks that the tools in the rules and budgets of an agent exist, with the arguments in conditions. A budget for another
-    /// name would limit nothing, and neither would a condition on an optional argument.
-    async fn check_tools(
-        &self,
-        plan: &mut DeploymentPlan,
-        agent: &str,
-        grants: &Grants,
-    ) -> Result<(), HostError> {
-        let rules = grants.tools.iter();
-        let rules = rules.map(|rule| ("tools", rule.name(), rule.argument_names().collect()));
-        let budgets = grants.budgets.own.iter().filter_map(Budget::target);
-        let budgets = budgets.map(|target| ("budget", target, Vec::new()));
-        for (key, name, arguments) in rules.chain(budgets) {
-            let Some((server, tool)) = name.split_once('/').filter(|_| !name.contains('*')) else {
-                continue;
-            };
-            let Some(tools) = self.tools_of(plan, server).await else {
-                continue;
-            };
-            let unknown = |what: &str, unknown: &str, known: Vec<&str>| {
-                let hint = suggest(unknown, known.iter().copied());
-                let known = known.join(", ");
-                HostError::UnknownTool {
-                    name: agent.to_owned(),
-                    key,
-                    message: format!("{name:?} has no {what} {unknown}; there are: {known}{hint}"),
-                }
-            };
-            let Some(parameters) = tools.get(tool) else {
-                return Err(unknown(
-                    "tool",
-                    tool,
-                    tools.keys().map(String::as_str).collect(),
-                ));
-            };
-            let parameters = parameters.iter().map(String::as_str);
-            let known: Vec<&str> = parameters.collect();
-            let missing = |argument: &&&str| !known.is_empty() && !known.contains(*argument);
-            if let Some(argument) = arguments.iter().find(missing) {
-                return Err(unknown("argument", argument, known));
-            }
-        }
-        Ok(())
-    }
-
-    /// The tools of a toolbox, with the names of their parameters. `None` if the server has no list yet.
-    async fn tools_of(
-        &self,
-        plan: &mut DeploymentPlan,
-        server: &str,
-    ) -> Option<Arc<ToolParameters>> {
-        // The tools of an MCP server can depend on its arguments and its environment.
-        let loaded = plan
-            .components
-            .capabilities
-            .get(server)
-            .filter(|_| {
-                plan.manifest
-                    .capability
-                    .get(server)
-                    .is_none_or(|section| section.kind() != "mcp")
-            })?
-            .clone();
-        if let Some(known) = plan.tools.get(&loaded.digest) {
-            return Some(known.clone());
-        }
-        let asker = Introspection {
-            name: server,
-            system: &self.context.system,
-            providers: &self.context.providers,
-        };
-        // Without an answer, the agent gets the error when it calls the tool.
-        let tools = introspection::tools(&loaded, &asker).await.ok()?;
-        let parameters = |tool: &Value| {
-            let text = |name: &str| tool.field(name)?.as_str();
-            let schema: Json = serde_json::from_str(text("parameters")?).unwrap_or_default();
-            let names = schema.get("properties").and_then(Json::as_object);
-            let names = names.map(|names| names.keys().cloned().collect());
-            Some((text("name")?.to_owned(), names.unwrap_or_default()))
-        };
-        let tools: ToolParameters = tools.iter().filter_map(parameters).collect();
-        let tools = Arc::new(tools);
-        plan.tools.insert(loaded.digest, tools.clone());
-        Some(tools).filter(|tools| !tools.is_empty())
     }
 
     async fn plan_capability(
@@ -393,24 +302,16 @@ impl Host {
         );
         let status = plan.status(name);
         let body = registry.keep_engine(body, status);
-        let deployment = self.change(registry, plan, body, status);
+        let leaf = self.change(registry, plan, body.clone(), status);
         if status == ACTIVE {
-            let capability = ComponentCapability {
-                name: name.to_owned(),
+            let parts = Parts {
                 component: loaded,
-                claims,
-                env: self.values(&grants.env),
-                grants: Arc::new(grants.clone()),
-                folders: plan.components.folders_of(name),
-                limits: section.limits.clone(),
-                config: section.config.clone(),
                 capabilities,
-                deployment,
+                env: self.values(&grants.env),
+                folders: plan.components.folders_of(name),
             };
-            plan.capabilities.insert(
-                name.to_owned(),
-                Arc::new(capability.with_tool_claims(section.repeats.clone())),
-            );
+            plan.capabilities
+                .insert(name.to_owned(), parts.capability(body, leaf, claims));
         }
         Ok(())
     }
@@ -420,7 +321,7 @@ impl Host {
         registry: &Registry,
         plan: &mut DeploymentPlan,
         name: &str,
-        grants: Grants,
+        grants: &Grants,
     ) {
         let manifest = plan.manifest.clone();
         let parts = manifest
@@ -432,18 +333,18 @@ impl Host {
         };
         let capabilities = Self::providers(plan, name);
         let limits = section.limits_for(loaded.bytes);
-        let settings = DeploymentSettings::of_agent(section, limits.clone(), &manifest);
+        let settings = DeploymentSettings::of_agent(section, limits, &manifest);
         let body = body(
             AGENT,
             name,
             &loaded,
-            &grants,
+            grants,
             &capabilities,
             &self.wasm,
             settings,
         );
         let status = plan.status(name);
-        let leaf = self.change(registry, plan, body, status);
+        let leaf = self.change(registry, plan, body.clone(), status);
         let (providers, capabilities) = match &self.script {
             Some(script) => {
                 let missing: Vec<String> = loaded.foreign_imports().map(Interface::id).collect();
@@ -451,21 +352,16 @@ impl Host {
             }
             None => (self.context.providers.clone(), capabilities),
         };
-        plan.agents.push(Deployment {
-            name: name.to_owned(),
+        let parts = Parts {
             component: loaded,
-            subscribe: section.subscribe.clone(),
-            env: self.values(&grants.env),
-            grants: Arc::new(grants),
-            active_grants: None,
-            folders: plan.components.folders_of(name),
-            limits,
-            config: section.config.clone(),
-            providers,
             capabilities,
-            attempts: section.attempts,
-            hosts: section.hosts,
-            leaf,
+            env: self.values(&grants.env),
+            folders: plan.components.folders_of(name),
+        };
+        plan.agents.push(Deployment {
+            // The manifest stays in memory, so the agent needs no copy of its settings.
+            config: section.config.clone(),
+            ..parts.agent(body, leaf, providers)
         });
     }
 

@@ -19,6 +19,7 @@ mod resumed;
 mod run;
 mod submissions;
 mod tokens;
+mod tool_names;
 mod users;
 
 pub use approvals::ApprovalAnswer;

@@ -5,6 +5,7 @@
 
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
+use crate::assembly::{self, Parts};
 use crate::manifest::{Manifest, NativeCapabilities};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
@@ -12,8 +13,7 @@ use manes_engine::content::snippet;
 use manes_engine::deploy::{AGENT, AgentHosts, Deployment, DeploymentBody};
 use manes_engine::provider::{Capabilities, HostProviders, ProviderFactory, SendableSecrets};
 use manes_engine::providers::introspection::{self, Introspection};
-use manes_engine::providers::{ComponentCapability, ToolCapability, component_servers};
-use manes_engine::sandbox::component::CompiledComponent;
+use manes_engine::providers::{ComponentCapability, ToolCapability};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_policy::classifier::TOOLS;
@@ -72,21 +72,17 @@ impl DeploymentFactory {
             message,
             manifest: None,
             secrets: BTreeSet::new(),
+            pinned: None,
         };
-        let parts = plan.parts(agent).await;
-        if let Err(Refusal::Pinned(_)) = parts {
-            plan.check_as_leader().await?;
-        }
-        let (component, capabilities) = parts?;
+        let parts = plan.parts(agent).await?;
         let providers = Arc::new(HostProviders {
             secrets: plan.read_secrets()?,
             ..HostProviders::clone(&self.providers)
         });
-        Ok(Deployment {
-            env: variables(agent)?,
-            capabilities,
-            ..Deployment::recorded(agent.clone(), message.deployment, component, providers)
-        })
+        match plan.pinned {
+            Some(why) => Err(Refusal::Pinned(why)),
+            None => Ok(parts.agent(agent.clone(), message.deployment, providers)),
+        }
     }
 }
 
@@ -98,6 +94,8 @@ struct Plan<'a> {
     manifest: Option<Manifest>,
     /// The credentials that the agent and its capabilities may send.
     secrets: BTreeSet<String>,
+    /// The reason why the agent stays on the leader. The plan still goes on, to find what this host would lack after a takeover.
+    pinned: Option<String>,
 }
 
 impl Plan<'_> {
@@ -131,37 +129,14 @@ impl Plan<'_> {
         Ok(secrets)
     }
 
-    /// Checks that this host has the credentials of an agent that it would run only after a takeover.
-    async fn check_as_leader(&mut self) -> Result<(), Refusal> {
-        let (agent, message) = (self.agent, self.message);
-        self.read_secrets()?;
-        let own = agent
-            .providers
-            .iter()
-            .filter(|(interface, _)| unversioned(interface) != TOOLS);
-        let servers = message.servers.iter().map(|server| &server.version);
-        for &version in own.map(|(_, version)| version).chain(servers) {
-            let native = message.natives.get(&version);
-            if let Some(native) =
-                native.filter(|native| !native.is_on_leader && native.name != snippet::SERVER)
-                && let Err(lacking @ Refusal::Lacking(_)) =
-                    self.service(&native.name, version).await
-            {
-                return Err(lacking);
-            }
-        }
-        Ok(())
-    }
-
     /// The code and the capabilities of the agent, or of one of its capabilities.
-    fn parts<'a>(
-        &'a mut self,
-        body: &'a DeploymentBody,
-    ) -> BoxFuture<'a, Result<(Arc<CompiledComponent>, Capabilities), Refusal>> {
+    fn parts<'a>(&'a mut self, body: &'a DeploymentBody) -> BoxFuture<'a, Result<Parts, Refusal>> {
         Box::pin(async move {
             self.secrets.extend(body.grants.secrets.iter().cloned());
-            check_place(&body.grants, self.agent.hosts)
-                .map_err(|why| Refusal::Pinned(format!("{} {why}", body.name)))?;
+            if let Err(why) = check_place(&body.grants, self.agent.hosts) {
+                self.pinned
+                    .get_or_insert_with(|| format!("{} {why}", body.name));
+            }
             let component = self
                 .factory
                 .recorded
@@ -195,7 +170,17 @@ impl Plan<'_> {
                 };
                 capabilities.insert(interface.clone(), provider);
             }
-            Ok((component, capabilities))
+            let env = match self.pinned {
+                // A leader runs an agent also without some of its variables.
+                Some(_) => Vec::new(),
+                None => variables(body)?,
+            };
+            Ok(Parts {
+                component,
+                capabilities,
+                env,
+                folders: Arc::default(),
+            })
         })
     }
 
@@ -207,28 +192,14 @@ impl Plan<'_> {
             ..
         } = self.factory;
         let body = recorded.body(leaf).await?;
-        let (component, capabilities) = self.parts(&body).await?;
-        let capability = ComponentCapability {
-            name: body.name.clone(),
-            claims: introspection::claims(
-                &component,
-                &Introspection {
-                    name: &body.name,
-                    system,
-                    providers,
-                },
-            )
-            .await?,
-            component,
-            env: variables(&body)?,
-            capabilities,
-            grants: Arc::new(body.grants.clone()),
-            folders: Arc::default(),
-            limits: body.limits.clone(),
-            config: body.config.clone().into(),
-            deployment: leaf,
+        let parts = self.parts(&body).await?;
+        let asker = Introspection {
+            name: &body.name,
+            system,
+            providers,
         };
-        Ok(Arc::new(capability.with_tool_claims(body.repeats.clone())))
+        let claims = introspection::claims(&parts.component, &asker).await?;
+        Ok(parts.capability((*body).clone(), leaf, claims))
     }
 
     async fn tools(&mut self, wanted: &[ToolServer]) -> Result<Arc<ToolCapability>, Refusal> {
@@ -250,15 +221,16 @@ impl Plan<'_> {
                 false if name == snippet::SERVER && !interpreters.is_empty() => {
                     leaves.append(&mut interpreters)
                 }
-                false => servers.push(self.service(name, *version).await?),
+                false => match self.service(name, *version).await {
+                    Err(Refusal::Pinned(why)) => drop(self.pinned.get_or_insert(why)),
+                    server => servers.push(server?),
+                },
             }
         }
         for leaf in leaves {
             components.push(self.capability(leaf).await?);
         }
-        let all = component_servers(components, |_| true)
-            .and_then(|others| ToolCapability::new([servers, others].concat()));
-        all.map(Arc::new).map_err(|error| error.to_string().into())
+        assembly::tools(components, &servers, |_| true).map_err(|error| error.to_string().into())
     }
 
     /// A native provider of this host.

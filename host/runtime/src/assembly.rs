@@ -1,0 +1,70 @@
+//! Builds what runs from the body of a deployment and from what this machine adds. The leader and its workers both do it here, so
+//! an agent is the same on every host.
+
+use manes_engine::deploy::{Deployment, DeploymentBody};
+use manes_engine::interface::WitError;
+use manes_engine::provider::{Capabilities, GrantedFolders, HostProviders, ProviderFactory};
+use manes_engine::providers::{ComponentCapability, ToolCapability, component_servers};
+use manes_engine::sandbox::component::CompiledComponent;
+use manes_format::ids::Digest;
+use manes_policy::grants::EffectClaims;
+use std::sync::Arc;
+
+/// What a deployment needs from its host.
+pub(crate) struct Parts {
+    pub(crate) component: Arc<CompiledComponent>,
+    pub(crate) capabilities: Capabilities,
+    /// The granted variables, with their values.
+    pub(crate) env: Vec<(String, String)>,
+    pub(crate) folders: Arc<GrantedFolders>,
+}
+
+impl Parts {
+    /// The agent of the record with this body and leaf hash.
+    pub(crate) fn agent(
+        self,
+        body: DeploymentBody,
+        leaf: Digest,
+        providers: Arc<HostProviders>,
+    ) -> Deployment {
+        Deployment {
+            env: self.env,
+            folders: self.folders,
+            capabilities: self.capabilities,
+            ..Deployment::recorded(body, leaf, self.component, providers)
+        }
+    }
+
+    /// The capability of the record with this body and leaf hash.
+    pub(crate) fn capability(
+        self,
+        body: DeploymentBody,
+        leaf: Digest,
+        claims: EffectClaims,
+    ) -> Arc<ComponentCapability> {
+        let capability = ComponentCapability {
+            name: body.name,
+            component: self.component,
+            claims,
+            env: self.env,
+            grants: Arc::new(body.grants),
+            folders: self.folders,
+            limits: body.limits,
+            config: body.config.into(),
+            capabilities: self.capabilities,
+            deployment: leaf,
+        };
+        Arc::new(capability.with_tool_claims(body.repeats))
+    }
+}
+
+/// The provider of all tools of these capabilities. The functions of a component are tools only if it `is_named`.
+pub(crate) fn tools(
+    components: impl IntoIterator<Item = Arc<ComponentCapability>>,
+    native: &[Arc<dyn ProviderFactory>],
+    is_named: impl Fn(&str) -> bool,
+) -> Result<Arc<ToolCapability>, WitError> {
+    let mut servers = component_servers(components, is_named)?;
+    servers.extend_from_slice(native);
+    ToolCapability::new(servers).map(Arc::new)
+}
