@@ -65,6 +65,7 @@ fn main() -> ExitCode {
 
 async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
     let global = &cli.global;
+    manes_tls::Company::check().map_err(exit::usage)?;
     match cli.command {
         CliCommand::New(args) => commands::new::new(global, &args).await,
         CliCommand::Setup(args) => commands::new::setup(global, &args).await,

@@ -83,17 +83,15 @@ impl Endpoint {
         credentials: Credentials,
     ) -> Result<Self, String> {
         let service = Service::parse(&section.uses)?;
-        // Redirects could take the credential to another server, and variables of the environment must not
-        // decide which proxy reads it.
         let mut http = manes_tls::http_client()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .connect_timeout(CONNECT_TIMEOUT);
         if let Some(proxy) = &credentials.proxy {
             let address = web_address(proxy.reveal())
                 .ok_or("`proxy` is not an address such as http://proxy:3128")?;
-            http = http.proxy(Proxy::all(address).map_err(|_| "`proxy` cannot be used")?);
+            http = http
+                .no_proxy()
+                .proxy(Proxy::all(address).map_err(|_| "`proxy` cannot be used")?);
         }
         let http = http.build().map_err(|error| error.to_string())?;
         let base = match &section.url {

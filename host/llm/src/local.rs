@@ -36,7 +36,6 @@ pub(crate) struct LocalServers {
 /// Asks the usual ports for their models. The model `known` from an earlier search is kept, if its server still has it.
 pub(crate) async fn find(known: Option<&LocalModel>) -> LocalServers {
     let client = manes_tls::http_client()
-        .no_proxy()
         .connect_timeout(CONNECT_TIMEOUT)
         .timeout(ANSWER_TIMEOUT);
     let Ok(client) = client.build() else {

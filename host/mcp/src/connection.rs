@@ -158,9 +158,7 @@ impl ServerAddress {
     async fn connect_with(&self, mode: ClientLifecycleMode) -> Result<Connection, String> {
         if let Some(url) = &self.section.url {
             let http = manes_tls::http_client()
-                .no_proxy()
                 .default_headers(self.headers.clone())
-                .redirect(reqwest::redirect::Policy::none())
                 .build()
                 .map_err(|error| error.to_string())?;
             let config = StreamableHttpClientTransportConfig::with_uri(url.as_str());

@@ -84,6 +84,14 @@ impl Login {
     async fn manager(&self) -> Result<AuthorizationManager, AuthError> {
         let _roots = manes_tls::prepare();
         let mut manager = AuthorizationManager::new(&self.url).await?;
+        // The library's own client also refuses private addresses, which a company's login usually has.
+        if manes_tls::company().is_set() {
+            manager.with_client(
+                manes_tls::http_client()
+                    .timeout(std::time::Duration::from_secs(30))
+                    .build()?,
+            )?;
+        }
         manager.set_credential_store(self.clone());
         Ok(manager)
     }

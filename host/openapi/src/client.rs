@@ -108,8 +108,6 @@ impl Client {
         let mut secrets: Vec<SecretValue> = forms.map(SecretValue::new).collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
         let http = manes_tls::http_client()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
             .user_agent(concat!("manes/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(Duration::from_secs(section.timeout_s));

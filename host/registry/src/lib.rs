@@ -287,13 +287,16 @@ async fn connect(
     } else {
         ClientProtocol::Https
     };
-    let roots = manes_tls::prepare().iter().map(|root| Certificate {
+    let proxy = manes_tls::company().proxy.as_ref();
+    let roots = manes_tls::prepare().into_iter().map(|root| Certificate {
         encoding: CertificateEncoding::Der,
         data: root.to_vec(),
     });
     let client = Client::new(ClientConfig {
         protocol,
         extra_root_certificates: roots.collect(),
+        https_proxy: proxy.map(|proxy| proxy.address.clone()),
+        no_proxy: proxy.map(|proxy| proxy.except.clone()),
         ..ClientConfig::default()
     });
     // Programs store the credentials of this registry under its old address.

@@ -18,7 +18,7 @@ pub(super) async fn exchange(package: &Reference, identity: &str, actions: &str)
     let registry = package.resolve_registry();
     let is_local = is_on_this_machine(registry);
     // A redirect could take the token to another server.
-    let http = manes_tls::http_client().redirect(reqwest::redirect::Policy::none());
+    let http = manes_tls::ordinary_http_client().redirect(reqwest::redirect::Policy::none());
     let http = http.timeout(TIMEOUT).build().ok()?;
     let scheme = if is_local { "http" } else { "https" };
     let refusal = http

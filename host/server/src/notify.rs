@@ -169,10 +169,7 @@ impl Notifier {
             .map_err(|why| (why, None))?;
         // The address can be a credential.
         let failed = |error: reqwest::Error| (text(&error.without_url()), None);
-        let client = manes_tls::http_client()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .timeout(REQUEST_TIMEOUT);
+        let client = manes_tls::http_client().timeout(REQUEST_TIMEOUT);
         let body = letter
             .question
             .as_ref()

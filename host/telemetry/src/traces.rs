@@ -57,7 +57,7 @@ impl TraceExporter {
     pub fn new(url: &str) -> Result<Self, TraceError> {
         let base = url.trim_end_matches('/').trim_end_matches(PATH);
         let url = format!("{base}{PATH}");
-        let client = manes_tls::http_client().timeout(TIMEOUT).build()?;
+        let client = manes_tls::ordinary_http_client().timeout(TIMEOUT).build()?;
         let exporter = SpanExporter::builder()
             .with_http()
             .with_http_client(client)

@@ -1,17 +1,21 @@
-//! TLS settings and shared helpers for the host's own HTTP clients: models, MCP servers, registries and traces.
+//! Outgoing connections: the certificates that they trust, the proxy that they take, and their redirects.
 //!
-//! These clients trust the root certificates of the system. A container image or a minimal system has no such
+//! The host's own clients trust the root certificates of the system. A container image or a minimal system has no such
 //! certificates, and `reqwest` then refuses to create any client. There they trust Mozilla's roots, which are compiled in.
 
+mod company;
+
+pub use company::{Company, Proxy, company};
+
 use rustls::pki_types::CertificateDer;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 /// With these variables, the operator chooses the trusted roots. A wrong path must not make the host trust more.
 const CHOSEN_ROOTS: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
 /// Prepares TLS for this process. Returns the roots that a client has to add to the roots of the system.
 #[must_use]
-pub fn prepare() -> &'static [CertificateDer<'static>] {
+pub fn prepare() -> Vec<&'static CertificateDer<'static>> {
     static EXTRA_ROOTS: LazyLock<&[CertificateDer<'static>]> = LazyLock::new(|| {
         // This fails if a library has already installed the provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
@@ -25,14 +29,40 @@ pub fn prepare() -> &'static [CertificateDer<'static>] {
         }
         webpki_root_certs::TLS_SERVER_ROOT_CERTS
     });
-    &EXTRA_ROOTS
+    EXTRA_ROOTS.iter().chain(&company().roots).collect()
 }
 
-/// A builder for an HTTP client with the trusted roots.
+/// A builder for a client that sends credentials. It follows no redirect, which could take them to another server, and it ignores
+/// variables such as `HTTPS_PROXY`, which are often set for other programs.
 pub fn http_client() -> reqwest::ClientBuilder {
-    let roots = prepare().iter();
+    company()
+        .add_proxy(trusting().no_proxy())
+        .redirect(reqwest::redirect::Policy::none())
+}
+
+/// A builder for a client of registries and trace collectors, which also follows redirects and the usual variables for proxies.
+pub fn ordinary_http_client() -> reqwest::ClientBuilder {
+    company().add_proxy(trusting())
+}
+
+fn trusting() -> reqwest::ClientBuilder {
+    let roots = prepare().into_iter();
     let roots = roots.filter_map(|root| reqwest::Certificate::from_der(root).ok());
     reqwest::Client::builder().tls_certs_merge(roots)
+}
+
+/// TLS for one request of an agent. It trusts Mozilla's roots and the company's, whatever else the machine trusts.
+#[must_use]
+pub fn for_agents() -> Arc<rustls::ClientConfig> {
+    let mut roots = rustls::RootCertStore {
+        roots: webpki_roots::TLS_SERVER_ROOTS.into(),
+    };
+    roots.add_parsable_certificates(company().roots.iter().cloned());
+    Arc::new(
+        rustls::ClientConfig::builder()
+            .with_root_certificates(roots)
+            .with_no_client_auth(),
+    )
 }
 
 /// The time for which a server wants no requests, according to the headers of its response.

@@ -1,11 +1,9 @@
-//! Connections for outgoing HTTP. The policy has already checked method, host and path. This module
-//! checks the address.
+//! Outgoing HTTP. The policy has already checked method, host and path, and `connect` checks the address.
 //!
-//! A name is resolved once, all returned addresses are checked, and the host connects to one of
-//! them. If the name changes its address between the check and the connection, that has no effect.
 //! Only HTTP/1.1 is supported. Redirects are not followed: a guest that wants to follow one sends a
 //! new request, which the policy checks too.
 
+use super::connect::{authorize, open};
 use crate::journal::Journal;
 use crate::provider::secrets::hide;
 use crate::provider::{GuestContext, SendableSecrets};
@@ -18,10 +16,8 @@ use http_body_util::{BodyExt as _, StreamBody};
 use hyper_util::rt::TokioIo;
 use manes_format::ids::Digest;
 use manes_policy::classifier::normal_path;
-use manes_policy::grants::{Grants, vet_addresses};
-use manes_system::{Network, Stream};
-use std::io;
-use std::net::{IpAddr, SocketAddr};
+use manes_policy::grants::Grants;
+use manes_system::Network;
 use std::sync::Arc;
 use std::time::Duration;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
@@ -220,7 +216,7 @@ async fn send(
 ) -> Result<(http::Response<WasiBody>, Connection), Error> {
     let connect = options.connect_timeout.unwrap_or(CONNECT_TIMEOUT);
     let stream = tokio::time::timeout(connect, open(&network, request.uri(), lookup)).await;
-    let stream = stream.map_err(|_| Error::ConnectionTimeout)??;
+    let (stream, proxy) = stream.map_err(|_| Error::ConnectionTimeout)??;
     let (mut sender, driver) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     // The task is aborted when its handle is dropped. wasi:http drops it together with the
     // response.
@@ -241,7 +237,11 @@ async fn send(
     };
     // The server gets exactly the address on which the policy decided. Otherwise the spelling could carry other
     // data.
-    let path = normal_path(&path).ok_or(Error::HttpRequestUriInvalid)?;
+    let mut path = normal_path(&path).ok_or(Error::HttpRequestUriInvalid)?;
+    if let (Some(proxy), Some(server)) = (proxy, request.uri().authority()) {
+        path = format!("http://{}{path}", server.as_str().to_ascii_lowercase());
+        authorize(&mut request, &proxy);
+    }
     *request.uri_mut() = path.parse().map_err(|_| Error::HttpRequestUriInvalid)?;
     if let Some(host) = request.headers_mut().get_mut(http::header::HOST) {
         let lower = host.as_bytes().to_ascii_lowercase();
@@ -255,78 +255,4 @@ async fn send(
         response.map(|body| body.map_err(Error::from).boxed_unsync()),
         wait,
     ))
-}
-
-async fn open(
-    network: &Arc<dyn Network>,
-    uri: &http::Uri,
-    lookup: QuotaShare,
-) -> Result<Box<dyn Stream>, Error> {
-    let host = uri.host().ok_or(Error::HttpRequestUriInvalid)?.to_owned();
-    let tls = uri.scheme() == Some(&http::uri::Scheme::HTTPS);
-    let port = uri.port_u16().unwrap_or(if tls { 443 } else { 80 });
-    let address = checked_address(network, &host, port, lookup).await?;
-    let stream = network.connect(address).await.map_err(Error::Connect)?;
-    if !tls || network.is_secured() {
-        return Ok(stream);
-    }
-    let name = host
-        .trim_start_matches('[')
-        .trim_end_matches(']')
-        .to_owned();
-    let name = rustls::pki_types::ServerName::try_from(name)?;
-    let stream = tls_connector()
-        .connect(name, stream)
-        .await
-        .map_err(Error::Tls)?;
-    Ok(Box::new(stream))
-}
-
-/// The first address of `host`, if the host may connect to all of its addresses.
-async fn checked_address(
-    network: &Arc<dyn Network>,
-    host: &str,
-    port: u16,
-    lookup: QuotaShare,
-) -> Result<SocketAddr, Error> {
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    let dns = |error: io::Error| Error::DnsError {
-        rcode: Some(error.to_string()),
-        info_code: None,
-    };
-    let network = network.clone();
-    let name = bare.to_owned();
-    // The lookup has its own task. It occupies a thread even if the guest no longer waits for it,
-    // so it counts until it ends.
-    let addresses = tokio::spawn(async move {
-        let found = network.resolve(&name, port).await;
-        drop(lookup);
-        found
-    });
-    let addresses = addresses
-        .await
-        .map_err(io::Error::other)
-        .and_then(|found| found)
-        .map_err(dns)?;
-    if addresses.is_empty() {
-        return Err(Error::DestinationNotFound);
-    }
-    // One forbidden address among several is a sign of DNS rebinding, so all addresses must pass.
-    let ips: Vec<IpAddr> = addresses.iter().map(SocketAddr::ip).collect();
-    // The host is passed as the request spells it, because an IPv6 address is written in brackets.
-    if let Err(address) = vet_addresses(host, &ips) {
-        tracing::warn!(host, %address, "connection refused: the name resolves to a forbidden address");
-        return Err(Error::DestinationIpProhibited);
-    }
-    addresses.first().copied().ok_or(Error::DestinationNotFound)
-}
-
-fn tls_connector() -> tokio_rustls::TlsConnector {
-    let roots = rustls::RootCertStore {
-        roots: webpki_roots::TLS_SERVER_ROOTS.into(),
-    };
-    let config = rustls::ClientConfig::builder()
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    tokio_rustls::TlsConnector::from(Arc::new(config))
 }

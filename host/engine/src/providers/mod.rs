@@ -3,6 +3,7 @@
 mod base;
 mod code;
 mod component;
+mod connect;
 mod dial;
 mod functions;
 mod instance;
