@@ -61,7 +61,7 @@ impl EmbeddingModel {
             ));
         }
         let credentials = credentials(manifest, section).map_err(|why| at(name, &why))?;
-        let price = price(section, &credentials);
+        let price = price(section, &credentials.get());
         let endpoint = Endpoint::new(section, credentials)
             .await
             .map_err(|why| at(name, &why))?;

@@ -18,11 +18,12 @@ use crate::service::Service;
 use crate::types::Request;
 use genai::adapter::AdapterKind;
 use manes_engine::content::json_text::protected;
+use manes_engine::provider::renewable::Renewable;
 use manes_manifest::{ModelSection, SecretValue};
-use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use reqwest::{Proxy, Response, Url};
 use serde_json::{Map, Value as Json};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -45,7 +46,7 @@ const USAGE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Credentials {
     pub(crate) key: Option<SecretValue>,
-    pub(crate) headers: Vec<(String, SecretValue)>,
+    pub(crate) headers: HeaderMap,
     pub(crate) proxy: Option<SecretValue>,
     /// The values that no message may contain.
     pub(crate) secrets: Vec<SecretValue>,
@@ -57,8 +58,7 @@ struct Connection {
     http: reqwest::Client,
     has_proxy: bool,
     base: Url,
-    key: Option<SecretValue>,
-    headers: HeaderMap,
+    credentials: Renewable<Credentials>,
     extra_body: Map<String, Json>,
     /// Longest pause in an answer.
     stall: Duration,
@@ -69,7 +69,6 @@ struct Connection {
 pub(crate) struct Endpoint {
     connection: Connection,
     service: Service,
-    secrets: Vec<SecretValue>,
     dialect: Mutex<Dialect>,
     /// OpenAI's own address has both Chat Completions and Responses. This is the format that the host itself does not begin with,
     /// and the variant for the guests that use it.
@@ -80,13 +79,13 @@ impl Endpoint {
     /// The endpoint of a section. Without `url`, the provider has a usual address.
     pub(crate) async fn new(
         section: &ModelSection,
-        credentials: Credentials,
+        credentials: Renewable<Credentials>,
     ) -> Result<Self, String> {
         let service = Service::parse(&section.uses)?;
         let mut http = manes_tls::http_client()
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .connect_timeout(CONNECT_TIMEOUT);
-        if let Some(proxy) = &credentials.proxy {
+        if let Some(proxy) = &credentials.get().proxy {
             let address = web_address(proxy.reveal())
                 .ok_or("`proxy` is not an address such as http://proxy:3128")?;
             http = http
@@ -107,12 +106,6 @@ impl Endpoint {
         };
         let path = base.path().trim_end_matches('/').to_owned();
         base.set_path(path.strip_suffix(surplus).unwrap_or(&path));
-        let mut headers = HeaderMap::new();
-        for (name, value) in &credentials.headers {
-            let invalid = || format!("headers: {name:?} is not a valid header");
-            let name = HeaderName::try_from(name).map_err(|_| invalid())?;
-            headers.insert(name, secret_header(value.reveal()).ok_or_else(invalid)?);
-        }
         let is_openai =
             service.kind == AdapterKind::OpenAI && base.domain() == Some("api.openai.com");
         let dialect = Dialect::guess(service.format(), &service.model, is_openai);
@@ -126,15 +119,13 @@ impl Endpoint {
             second: is_openai.then(|| (format, Mutex::new(Dialect { format, ..dialect }))),
             connection: Connection {
                 http,
-                has_proxy: credentials.proxy.is_some(),
+                has_proxy: credentials.get().proxy.is_some(),
                 base,
-                key: credentials.key,
-                headers,
+                credentials,
                 extra_body: section.extra_body.clone(),
                 stall: Duration::from_secs(section.stall_s()),
             },
             service,
-            secrets: credentials.secrets,
         })
     }
 
@@ -153,6 +144,7 @@ impl Endpoint {
         };
         let known = *remembered.lock().unwrap_or_else(PoisonError::into_inner);
         let mut dialect = known;
+        let (mut used, mut may_renew) = (self.connection.credentials.get(), true);
         loop {
             let prompt = Prompt::new(&self.service.model, request, settings, dialect);
             let mut answer = Received::new(&prompt);
@@ -169,7 +161,7 @@ impl Endpoint {
             } else if let Some(relayed) = relayed {
                 relayed
                     .complete(&prompt, wire.as_mut())
-                    .map_err(|why| EndpointError::refused(self.cleaned(&why)))?;
+                    .map_err(|why| EndpointError::refused(self.cleaned(&why, &used)))?;
             }
             let sent = match wire {
                 Some(request) => self.connection.send(request, &mut answer, listener).await,
@@ -189,6 +181,13 @@ impl Endpoint {
                 }
                 Err(error) => error,
             };
+            if !has_begun
+                && may_renew
+                && let Some(new) = self.renewed(&error, &used).await
+            {
+                (used, may_renew) = (new, false);
+                continue;
+            }
             let may_help = |next: &Dialect| {
                 !has_begun && (!listener.takes_events || next.changes_any_body(dialect))
             };
@@ -196,7 +195,7 @@ impl Endpoint {
                 Some(next) => dialect = next,
                 None => {
                     return Err(EndpointError {
-                        reason: self.cleaned(&error.reason),
+                        reason: self.cleaned(&error.reason, &used),
                         may_have_cost: error.may_have_cost || has_begun,
                         is_unanswered: error.is_unanswered && !has_begun,
                         ..error
@@ -206,8 +205,16 @@ impl Endpoint {
         }
     }
 
-    fn cleaned(&self, message: &str) -> String {
-        let secrets = self.secrets.iter();
+    /// New credentials, if the server has refused those that were `used`.
+    async fn renewed(&self, error: &EndpointError, used: &Credentials) -> Option<Arc<Credentials>> {
+        error.is_about_credential().then_some(())?;
+        self.connection.credentials.renew(used).await
+    }
+
+    /// A message without the credentials, which may have changed since the request began with `used`.
+    fn cleaned(&self, message: &str, used: &Credentials) -> String {
+        let current = self.connection.credentials.get();
+        let secrets = used.secrets.iter().chain(&current.secrets);
         let message = secrets.fold(message.to_owned(), |text, secret| {
             secret.removed_from(&text)
         });
@@ -261,7 +268,8 @@ impl Connection {
         if !request.betas.is_empty() {
             post = post.header("anthropic-beta", &request.betas);
         }
-        if let Some(key) = &self.key {
+        let credentials = self.credentials.get();
+        if let Some(key) = &credentials.key {
             let (name, scheme) = request.credential;
             let value = secret_header(&format!("{scheme}{}", key.reveal()));
             let invalid =
@@ -270,7 +278,7 @@ impl Connection {
         }
         // The headers of the section replace ours.
         let mut response = self
-            .within_stall(post.headers(self.headers.clone()).send())
+            .within_stall(post.headers(credentials.headers.clone()).send())
             .await?;
         if !response.status().is_success() {
             let mut body = Vec::new();
@@ -397,7 +405,7 @@ fn web_address(text: &str) -> Option<Url> {
 }
 
 /// A value that debug output does not show.
-fn secret_header(text: &str) -> Option<HeaderValue> {
+pub(crate) fn secret_header(text: &str) -> Option<HeaderValue> {
     let mut value = HeaderValue::from_str(text).ok()?;
     value.set_sensitive(true);
     Some(value)

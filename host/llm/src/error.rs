@@ -83,6 +83,12 @@ impl EndpointError {
         matches!(self.status, Some(503 | 529)) && self.may_pass && !self.may_have_cost
     }
 
+    /// True if the server does not accept the credential. Gemini says that with status 400.
+    pub(crate) fn is_about_credential(&self) -> bool {
+        matches!(self.status, Some(401 | 403))
+            || (self.status == Some(400) && self.reason.contains("API key"))
+    }
+
     /// The meaning of an HTTP status.
     pub(crate) fn from_status(status: u16, retry_after: Option<Duration>, message: &str) -> Self {
         Self {

@@ -1,24 +1,28 @@
 //! Creates the models that a manifest defines.
 
 use crate::breaker::Breaker;
-use crate::endpoint::{Credentials, Endpoint};
+use crate::endpoint::{Credentials, Endpoint, secret_header};
 use crate::local::{self, LocalModel, LocalServers};
 use crate::model::{Model, ModelSet, ModelSource};
 use crate::provider::ModelCapability;
 use crate::script::Script;
 use crate::service::Service;
 use manes_engine::interface::parse_wit;
+use manes_engine::provider::renewable::Renewable;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::scheduling::gate::Gate;
 use manes_engine::shared::live_text::LiveText;
 use manes_format::ids::{Digest, hash};
 use manes_manifest::NativeCapabilities;
 use manes_manifest::dotenv;
-use manes_manifest::{Manifest, ModelPrice, ModelSection, SecretValue, VariableValue};
+use manes_manifest::{
+    Manifest, ModelPrice, ModelSection, SecretSection, SecretValue, VariableValue,
+};
 use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
 use manes_policy::function::unversioned;
 use manes_policy::grants::{EffectClaims, Grants};
+use reqwest::header::HeaderName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -46,7 +50,9 @@ pub struct ModelFactory {
 
 #[derive(Debug)]
 struct CreatedModels {
-    settings: Vec<(ModelSection, Credentials)>,
+    settings: Vec<(ModelSection, Arc<Credentials>)>,
+    /// The places from which the credentials are read again.
+    secrets: BTreeMap<String, SecretSection>,
     capability: Arc<ModelCapability>,
 }
 
@@ -88,8 +94,8 @@ impl ModelFactory {
                 }
                 read => read.map_err(|why| at(&name, &why))?,
             };
-            settings.push((section.clone(), credential.clone()));
-            let price = price(&section, &credential);
+            settings.push((section.clone(), credential.get()));
+            let price = price(&section, &credential.get());
             let (source, label, content) = source(manifest, &section, credential)
                 .await
                 .map_err(|why| at(&name, &why))?;
@@ -121,7 +127,9 @@ impl ModelFactory {
         let version = Digest(hash("models", &[identity.join("\n").as_bytes()]));
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let is_same = |known: &&CreatedModels| {
-            known.capability.version == version && known.settings == settings
+            known.capability.version == version
+                && known.settings == settings
+                && known.secrets == manifest.secret
         };
         if let Some(known) = last.as_ref().filter(is_same) {
             return Ok(known.capability.clone());
@@ -138,6 +146,7 @@ impl ModelFactory {
         });
         *last = Some(CreatedModels {
             settings,
+            secrets: manifest.secret.clone(),
             capability: capability.clone(),
         });
         Ok(capability)
@@ -262,16 +271,26 @@ fn missing_prices(manifest: &Manifest, models: &ModelSet) -> BTreeSet<String> {
     warnings
 }
 
-/// Reads the values of a section that may come from secrets.
+/// The values of a section that may come from secrets.
 pub(crate) fn credentials(
     manifest: &Manifest,
     section: &ModelSection,
-) -> Result<Credentials, String> {
+) -> Result<Renewable<Credentials>, String> {
+    let section = section.clone();
+    manifest.renewable(move |manifest| read_credentials(manifest, &section))
+}
+
+fn read_credentials(manifest: &Manifest, section: &ModelSection) -> Result<Credentials, String> {
     let key = key(manifest, section)?;
     let mut secrets: Vec<SecretValue> = key.iter().cloned().collect();
     let mut read = |value: &VariableValue| manifest.variable(value, &mut secrets);
     let headers = section.headers.iter();
-    let headers = headers.map(|(name, value)| Ok((name.clone(), read(value)?)));
+    let headers = headers.map(|(name, value)| {
+        let header = HeaderName::try_from(name)
+            .ok()
+            .zip(secret_header(read(value)?.reveal()));
+        header.ok_or_else(|| format!("headers: {name:?} is not a valid header"))
+    });
     let headers = headers.collect::<Result<_, String>>()?;
     let proxy = section.proxy.as_ref().map(read).transpose()?;
     // A server repeats a token without the word before it, such as `Bearer`.
@@ -327,7 +346,7 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
 async fn source(
     manifest: &Manifest,
     section: &ModelSection,
-    credentials: Credentials,
+    credentials: Renewable<Credentials>,
 ) -> Result<(ModelSource, String, String), String> {
     if section.uses == BUILT_IN {
         let label = "script/built-in".to_owned();

@@ -6,6 +6,7 @@
 mod code;
 mod component;
 mod confinement;
+mod credentials;
 pub mod did_you_mean;
 mod documents;
 pub mod dotenv;
@@ -53,7 +54,7 @@ pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
-use manes_engine::provider::{BASE, ComponentConfig, SendableSecret, WASI};
+use manes_engine::provider::{BASE, ComponentConfig, WASI};
 use manes_format::next_step::ATTEMPTS_RETRY;
 use manes_policy::budget::{Budget, Budgets};
 use manes_policy::classifier::DEFAULT_MODEL;
@@ -786,75 +787,6 @@ impl Manifest {
             }
         }
         Ok(())
-    }
-
-    /// Reads the credentials that components can send in requests. In a test, no request leaves, so the name of each
-    /// credential is its value.
-    ///
-    /// # Errors
-    /// The source of a credential cannot be read.
-    pub fn sendable_secrets(
-        &self,
-        is_test: bool,
-    ) -> Result<BTreeMap<String, SendableSecret>, String> {
-        let agents = self.agent.values().flat_map(|agent| &agent.secrets);
-        let capabilities = self.capability.values();
-        let granted = agents.chain(capabilities.flat_map(|capability| &capability.secrets));
-        self.read_sendable(
-            &granted
-                .filter(|name| self.secret.contains_key(*name))
-                .cloned()
-                .collect(),
-            is_test,
-        )
-    }
-
-    /// Like [`Manifest::sendable_secrets`], for the credentials with these names.
-    ///
-    /// # Errors
-    /// A credential has no section, or its source cannot be read.
-    pub fn read_sendable(
-        &self,
-        names: &BTreeSet<String>,
-        is_test: bool,
-    ) -> Result<BTreeMap<String, SendableSecret>, String> {
-        let mut secrets = BTreeMap::new();
-        for name in names {
-            let section = self
-                .secret
-                .get(name)
-                .ok_or_else(|| format!("the manifest has no section [secret.{name}]"))?;
-            let value = match is_test {
-                true => name.clone(),
-                false => section
-                    .read(&self.folder)
-                    .map_err(|why| format!("cannot read the secret {name}: {why}"))?
-                    .reveal()
-                    .to_owned(),
-            };
-            let secret = SendableSecret {
-                value,
-                header: section.header()?,
-                to: section.places()?,
-            };
-            secrets.insert(name.clone(), secret);
-        }
-        Ok(secrets)
-    }
-
-    /// Reads a credential.
-    ///
-    /// # Errors
-    /// The manifest does not define it, or its source cannot be read.
-    pub fn secret(&self, reference: &SecretReference) -> Result<SecretValue, String> {
-        let name = &reference.0;
-        let section = self.secret.get(name).ok_or_else(|| {
-            format!(
-                "the manifest has no section [secret.{name}]; add it with `env`, `file` or `command`"
-            )
-        })?;
-        let value = section.read(&self.folder);
-        value.map_err(|why| format!("cannot read the secret {name}: {why}"))
     }
 
     /// Replaces the section `name` with the section of another manifest. Its paths still refer to

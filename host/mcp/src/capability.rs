@@ -136,9 +136,11 @@ impl McpInstance {
         mut pass: Option<GatePass>,
     ) -> Result<(Json, Vec<Picture>), ProviderFailure> {
         let unavailable = |why: String| Ok((json!({ "err": { "unavailable": why } }), Vec::new()));
+        let mut may_reconnect = true;
         let current = loop {
             match self.connector.list().await {
                 Ok(current) => break current,
+                Err(CallError::Unauthorized(_)) if std::mem::take(&mut may_reconnect) => {}
                 Err(error) if outwait(&mut pass, &error).await => {}
                 Err(error) => return unavailable(error.into_text()),
             }
@@ -153,6 +155,7 @@ impl McpInstance {
         }
         let called = loop {
             match self.connector.call(tool, arguments, key).await {
+                Err(CallError::Unauthorized(_)) if std::mem::take(&mut may_reconnect) => {}
                 Err(error) if outwait(&mut pass, &error).await => {}
                 called => break called,
             }
@@ -179,7 +182,7 @@ impl McpInstance {
             data,
             pictures,
         } = ToolResult::new(result, self.bytes_max);
-        let cleaned = |text: String| self.connector.address.cleaned(&text);
+        let cleaned = |text: String| self.connector.cleaned(&text);
         let output = match is_error {
             true => json!({ "err": { "failed": cleaned(text) } }),
             false => json!({ "ok": { "text": cleaned(text), "data": data.map(cleaned) } }),

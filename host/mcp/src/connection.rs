@@ -10,6 +10,7 @@ use crate::lines::lines;
 use crate::login::Login;
 use confine::Confinement;
 use futures_util::FutureExt as _;
+use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue};
 use program::{CLOSE_TIMEOUT, Program};
@@ -97,8 +98,21 @@ pub(crate) struct ServerAddress {
 }
 
 impl ServerAddress {
-    /// Reads the credentials of a server. `home` has the logins.
+    /// Reads the credentials of a server. `home` has the logins. A program keeps the credentials with which it was started.
     pub(crate) fn new(
+        manifest: &Manifest,
+        name: &str,
+        section: &McpSection,
+        home: Option<&Path>,
+    ) -> Result<Renewable<Self>, String> {
+        if section.url.is_none() {
+            return Self::read(manifest, name, section, home).map(Renewable::fixed);
+        }
+        let (name, section, home) = (name.to_owned(), section.clone(), home.map(Path::to_owned));
+        manifest.renewable(move |manifest| Self::read(manifest, &name, &section, home.as_deref()))
+    }
+
+    fn read(
         manifest: &Manifest,
         name: &str,
         section: &McpSection,
@@ -274,7 +288,7 @@ impl Connection {
                 CallError::Refused(NOT_RUNNING.to_owned())
             }
             Some(HttpError::AuthRequired(_)) => {
-                CallError::Refused(format!("HTTP 401: {WRONG_CREDENTIAL}"))
+                CallError::Unauthorized(format!("HTTP 401: {WRONG_CREDENTIAL}"))
             }
             Some(HttpError::Auth(error)) => {
                 CallError::Refused(format!("cannot renew the login: {error}"))
@@ -295,6 +309,8 @@ impl Connection {
 pub(crate) enum CallError {
     /// The call was not sent, or the server refused it.
     Refused(String),
+    /// The server refused the credential. A new connection may have a newer one.
+    Unauthorized(String),
     /// The call was sent, and may have taken effect.
     Unanswered(String),
     /// The server refused the call because of its rate limit, and may have said for how long.
@@ -303,12 +319,18 @@ pub(crate) enum CallError {
 
 impl CallError {
     pub(crate) fn into_text(self) -> String {
-        let (Self::Refused(why) | Self::Unanswered(why) | Self::Limited(why, _)) = self;
+        let (Self::Refused(why)
+        | Self::Unauthorized(why)
+        | Self::Unanswered(why)
+        | Self::Limited(why, _)) = self;
         why
     }
 
     fn with_text(mut self, change: impl FnOnce(&str) -> String) -> Self {
-        let (Self::Refused(why) | Self::Unanswered(why) | Self::Limited(why, _)) = &mut self;
+        let (Self::Refused(why)
+        | Self::Unauthorized(why)
+        | Self::Unanswered(why)
+        | Self::Limited(why, _)) = &mut self;
         *why = change(why);
         self
     }
@@ -317,21 +339,30 @@ impl CallError {
 /// Connects to a server when it is needed, and again after it has ended.
 #[derive(Debug)]
 pub(crate) struct Connector {
-    pub(crate) address: ServerAddress,
+    /// The server with its first credentials.
+    pub(crate) address: Arc<ServerAddress>,
+    current: Renewable<ServerAddress>,
     pub(crate) gate: Gate,
     open: Mutex<Option<Arc<Connection>>>,
 }
 
 impl Connector {
-    pub(crate) fn new(address: ServerAddress) -> Self {
-        let ServerAddress { name, section, .. } = &address;
+    pub(crate) fn new(current: Renewable<ServerAddress>) -> Self {
+        let address = current.get();
+        let ServerAddress { name, section, .. } = &*address;
         let most = section.concurrency.unwrap_or(MCP_CONCURRENCY_DEFAULT);
         let patience = Duration::from_secs(section.timeout_s).max(PATIENCE_MIN);
         Self {
             gate: Gate::new(&format!("mcp.{name}"), most, patience),
             address,
+            current,
             open: Mutex::default(),
         }
+    }
+
+    /// Removes the first and the current credentials from a message.
+    pub(crate) fn cleaned(&self, message: &str) -> String {
+        self.current.get().cleaned(&self.address.cleaned(message))
     }
 
     async fn connection(&self) -> Result<Arc<Connection>, String> {
@@ -341,12 +372,18 @@ impl Connector {
         }) {
             return Ok(connection.clone());
         }
-        let connected = self.address.connect().await;
+        let address = self.current.get();
+        let mut connected = address.connect().await;
+        if connected.is_err()
+            && let Some(renewed) = self.current.renew(&address).await
+        {
+            connected = renewed.connect().await;
+        }
         let connection = connected.map_err(|why| {
             let name = &self.address.name;
             format!(
                 "cannot connect to the MCP server {name}: {}",
-                self.address.cleaned(&why)
+                self.cleaned(&why)
             )
         })?;
         let connection = Arc::new(connection);
@@ -375,7 +412,7 @@ impl Connector {
             Ok(tools) => tools,
             Err(error) => {
                 let failure = connection.failure(error).await;
-                return Err(failure.with_text(|why| failed(self.address.cleaned(why))));
+                return Err(failure.with_text(|why| failed(self.cleaned(why))));
             }
         };
         let tool = |tool: rmcp::model::Tool| {
@@ -420,7 +457,7 @@ impl Connector {
             ),
             Err(error) => connection.failure(error).await,
         };
-        let cleaned = |why: &str| format!("the MCP server {name}: {}", self.address.cleaned(why));
+        let cleaned = |why: &str| format!("the MCP server {name}: {}", self.cleaned(why));
         Err(failure.with_text(cleaned))
     }
 

@@ -66,7 +66,7 @@ impl McpFactory {
             let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
             open.get(name).cloned()
         };
-        let known = known.filter(|known| known.connector.address == address);
+        let known = known.filter(|known| known.connector.address == address.get());
         let connector = match &known {
             Some(known) => known.connector.clone(),
             None => Arc::new(Connector::new(address)),

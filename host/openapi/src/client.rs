@@ -6,7 +6,9 @@ use crate::routes::Routes;
 use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::GatePass;
+use manes_manifest::OpenApiSection;
 use manes_manifest::{Manifest, SecretValue};
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{Request, Response, StatusCode, Url};
@@ -49,6 +51,11 @@ pub(crate) struct Client {
     http: reqwest::Client,
     base: Url,
     routes: Routes,
+    credentials: Renewable<Credentials>,
+}
+
+#[derive(Debug, PartialEq)]
+struct Credentials {
     key: Option<SecretValue>,
     headers: HeaderMap,
     /// The credentials in each form in which a server may repeat them, the longest first.
@@ -90,12 +97,8 @@ fn spellings(credential: &str) -> Vec<String> {
     all
 }
 
-impl Client {
-    pub(crate) fn new(manifest: &Manifest, spec: &Spec) -> Result<Self, String> {
-        let section = &spec.section;
-        let base = Url::parse(&section.url).ok().filter(|url| {
-            ["http", "https"].contains(&url.scheme()) && !url.authority().contains('@')
-        });
+impl Credentials {
+    fn read(manifest: &Manifest, section: &OpenApiSection) -> Result<Self, String> {
         let key = section
             .key
             .as_ref()
@@ -107,28 +110,43 @@ impl Client {
         let forms = secrets.iter().flat_map(|secret| spellings(secret.reveal()));
         let mut secrets: Vec<SecretValue> = forms.map(SecretValue::new).collect();
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
-        let http = manes_tls::http_client()
-            .user_agent(concat!("manes/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(Duration::from_secs(section.timeout_s));
         Ok(Self {
-            http: http.build().map_err(|error| error.to_string())?,
-            base: base.ok_or("`url` is not an address such as https://shop.example.com/v1; a password belongs into `key`")?,
-routes: Routes::of(spec),
-key,
+            key,
             headers,
             secrets,
         })
     }
+}
 
-    fn request(&self, call: &Call<'_>) -> Result<Request, String> {
+impl Client {
+    pub(crate) fn new(manifest: &Manifest, spec: &Spec) -> Result<Self, String> {
+        let section = &spec.section;
+        let base = Url::parse(&section.url).ok().filter(|url| {
+            ["http", "https"].contains(&url.scheme()) && !url.authority().contains('@')
+        });
+        let http = manes_tls::http_client()
+            .user_agent(concat!("manes/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(Duration::from_secs(section.timeout_s));
+        let base = base.ok_or("`url` is not an address such as https://shop.example.com/v1; a password belongs into `key`")?;
+        let section = section.clone();
+        Ok(Self {
+            http: http.build().map_err(|error| error.to_string())?,
+            base,
+            routes: Routes::of(spec),
+            credentials: manifest
+                .renewable(move |manifest| Credentials::read(manifest, &section))?,
+        })
+    }
+
+    fn request(&self, call: &Call<'_>, credentials: &Credentials) -> Result<Request, String> {
         let mut draft = Draft::new(call.operation, &call.arguments, &self.routes)?;
         draft.set(Place::Header, "accept", "application/json, */*;q=0.5")?;
         if let Some(key) = call.key {
             draft.set(Place::Header, "idempotency-key", key)?;
         }
         match (
-            self.key.as_ref().map(SecretValue::reveal),
+            credentials.key.as_ref().map(SecretValue::reveal),
             &call.operation.credential,
         ) {
             (None, _) => {}
@@ -148,19 +166,29 @@ key,
             (Some(key), Credential::Named(place, name)) => draft.set(*place, name, key)?,
         }
         let mut request = draft.finish(call.operation, &self.base)?;
-        request.headers_mut().extend(self.headers.clone());
+        request.headers_mut().extend(credentials.headers.clone());
         Ok(request)
     }
 
     /// Performs a call, and returns the `output` of the tool.
     pub(crate) async fn call(&self, mut call: Call<'_>) -> Result<Json, CallError> {
+        let (mut credentials, mut may_renew) = (self.credentials.get(), true);
         let response = loop {
-            let request = self.request(&call).map_err(CallError::Invalid)?;
+            let request = self
+                .request(&call, &credentials)
+                .map_err(CallError::Invalid)?;
             let response = self
                 .http
                 .execute(request)
                 .await
                 .map_err(|error| self.failure(&error))?;
+            if response.status() == StatusCode::UNAUTHORIZED
+                && std::mem::take(&mut may_renew)
+                && let Some(new) = self.credentials.renew(&credentials).await
+            {
+                credentials = new;
+                continue;
+            }
             let Some(pass) = &mut call.pass else {
                 break response;
             };
@@ -177,7 +205,10 @@ key,
         };
         let status = response.status();
         if status.is_success() {
-            let text = match self.text(response, call.bytes_max).await {
+            let text = match self
+                .text(response, &credentials.secrets, call.bytes_max)
+                .await
+            {
                 Ok(text) if text.is_empty() => format!("HTTP {status}"),
                 Err(_) if call.key.is_some() => {
                     format!("HTTP {status}; the rest of the answer was lost")
@@ -188,7 +219,11 @@ key,
             return Ok(json!({ "text": text, "data": is_json.then_some(&text) }));
         }
         let body = self
-            .text(response, ERROR_BYTES_MAX.min(call.bytes_max))
+            .text(
+                response,
+                &credentials.secrets,
+                ERROR_BYTES_MAX.min(call.bytes_max),
+            )
             .await
             .unwrap_or_default();
         let why = format!("HTTP {status} {body}").trim_end().to_owned();
@@ -202,11 +237,13 @@ key,
     }
 
     /// The body of a response for a model, without credentials.
-    async fn text(&self, mut response: Response, bytes_max: usize) -> Result<String, CallError> {
-        let margin = self
-            .secrets
-            .first()
-            .map_or(0, |longest| longest.reveal().len());
+    async fn text(
+        &self,
+        mut response: Response,
+        secrets: &[SecretValue],
+        bytes_max: usize,
+    ) -> Result<String, CallError> {
+        let margin = secrets.first().map_or(0, |longest| longest.reveal().len());
         let mut bytes = Vec::new();
         while bytes.len() <= bytes_max + margin
             && let Some(more) = response
@@ -224,8 +261,7 @@ key,
             true => format!("(binary data of the type {})", kind.unwrap_or("unknown")),
             false => manes_engine::content::json_text::repaired(&bytes).into_owned(),
         };
-        let mut text = self
-            .secrets
+        let mut text = secrets
             .iter()
             .fold(text, |text, secret| secret.removed_from(&text));
         if !bytes.contains(&0) && bytes.len().max(text.len()) > bytes_max {

@@ -12,6 +12,7 @@ pub mod embedding;
 mod environment;
 mod folders;
 mod native;
+pub mod renewable;
 pub(crate) mod secrets;
 mod set;
 

@@ -3,6 +3,7 @@
 //! An agent writes the reference `secret:NAME` into a header. The host puts the credential there when the request
 //! leaves, and hides it in responses. So the agent and the records never have the credential.
 
+use super::renewable::Renewable;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http::header::{ACCEPT_ENCODING, RANGE};
@@ -24,7 +25,7 @@ const HIDDEN: u8 = b'*';
 /// A credential that agents can send and not read.
 #[derive(Clone)]
 pub struct SendableSecret {
-    pub value: String,
+    pub value: Arc<Renewable<String>>,
     /// The only header that can have it. In another header, a server could store it for later readers.
     pub header: HeaderName,
     /// The requests that can have it.
@@ -54,6 +55,23 @@ impl SendableSecrets {
         std::mem::replace(&mut *own, secrets)
     }
 
+    /// Reads these credentials again for later requests, because a server has refused them.
+    pub(crate) async fn renew(&self, refused: &[Bytes]) {
+        let all: Vec<_> = self
+            .0
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .values()
+            .map(|secret| secret.value.clone())
+            .collect();
+        for secret in all {
+            let value = secret.get();
+            if refused.iter().any(|sent| sent == value.as_bytes()) {
+                secret.renew(&value).await;
+            }
+        }
+    }
+
     /// Replaces the references in the headers of a request. A reference that stays would reach the server as a text.
     ///
     /// Returns the granted credentials that the server may know, from this request or from another one. Responses of other
@@ -78,14 +96,15 @@ impl SendableSecrets {
         let mut values = Vec::new();
         for (name, secret) in granted {
             let is_allowed = secret.to.iter().any(|to| to.matches(&facts));
+            let credential = secret.value.get();
             if secret.to.iter().any(|to| to.names_host(&facts)) {
-                values.push(Bytes::from(secret.value.clone()));
+                values.push(Bytes::from(String::clone(&credential)));
             }
             let reference = format!("{REFERENCE}{name}");
             let headers = request.headers_mut().iter_mut();
             for (_, value) in headers.filter(|(name, _)| **name == secret.header) {
                 let text = value.to_str().unwrap_or_default();
-                let Some(revealed) = with_value(text, &reference, &secret.value) else {
+                let Some(revealed) = with_value(text, &reference, &credential) else {
                     continue;
                 };
                 if !is_allowed {
@@ -270,7 +289,7 @@ mod tests {
     fn secrets() -> SendableSecrets {
         let secrets = SendableSecrets::default();
         let secret = SendableSecret {
-            value: "canary-4711".to_owned(),
+            value: Arc::new(Renewable::fixed("canary-4711".to_owned())),
             header: http::header::AUTHORIZATION,
             to: vec!["* https://api.example.com/v1/".parse().expect("a place")],
         };

@@ -109,11 +109,15 @@ impl Dialler {
             self.quotas.lookups.clone(),
             self.agent.clone(),
         );
+        let credentials = self.secrets.clone();
         async move {
             let lookup = tokio::time::timeout(CONNECT_TIMEOUT, lookups.wait_for_one(&agent)).await;
             let lookup = lookup.map_err(|_| Error::ConnectionLimitReached)?;
             let (response, connection) =
                 send(network, request, options, (lookup, connection)).await?;
+            if response.status() == http::StatusCode::UNAUTHORIZED {
+                credentials.renew(&secrets).await;
+            }
             Ok((hide(response, secrets), connection))
         }
     }

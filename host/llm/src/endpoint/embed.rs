@@ -81,9 +81,13 @@ impl Endpoint {
         request: WireRequest,
         inputs: usize,
     ) -> Result<(Vec<Vec<f64>>, u64), EndpointError> {
-        let body = self.fetch(request).await;
+        let used = self.connection.credentials.get();
+        let body = match self.fetch(request.clone()).await {
+            Err(error) if self.renewed(&error, &used).await.is_some() => self.fetch(request).await,
+            body => body,
+        };
         let body = body.map_err(|error| EndpointError {
-            reason: self.cleaned(&error.reason),
+            reason: self.cleaned(&error.reason, &used),
             ..error
         })?;
         let is_vector = |item: &Item| {

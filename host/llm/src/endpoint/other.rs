@@ -28,7 +28,8 @@ pub(super) async fn send(
         .with_reqwest(connection.http.clone())
         .build();
     let client = client.map_err(|error| EndpointError::refused(error.to_string()))?;
-    let key = connection.key.as_ref().map_or("none", SecretValue::reveal);
+    let credentials = connection.credentials.get();
+    let key = credentials.key.as_ref().map_or("none", SecretValue::reveal);
     let target = ServiceTarget {
         endpoint: Address::from_owned(connection.address("").to_string()),
         auth: AuthData::from_single(key),
@@ -72,7 +73,8 @@ pub(super) async fn send(
 }
 
 fn options(connection: &Connection, prompt: &Prompt) -> ChatOptions {
-    let headers = connection.headers.iter();
+    let credentials = connection.credentials.get();
+    let headers = credentials.headers.iter();
     let headers = headers
         .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
     let mut options = ChatOptions::default()

@@ -19,7 +19,7 @@ use crate::received::Received;
 use serde_json::Value as Json;
 
 /// A request in one format.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct WireRequest {
     /// The part of the address after the base.
     pub(crate) path: String,

@@ -1,0 +1,106 @@
+//! Reads the credentials that a manifest names.
+
+use crate::{Manifest, SecretReference, SecretValue};
+use manes_engine::provider::SendableSecret;
+use manes_engine::provider::renewable::{Reading, Renewable};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl Manifest {
+    /// Reads a value that depends on credentials, and lets it follow their rotation. The manifest that `read` gets contains only the
+    /// folder and the secrets.
+    ///
+    /// # Errors
+    /// The first reading has failed.
+    pub fn renewable<T: PartialEq + Send + Sync + 'static>(
+        &self,
+        read: impl Fn(&Self) -> Result<T, String> + Send + Sync + 'static,
+    ) -> Result<Renewable<T>, String> {
+        let all = Self {
+            secret: self.secret.clone(),
+            folder: self.folder.clone(),
+            ..Self::default()
+        };
+        let mut files = all.clone();
+        // A pipe gives its content only once, and would block a second reading.
+        files.secret.retain(|_, secret| {
+            secret.command.is_empty()
+                && secret
+                    .file
+                    .as_ref()
+                    .is_none_or(|file| self.resolve(file).is_file())
+        });
+        Ok(Renewable::new(read(&all)?, move |reading| match reading {
+            Reading::Files => read(&files).ok(),
+            Reading::All => read(&all).inspect_err(|why| tracing::warn!("{why}")).ok(),
+        }))
+    }
+
+    /// Reads the credentials that components can send in requests. In a test, no request leaves, so the name of each
+    /// credential is its value.
+    ///
+    /// # Errors
+    /// The source of a credential cannot be read.
+    pub fn sendable_secrets(
+        &self,
+        is_test: bool,
+    ) -> Result<BTreeMap<String, SendableSecret>, String> {
+        let agents = self.agent.values().flat_map(|agent| &agent.secrets);
+        let capabilities = self.capability.values();
+        let granted = agents.chain(capabilities.flat_map(|capability| &capability.secrets));
+        self.read_sendable(
+            &granted
+                .filter(|name| self.secret.contains_key(*name))
+                .cloned()
+                .collect(),
+            is_test,
+        )
+    }
+
+    /// Like [`Manifest::sendable_secrets`], for the credentials with these names.
+    ///
+    /// # Errors
+    /// A credential has no section, or its source cannot be read.
+    pub fn read_sendable(
+        &self,
+        names: &BTreeSet<String>,
+        is_test: bool,
+    ) -> Result<BTreeMap<String, SendableSecret>, String> {
+        let mut secrets = BTreeMap::new();
+        for name in names {
+            let section = self
+                .secret
+                .get(name)
+                .ok_or_else(|| format!("the manifest has no section [secret.{name}]"))?;
+            let reference = SecretReference(name.clone());
+            let value = Arc::new(match is_test {
+                true => Renewable::fixed(name.clone()),
+                false => self.renewable(move |manifest| {
+                    Ok(manifest.secret(&reference)?.reveal().to_owned())
+                })?,
+            });
+            let secret = SendableSecret {
+                value,
+                header: section.header()?,
+                to: section.places()?,
+            };
+            secrets.insert(name.clone(), secret);
+        }
+        Ok(secrets)
+    }
+
+    /// Reads a credential.
+    ///
+    /// # Errors
+    /// The manifest does not define it, or its source cannot be read.
+    pub fn secret(&self, reference: &SecretReference) -> Result<SecretValue, String> {
+        let name = &reference.0;
+        let section = self.secret.get(name).ok_or_else(|| {
+            format!(
+                "the manifest has no section [secret.{name}]; add it with `env`, `file` or `command`"
+            )
+        })?;
+        let value = section.read(&self.folder);
+        value.map_err(|why| format!("cannot read the secret {name}: {why}"))
+    }
+}
