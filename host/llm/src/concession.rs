@@ -2,6 +2,7 @@
 //!
 //! If the server refuses something that the host itself has chosen, the endpoint asks again without it. Settings of the
 //! manifest are never given up, except that a model which always thinks takes its lowest effort for none.
+//! A translated request was written for another model, so it can also lose its temperature and the force of its `tool_choice`.
 
 use crate::dialect::{Dialect, Format, SchemaSupport};
 use crate::error::EndpointError;
@@ -33,6 +34,8 @@ impl Dialect {
             takes_hints,
             takes_thinking,
             always_thinks,
+            takes_sampling,
+            takes_forced_tools,
             ..
         } = known;
         known
@@ -42,6 +45,8 @@ impl Dialect {
                 takes_hints,
                 takes_thinking,
                 always_thinks,
+                takes_sampling,
+                takes_forced_tools,
                 ..self
             }
     }
@@ -84,6 +89,28 @@ impl Dialect {
             && prompt.effort.as_deref() == Some("none")
         {
             next.always_thinks = true;
+        } else if is_refusal && self.format == Format::Gemini && says(&["minimal"]) {
+            next.always_thinks = true;
+        } else if is_refusal
+            && prompt.is_relayed
+            && ["temperature", "top_p", "top_k"]
+                .iter()
+                .any(|name| reason.contains(name))
+            && says(&[
+                "deprecated",
+                "support",
+                "supported",
+                "unsupported",
+                "thinking",
+            ])
+        {
+            next.takes_sampling = false;
+        } else if is_refusal
+            && prompt.is_relayed
+            && self.format == Format::Anthropic
+            && (reason.contains("tool_choice") || says(&["forced"]))
+        {
+            next.takes_forced_tools = false;
         } else if is_chat && reason.contains("/responses") {
             next.format = Format::Responses;
         } else if is_chat

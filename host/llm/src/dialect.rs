@@ -52,6 +52,10 @@ pub(crate) struct Dialect {
     pub(crate) takes_thinking: bool,
     /// True if the model cannot switch its thinking off.
     pub(crate) always_thinks: bool,
+    /// True if the model takes a temperature, `top_p` and `top_k`.
+    pub(crate) takes_sampling: bool,
+    /// True if a request can force the model to call a tool.
+    pub(crate) takes_forced_tools: bool,
 }
 
 impl Dialect {
@@ -87,7 +91,9 @@ impl Dialect {
             takes_hints: true,
             lacks_version: false,
             takes_thinking: true,
-            always_thinks: false,
+            always_thinks: format == Format::Gemini && model.contains("-pro"),
+            takes_sampling: true,
+            takes_forced_tools: true,
         }
     }
 }

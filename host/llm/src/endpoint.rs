@@ -172,7 +172,19 @@ impl Endpoint {
             };
             let has_begun = answer.bytes() > 0;
             let error = match sent.and_then(|()| answer.finish(&prompt)) {
+                Ok(answer)
+                    if !dialect.takes_forced_tools
+                        && answer.turn.calls.is_empty()
+                        && relayed.is_some_and(|relayed| relayed.forces_call()) =>
+                {
+                    EndpointError::refused(
+                        "`tool_choice` demands a call, but the model cannot be forced to make one, and has answered without it",
+                    )
+                }
                 Ok(answer) => {
+                    if dialect.takes_sampling != known.takes_sampling {
+                        tracing::warn!(target: "manes::manifest", "{} refuses temperature, top_p and top_k, so translated requests leave them out", self.service.model);
+                    }
                     if dialect != known {
                         *remembered.lock().unwrap_or_else(PoisonError::into_inner) =
                             dialect.lasting(known);

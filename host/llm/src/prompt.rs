@@ -44,6 +44,8 @@ pub(crate) struct Prompt {
     pub(crate) schema: Option<Json>,
     pub(crate) limit: TokenLimit,
     pub(crate) temperature: Option<f64>,
+    /// True if a program has written the request in the format of a provider.
+    pub(crate) is_relayed: bool,
     pub(crate) effort: Option<String>,
     pub(crate) dialect: Dialect,
     pub(crate) names: ToolNames,
@@ -173,8 +175,14 @@ impl Prompt {
             // The shortest decimal form, so that 0.2 is not sent as 0.20000000298023224.
             temperature: settings
                 .temperature
+                .filter(|_| {
+                    dialect.takes_sampling
+                        || request.relayed.is_none()
+                        || request.temperature.is_none()
+                })
                 .and_then(|value| value.to_string().parse().ok()),
             effort: settings.effort.clone(),
+            is_relayed: request.relayed.is_some(),
             dialect,
             names,
         };

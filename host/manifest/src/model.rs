@@ -57,7 +57,7 @@ pub struct ModelSection {
     pub key: Option<SecretReference>,
     /// Price in US dollars for a million tokens: `input`, `output`, `cached` for input that the provider had cached,
     /// and `cache_write` for input that it writes into its cache. By default, `cached` is the price of `input`, and
-    /// `cache_write` is a quarter more.
+    /// `cache_write` is a quarter more. If long requests cost more, add their prices, as in `long = { above = 200_000, input = 6, output = 22.5 }`.
     #[serde(default)]
     #[schemars(extend("examples" = [{ "input": 3, "cached": 0.3, "output": 15 }]))]
     pub price: Option<ModelPrice>,
@@ -196,4 +196,43 @@ pub struct ModelPrice {
     /// Tokens of an answer.
     #[schemars(range(min = 0))]
     pub output: f64,
+    /// The prices of a long request. They replace the others for all of its tokens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub long: Option<LongPrice>,
+}
+
+/// The higher prices of a long request. The prices of the cache rise in the same proportion as `input`.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LongPrice {
+    /// A request is long if its input exceeds this number of tokens, including those in the cache.
+    pub above: u64,
+    /// Tokens of a request.
+    #[schemars(range(min = 0))]
+    pub input: f64,
+    /// Tokens of an answer.
+    #[schemars(range(min = 0))]
+    pub output: f64,
+}
+
+impl ModelPrice {
+    /// The prices for a request whose input consists of this many tokens.
+    #[must_use]
+    pub fn for_input(self, tokens: u64) -> Self {
+        let Some(long) = self.long.filter(|long| tokens > long.above) else {
+            return self;
+        };
+        let raised = |price: Option<f64>| {
+            price
+                .filter(|_| self.input > 0.0)
+                .map(|price| price * long.input / self.input)
+        };
+        Self {
+            input: long.input,
+            cached: raised(self.cached),
+            cache_write: raised(self.cache_write),
+            output: long.output,
+            long: None,
+        }
+    }
 }

@@ -27,14 +27,17 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
             }
             Entry::Results(results) => {
                 let parts = results.iter().map(|result| {
-                    let response = json!({
+                    let pictures: Vec<Json> = result.pictures.iter().map(|file| part(&Part::File(file.clone()))).collect();
+let response = json!({
                         "id": sent_id(&result.id, takes_ids), "name": result.tool, "response": { "output": result.text },
+                        "parts": (!is_old && !pictures.is_empty()).then_some(pictures),
                     });
                     json!({ "functionResponse": present(response) })
                 });
                 contents.push(json!({ "role": "user", "parts": parts.collect::<Json>() }));
+                // Older models take no picture inside a response.
                 let pictures = pictures_of(results);
-                contents.extend((!pictures.is_empty()).then(|| user(&pictures)));
+                contents.extend((is_old && !pictures.is_empty()).then(|| user(&pictures)));
             }
         }
     }
@@ -47,7 +50,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         "temperature": prompt.temperature,
         "responseMimeType": prompt.schema.as_ref().map(|_| "application/json"),
         "responseJsonSchema": prompt.schema,
-        "thinkingConfig": prompt.effort.as_deref().map(|effort| thinking(effort, is_old)),
+        "thinkingConfig": prompt.effort.as_deref().map(|effort| thinking(effort, is_old, prompt.dialect.always_thinks)),
     });
     let body = json!({
         "systemInstruction": prompt.instructions().map(|text| json!({ "parts": [{ "text": text }] })),
@@ -69,8 +72,9 @@ fn sent_id(id: &str, takes_ids: bool) -> Option<&str> {
 }
 
 /// Models before Gemini 3 take a number of tokens instead of a level.
-fn thinking(effort: &str, is_old: bool) -> Json {
+fn thinking(effort: &str, is_old: bool, always_thinks: bool) -> Json {
     let (tokens, level) = match effort {
+        "none" | "minimal" if always_thinks => (512, "LOW"),
         "none" => (0, "MINIMAL"),
         "minimal" => (512, "MINIMAL"),
         "low" => (1024, "LOW"),

@@ -49,7 +49,9 @@ impl Model {
     pub(super) fn cost(&self, usage: &Usage) -> CallCost {
         CallCost {
             tokens: usage.input.saturating_add(usage.output),
-            money: self.price.map(|price| money(&price, usage)),
+            money: self
+                .price
+                .map(|price| money(&price.for_input(usage.input), usage)),
         }
     }
 

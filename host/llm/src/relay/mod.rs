@@ -258,6 +258,11 @@ impl Relayed {
         ))
     }
 
+    /// True if the answer has to call a tool.
+    pub(crate) const fn forces_call(&self) -> bool {
+        self.settings.forces_call()
+    }
+
     /// Completes the request that the host has written for `prompt`. `wire` is `None` if a library speaks the server's format.
     ///
     /// # Errors

@@ -135,12 +135,19 @@ impl Settings {
         Ok(settings)
     }
 
+    /// True if the answer has to call a tool.
+    pub(super) const fn forces_call(&self) -> bool {
+        matches!(self.choice, ToolChoice::Any | ToolChoice::Named(_))
+    }
+
     /// Adds the settings to the body of `prompt`. Returns the names of those that its format lacks.
     pub(super) fn write(&self, prompt: &Prompt, body: &mut Json) -> Vec<&'static str> {
         let format = prompt.dialect.format;
         let mut missing = Vec::new();
         for (places, value) in &self.common {
             match place(*places, format) {
+                _ if !prompt.dialect.takes_sampling
+                    && ["/top_p", "/top_k"].contains(&place(*places, Format::Chat)) => {}
                 "" => missing.push(place(*places, Format::Chat).trim_start_matches('/')),
                 path => set(body, path, value.clone()),
             }
@@ -148,7 +155,9 @@ impl Settings {
         if prompt.tools.is_empty() {
             return missing;
         }
-        if self.choice != ToolChoice::Auto || self.is_serial {
+        if self.forces_call() && !prompt.dialect.takes_forced_tools {
+            self.choice.request_in_words(prompt, body);
+        } else if self.choice != ToolChoice::Auto || self.is_serial {
             match self.choice.written(prompt) {
                 Some((path, value)) => set(body, path, value),
                 None => missing.extend((self.choice != ToolChoice::Auto).then_some("tool_choice")),
@@ -165,6 +174,21 @@ impl Settings {
 }
 
 impl ToolChoice {
+    /// Asks a model of Anthropic that cannot be forced for a call. It is offered only the named tool, if there is one.
+    fn request_in_words(&self, prompt: &Prompt, body: &mut Json) {
+        if let (Self::Named(name), Some(Json::Array(tools))) = (self, body.get_mut("tools")) {
+            tools.retain(|tool| text(tool, "/name") == prompt.names.sent(name));
+        }
+        let block = |text: &str| json!({ "type": "text", "text": text });
+        let mut system = match take(body, "/system") {
+            Json::Array(blocks) => blocks,
+            other => other.as_str().map(block).into_iter().collect(),
+        };
+        system.push(block("Answer only by calling one of the tools."));
+        set(body, "/system", system.into());
+        set(body, "/tool_choice", json!({ "type": "auto" }));
+    }
+
     /// Its place and its value in the format of `prompt`.
     fn written(&self, prompt: &Prompt) -> Option<(&'static str, Json)> {
         let (mode, name) = match self {
