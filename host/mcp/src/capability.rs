@@ -9,13 +9,14 @@ use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
+use manes_engine::recorded::ends::MAY_HAVE_WRITTEN;
 use manes_engine::scheduling::gate::{Gate, GatePass};
 use manes_format::ids::Digest;
 use manes_format::value::Value;
+use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
-use manes_policy::wildcard::matches_text;
 use rmcp::model::CallToolResult;
-use serde_json::{Value as Json, json};
+use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
@@ -100,19 +101,47 @@ impl McpInstance {
             .and_then(|interface| interface.functions.get(&call.function.name));
         let result = function.and_then(|function| function.signature.result.as_ref());
         let result = result.ok_or_else(|| trap("the function does not exist"))?;
-        let (json, pictures) = match call.args.as_slice() {
-            [] => (self.list(), Vec::new()),
+        let mut notes = Map::new();
+        let json = match call.args.as_slice() {
+            [] => self.list(),
             [
                 Value::String(tool),
                 Value::String(arguments),
                 Value::String(key),
-            ] => self.call_tool(tool, arguments, key, call.pass).await?,
+            ] => {
+                let called = self.call_tool(tool, arguments, key, call.pass).await;
+                let is_write = call.effect == Effect::Write;
+                let has_failed = match &called {
+                    Ok(result) => result.is_error == Some(true),
+                    Err(error) => matches!(error, CallError::Failed(_)),
+                };
+                if is_write && has_failed {
+                    notes.insert(MAY_HAVE_WRITTEN.to_owned(), true.into());
+                }
+                match called {
+                    Ok(result) => {
+                        let (output, pictures) = self.output(result);
+                        notes.extend(
+                            (!pictures.is_empty()).then(|| (PICTURES.to_owned(), json!(pictures))),
+                        );
+                        output
+                    }
+                    // The error of a repeated write says nothing about the first one.
+                    Err(error)
+                        if is_write
+                            && (call.is_repeated || matches!(error, CallError::Unanswered(_))) =>
+                    {
+                        return Err(ProviderFailure::Unknown(error.into_text()));
+                    }
+                    Err(error) => json!({ "err": { "unavailable": error.into_text() } }),
+                }
+            }
             _ => return Err(trap("the arguments have other types")),
         };
         let value = Value::from_json(result, &json);
         let outcome = value.map(Some).map_err(|error| trap(&error.to_string()));
         Ok(ProviderAnswer {
-            notes: (!pictures.is_empty()).then(|| json!({ PICTURES: pictures })),
+            notes: (!notes.is_empty()).then(|| notes.into()),
             ..outcome.into()
         })
     }
@@ -134,24 +163,22 @@ impl McpInstance {
         arguments: &str,
         key: &str,
         mut pass: Option<GatePass>,
-    ) -> Result<(Json, Vec<Picture>), ProviderFailure> {
-        let unavailable = |why: String| Ok((json!({ "err": { "unavailable": why } }), Vec::new()));
+    ) -> Result<CallToolResult, CallError> {
         let mut may_reconnect = true;
         let current = loop {
             match self.connector.list().await {
                 Ok(current) => break current,
                 Err(CallError::Unauthorized(_)) if std::mem::take(&mut may_reconnect) => {}
                 Err(error) if outwait(&mut pass, &error).await => {}
-                Err(error) => return unavailable(error.into_text()),
+                Err(error) => return Err(CallError::Refused(error.into_text())),
             }
         };
-        let section = &self.connector.address.section;
         if self.accepted.get(tool) != current.get(tool) {
             let server = &self.connector.address.name;
-            return unavailable(format!(
+            return Err(CallError::Refused(format!(
                 "the MCP server {server} has changed the tool {tool} since the operator accepted it; \
                  `manes tools` shows the difference"
-            ));
+            )));
         }
         let called = loop {
             match self.connector.call(tool, arguments, key).await {
@@ -160,18 +187,7 @@ impl McpInstance {
                 called => break called,
             }
         };
-        match called {
-            Ok(result) => {
-                pass.iter().for_each(GatePass::answered);
-                Ok(self.output(result))
-            }
-            Err(CallError::Unanswered(why))
-                if !section.reads.iter().any(|read| matches_text(read, tool)) =>
-            {
-                Err(ProviderFailure::Unknown(why))
-            }
-            Err(error) => unavailable(error.into_text()),
-        }
+        called.inspect(|_| pass.iter().for_each(GatePass::answered))
     }
 
     /// The result of a tool as `result<output, error>`, without the credentials of the server, and its pictures.

@@ -266,7 +266,11 @@ impl Connection {
                 let why = error.message.into_owned();
                 return match error.data.as_ref().and_then(|data| data.get(RATE_LIMIT)) {
                     Some(ms) => CallError::Limited(why, ms.as_u64().map(Duration::from_millis)),
-                    None => CallError::Refused(why),
+                    // With these codes, JSON-RPC refuses a request before it runs.
+                    None if matches!(error.code.0, -32700 | -32602..=-32600) => {
+                        CallError::Refused(why)
+                    }
+                    None => CallError::Failed(why),
                 };
             }
             ServiceError::TransportSend(error) => error.error,
@@ -309,6 +313,8 @@ impl Connection {
 pub(crate) enum CallError {
     /// The call was not sent, or the server refused it.
     Refused(String),
+    /// The server has reported a failure of its own, perhaps after the tool had acted.
+    Failed(String),
     /// The server refused the credential. A new connection may have a newer one.
     Unauthorized(String),
     /// The call was sent, and may have taken effect.
@@ -320,6 +326,7 @@ pub(crate) enum CallError {
 impl CallError {
     pub(crate) fn into_text(self) -> String {
         let (Self::Refused(why)
+        | Self::Failed(why)
         | Self::Unauthorized(why)
         | Self::Unanswered(why)
         | Self::Limited(why, _)) = self;
@@ -328,6 +335,7 @@ impl CallError {
 
     fn with_text(mut self, change: impl FnOnce(&str) -> String) -> Self {
         let (Self::Refused(why)
+        | Self::Failed(why)
         | Self::Unauthorized(why)
         | Self::Unanswered(why)
         | Self::Limited(why, _)) = &mut self;

@@ -176,14 +176,14 @@ async fn read(
             let message = format!(
                 "the server answered with HTTP {status}, and demands the scope {scope:?}; add it to `scopes` of the section and log in again, or use a key with this scope"
             );
-            json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message } })
+            json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32600, "message": message } })
         }
         // A gateway may word its own failure as an error of the protocol.
         _ if is_own && (!status.is_server_error() || is_about_request(&answer)) => answer,
         // The request has not reached the tool. A gateway can send the other statuses after the tool has acted.
         300..=407 | 413 | 415 | 422 => {
             let message = format!("the server answered with HTTP {status} {reason}");
-            json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32000, "message": message.trim_end() } })
+            json!({ "jsonrpc": "2.0", "id": id, "error": { "code": -32600, "message": message.trim_end() } })
         }
         _ => {
             return Err(HttpError::UnexpectedServerResponse(

@@ -2,9 +2,8 @@
 
 use crate::undoing;
 use manes_engine::deploy::Deployment;
-use manes_engine::recorded::bodies::CallBody;
 use manes_engine::recorded::calls;
-use manes_engine::recorded::ends::HAS_WRITTEN;
+use manes_engine::recorded::ends::doubts_error;
 use manes_engine::recorded::prior_calls::{PriorAttempt, PriorCalls};
 use manes_format::history::CallHistory;
 use manes_format::ids::ActivationId;
@@ -53,11 +52,7 @@ pub(crate) fn calls(
         let start = start_of(&calls).unwrap_or_default();
         let has_note = |entry: &&Entry| {
             let is_write = entry.envelope.effect == Some(Effect::Write.as_u64());
-            let body = entry
-                .body
-                .as_deref()
-                .filter(|_| is_write && entry.envelope.parent.is_none());
-            body.is_some_and(|body| CallBody::has_note(body, HAS_WRITTEN))
+            is_write && entry.envelope.parent.is_none() && doubts_error(entry)
         };
         let mut have_written: HashSet<u64> = calls
             .iter()

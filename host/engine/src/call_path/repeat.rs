@@ -31,6 +31,7 @@ impl CallPath {
                 leaf,
                 outcome: Some(bytes),
                 has_failed,
+                may_have_written,
             } => {
                 // The attempt may have failed because of this answer.
                 if has_failed && matches!(classification.facts, CallFacts::Model { .. }) {
@@ -42,7 +43,12 @@ impl CallPath {
                     .as_ref()
                     .map(|shape| decode(shape, &bytes))
                     .transpose()?;
-                if has_changed_nothing(&classification.facts, outcome.as_ref()) {
+                if may_have_written && self.is_idempotent(&function.id, classification) {
+                    call.earlier = Some(leaf);
+                    return Ok(None);
+                }
+                if !may_have_written && has_changed_nothing(&classification.facts, outcome.as_ref())
+                {
                     return Ok(None);
                 }
                 // The earlier call changed a resource of that attempt, not the same resource of
@@ -81,6 +87,11 @@ impl CallPath {
         Ok(None)
     }
 
+    /// True for a tool that performs a call with the same key only once.
+    fn is_idempotent(&self, function: &FunctionId, classification: &Classification) -> bool {
+        matches!(&classification.facts, CallFacts::Tool { name, .. } if self.claims(function).is_idempotent(name))
+    }
+
     /// Checks whether a write with an unknown outcome may be repeated. `reason` says why the
     /// earlier outcome cannot be used.
     pub(super) fn may_repeat(
@@ -90,9 +101,7 @@ impl CallPath {
         classification: &Classification,
         reason: &'static str,
     ) -> Result<(), AbortReason> {
-        if let CallFacts::Tool { name, .. } = &classification.facts
-            && self.claims(function).is_idempotent(name)
-        {
+        if self.is_idempotent(function, classification) {
             return Ok(());
         }
         let choice = self

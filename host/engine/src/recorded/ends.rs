@@ -10,6 +10,8 @@ use serde_json::{Value as Json, json};
 
 /// The note of a call that returned an error although its capability had caused an effect.
 pub const HAS_WRITTEN: &str = "has_written";
+/// The note of a write that a server has received and has answered with an error. The tool may have failed after its commit.
+pub const MAY_HAVE_WRITTEN: &str = "may_have_written";
 /// The note of a call that a budget has refused.
 const OVER_BUDGET: &str = "over_budget";
 
@@ -32,6 +34,18 @@ pub fn status_in(ended: &str) -> EndStatus {
 /// True if a call that ended with this status was stopped before it was made.
 pub(super) const fn was_not_made(status: EndStatus) -> bool {
     matches!(status, EndStatus::Denied | EndStatus::Interrupted)
+}
+
+/// True if the notes of a call say that its error does not prove that nothing was written.
+#[must_use]
+pub fn doubts_error(outcome: &Entry) -> bool {
+    let notes = CallBody::of(outcome).and_then(|body| body.notes);
+    notes.is_some_and(|notes| {
+        notes
+            .get(HAS_WRITTEN)
+            .or(notes.get(MAY_HAVE_WRITTEN))
+            .is_some()
+    })
 }
 
 /// True if a later attempt may make a call again that has returned this: an error, the response to a request that only reads, or a

@@ -32,7 +32,7 @@ pub struct PriorAttempt {
     pub start: Digest,
     /// The calls with their whole arguments.
     pub calls: Vec<RecordedCall>,
-    /// The numbers of the calls with the note [`super::ends::HAS_WRITTEN`].
+    /// The numbers of the calls whose errors are in doubt, see [`super::ends::doubts_error`].
     pub have_written: HashSet<u64>,
 }
 

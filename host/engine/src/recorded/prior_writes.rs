@@ -2,11 +2,11 @@
 //! reuses a write or repeats it knowingly.
 //!
 //! If an earlier attempt made the same write successfully, and the result has no handles, the result is reused.
-//! If the write failed, it is repeated. A write that started and never reported a result follows the grant's
+//! If the write certainly failed, it is repeated. A write that started and never reported a result follows the grant's
 //! `on-unknown`: repeat, fail, or ask the operator. Without that setting, a request follows its HTTP method (RFC
 //! 9110, 9.2.2), a file is written again, and every other write fails.
 
-use super::ends::{ending, was_not_made};
+use super::ends::{MAY_HAVE_WRITTEN, ending, was_not_made};
 use crate::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
@@ -25,6 +25,8 @@ pub enum PriorWrite {
         outcome: Option<Vec<u8>>,
         /// True if an attempt that had this outcome failed by itself.
         has_failed: bool,
+        /// True if the outcome is an error after which the write may have taken effect.
+        may_have_written: bool,
     },
     /// The write may have taken place, completely or in part, or not at all.
     Unknown {
@@ -171,6 +173,9 @@ impl PriorWrites {
                         leaf,
                         outcome: body.outcome,
                         has_failed: false,
+                        may_have_written: body
+                            .notes
+                            .is_some_and(|notes| notes.get(MAY_HAVE_WRITTEN).is_some()),
                     },
                 );
             }
