@@ -46,6 +46,20 @@ pub struct DeadLetter {
     /// The question for which the activation waits.
     #[serde(default)]
     pub question: Option<QuestionView>,
+    /// What the activation has changed outside, or may have changed. It is empty while a call waits for an approval.
+    #[serde(default)]
+    pub writes: Vec<WriteView>,
+}
+
+/// A call that changes something outside.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct WriteView {
+    /// The tool, the request or the function.
+    pub target: String,
+    /// The beginning of its arguments.
+    pub arguments: String,
+    /// False if its outcome is unknown, or is an error that may have followed the change.
+    pub certain: bool,
 }
 
 /// A call that waits until people approve it.
@@ -88,7 +102,7 @@ pub struct AnswerView {
     pub time: String,
 }
 
-/// How to requeue a dead letter.
+/// How to retry or requeue a dead letter.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RequeueRequest {
@@ -163,6 +177,8 @@ pub enum Decision {
     Repeat,
     /// The write is not repeated, and its activation becomes a dead letter.
     GiveUp,
+    /// The tool's write has taken effect. The agent goes on without repeating it.
+    Done,
     /// The call may be made.
     Approve,
     /// The call is refused. The agent gets an error.

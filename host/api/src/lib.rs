@@ -43,7 +43,7 @@ pub use ledger::{
 };
 pub use letters::{
     AnswerView, DeadLetter, Decision, DecisionRequest, ForkRequest, PersonSignature, QuestionView,
-    RequeueRequest,
+    RequeueRequest, WriteView,
 };
 pub use memory::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
 pub use quality::{BehaviorView, ScoreRequest, ScoreView, TraitView};

@@ -189,6 +189,14 @@ pub(crate) enum CliCommand {
             Example: manes requeue 7c1e"
     )]
     Requeue(RequeueArgs),
+    /// Continue dead letters from their records, without repeating a write
+    #[command(
+        after_help = "The answer goes to the original flow. A write with an unknown outcome becomes a question for `manes answer`. A \
+            turn is skipped if its thread has moved on. The exit code is 3 if a letter fails again or if one that you named is skipped, \
+            and 6 if one is not finished.\n\
+            Example: manes retry --since 2h --agent support"
+    )]
+    Retry(RetryArgs),
     /// Give up a dead letter, so that it is no longer listed and its content can be erased
     #[command(after_help = "Example: manes dismiss 9d02c4")]
     Dismiss(DismissArgs),

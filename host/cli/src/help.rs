@@ -19,7 +19,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
     ),
     (
         "Events and flows",
-        "emit cancel requeue dismiss log tail memory",
+        "emit cancel retry requeue dismiss log tail memory",
     ),
     ("Improving answers", "fork eval score baseline"),
     ("Proofs", "verify checkpoint receipt export key"),

@@ -87,6 +87,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Agents => commands::agents::agents(global).await,
         CliCommand::Hosts => commands::hosts::hosts(global),
         CliCommand::Dead(args) => commands::dead::dead(global, &args),
+        CliCommand::Retry(args) => commands::retry::retry(global, &args).await,
         CliCommand::Requeue(args) => commands::operator::requeue(global, args).await,
         CliCommand::Dismiss(args) => commands::dead::dismiss(global, &args).await,
         CliCommand::Forget(args) => commands::forget::forget(global, args).await,

@@ -27,7 +27,7 @@ pub enum NextStep {
     Finished,
     /// Another attempt, not before the time in the record.
     Retry,
-    /// The event is a dead letter. Nothing happens until an operator requeues it.
+    /// The event is a dead letter. Nothing happens until an operator retries or requeues it.
     DeadLetter,
     /// A write has an unknown outcome. Nothing happens until an operator decides about it.
     AskOperator,
@@ -90,7 +90,7 @@ pub enum ActivationState {
     WaitsForApproval,
     /// A person has to decide about a write with an unknown outcome.
     WaitsForDecision,
-    /// Nothing happens until an operator requeues it.
+    /// Nothing happens until an operator retries or requeues it.
     DeadLetter,
     /// Its event is handled.
     Ended,
@@ -101,7 +101,9 @@ impl ActivationState {
     #[must_use]
     pub fn after(envelope: &Envelope) -> Option<Self> {
         match envelope.kind() {
-            RecordKind::Start | RecordKind::Resumed | RecordKind::Requeue => Some(Self::Active),
+            RecordKind::Start | RecordKind::Resumed | RecordKind::Requeue | RecordKind::Retry => {
+                Some(Self::Active)
+            }
             RecordKind::Dismiss => Some(Self::Ended),
             RecordKind::Wait => Some(Self::WaitsForTasks),
             RecordKind::Question => Some(Self::WaitsForApproval),
@@ -110,6 +112,7 @@ impl ActivationState {
                 // Other people have to answer too.
                 AnswerStatus::Counted => None,
                 AnswerStatus::Repeat
+                | AnswerStatus::Confirmed
                 | AnswerStatus::Approved
                 | AnswerStatus::Refused
                 | AnswerStatus::Expired => Some(Self::Active),

@@ -77,13 +77,15 @@ pub enum RecordKind {
     Forgotten,
     /// A dead letter is given up.
     Dismiss,
+    /// A dead letter continues from its records.
+    Retry,
     /// A kind of a later version.
     Unknown(u64),
 }
 
 impl RecordKind {
     /// All known kinds with their names, in the order of their numbers.
-    const NAMES: [(Self, &'static str); 27] = [
+    const NAMES: [(Self, &'static str); 28] = [
         (Self::Genesis, "genesis"),
         (Self::Key, "key"),
         (Self::Deployment, "deployment"),
@@ -111,6 +113,7 @@ impl RecordKind {
         (Self::Forget, "forget"),
         (Self::Forgotten, "forgotten"),
         (Self::Dismiss, "dismiss"),
+        (Self::Retry, "retry"),
     ];
 
     /// Names of all known kinds, for display.
@@ -149,6 +152,7 @@ impl RecordKind {
             Self::Forget => 24,
             Self::Forgotten => 25,
             Self::Dismiss => 26,
+            Self::Retry => 27,
             Self::Unknown(number) => number,
         }
     }
@@ -504,17 +508,20 @@ pub enum AnswerStatus {
     Expired,
     /// One person has approved the call, and further people have to.
     Counted,
+    /// The write with the unknown outcome has taken effect. The agent goes on without repeating it.
+    Confirmed,
 }
 
 impl AnswerStatus {
     /// All answers, in the order of their numbers.
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::Repeat,
         Self::GiveUp,
         Self::Approved,
         Self::Refused,
         Self::Expired,
         Self::Counted,
+        Self::Confirmed,
     ];
 
     /// The number of this answer in the format.

@@ -785,6 +785,7 @@ impl ChainVerifier {
             | RecordKind::Forget
             | RecordKind::Forgotten
             | RecordKind::Dismiss
+            | RecordKind::Retry
             | RecordKind::Fork => {}
             RecordKind::Lead => self.is_shared = true,
             RecordKind::Key | RecordKind::Unknown(_) => {}

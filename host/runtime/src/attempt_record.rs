@@ -7,10 +7,10 @@ use manes_engine::journal::RootEvent;
 use manes_engine::recorded::bodies::EndBody;
 use manes_engine::recorded::calls::{self, MissingRecord};
 use manes_format::cbor::Item;
-use manes_format::ids::EventKey;
+use manes_format::ids::{ActivationId, EventKey, FlowId};
 use manes_format::record::EndStatus;
 use manes_ledger::records::Records;
-use manes_ledger::{Entry, LedgerError};
+use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_manifest::workflow_in;
 use manes_policy::classifier::TOOLS;
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
@@ -203,6 +203,21 @@ impl AttemptRecord {
     pub fn stored_calls(&self) -> Result<Vec<RecordedCall>, MissingRecord> {
         calls::stored(&self.calls)
     }
+}
+
+/// The durable records of one activation, in order.
+pub(crate) fn records_of(
+    records: &impl Records,
+    flow: FlowId,
+    activation: ActivationId,
+) -> Result<Vec<Entry>, LedgerError> {
+    let mut own = Vec::new();
+    records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |entry| {
+        if entry.envelope.activation == Some(activation) {
+            own.push(entry);
+        }
+    })?;
+    Ok(own)
 }
 
 /// The attempts of tasks, with those of the tasks that they have started.

@@ -110,8 +110,13 @@ impl UncountedAttempts {
     /// Reads the writes and ends of an activation whose open attempt has the number `attempt`.
     pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a Entry>, attempt: u64) -> Self {
         let (mut with_progress, mut interrupted) = (BTreeSet::new(), BTreeSet::new());
+        let mut before_retry = 0;
         for Entry { envelope, .. } in records {
-            if is_progress(envelope) {
+            if envelope.kind() == RecordKind::Retry {
+                // An operator's retry begins the count anew.
+                before_retry = envelope.attempt.unwrap_or_default();
+                interrupted.clear();
+            } else if is_progress(envelope) {
                 with_progress.extend(envelope.attempt);
             } else if envelope.kind() == RecordKind::End
                 && envelope.status == Some(EndStatus::Interrupted.number())
@@ -121,7 +126,7 @@ impl UncountedAttempts {
         }
         let earlier = with_progress.intersection(&interrupted).count();
         Self {
-            earlier: earlier.min(UNCOUNTED_MAX) as u64,
+            earlier: before_retry + earlier.min(UNCOUNTED_MAX) as u64,
             has_progress: with_progress.contains(&attempt) && earlier < UNCOUNTED_MAX,
         }
     }

@@ -1,6 +1,7 @@
 // Agents and capabilities: their grants, their work, and their failed events.
 import { LitElement, html } from './vendor/lit.js';
 import { get } from './api.js';
+import './letters.js';
 import { inert } from './value.js';
 import { many, short } from './words.js';
 
@@ -55,8 +56,7 @@ class Agents extends LitElement {
       ${capabilities.length ? html`<h2>Capabilities</h2><div class="wide" role="region" aria-label="Capabilities" tabindex="0"><table>
         <thead><tr><th>Capability</th><th>Provides</th><th>May use</th><th>Component</th></tr></thead>
         <tbody>${capabilities.map((capability) => this.capability(capability))}</tbody></table></div>` : ''}
-      ${this.letters('Questions', 'They wait until a person approves a call, or decides about a write with an unknown outcome.', 'answer', this.decisions)}
-      ${this.letters('Dead letters', 'These events failed. Nothing happens until you requeue them.', 'requeue', this.dead)}
+      <manes-letters .decisions=${this.decisions} .dead=${this.dead}></manes-letters>
     </main>`;
   }
 
@@ -81,14 +81,6 @@ class Agents extends LitElement {
   capability({ component, exports, grants, name, state }) {
     return html`<tr><td><b>${name}</b>${this.state(state)}</td><td data-label="Provides"><code class="lines">${exports.filter((name) => name.includes(':')).join('\n')}</code></td>
       <td data-label="May use">${this.grants(grants)}</td><td data-label="Component"><code class="dim">${short(component)}</code></td></tr>`;
-  }
-
-  letters(title, about, command, letters) {
-    if (!letters.length) return '';
-    const row = ({ agent, flow, id, message, status }) => html`<tr><td><b>${agent}</b></td><td data-label="Reason">${status}: ${inert(message)}</td>
-      <td data-label="Flow"><a class="link" href="/flows/${short(flow)}">${short(flow)}</a></td><td data-label="Command"><code>manes ${command} ${short(id)}</code></td></tr>`;
-    return html`<h2>${title}</h2><p class="lead">${many(letters.length, 'event')}. ${about}</p><div class="wide" role="region" aria-label=${title} tabindex="0"><table>
-      <thead><tr><th>Agent</th><th>Reason</th><th>Flow</th><th>Command</th></tr></thead><tbody>${letters.map(row)}</tbody></table></div>`;
   }
 }
 customElements.define('manes-agents', Agents);

@@ -65,9 +65,10 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::WouldStop { .. }
         | HostError::Ended { .. }
         | HostError::AlreadyInState { .. }
-        | HostError::NotDismissed { .. }
+        | HostError::NoLetter { .. }
         | HostError::Memory(MemoryError::Forgotten)
         | HostError::NotDead { .. }
+        | HostError::NotRetried { .. }
         | HostError::NotWaiting { .. }
         | HostError::OtherAnswer { .. } => ErrorCode::WrongState,
         HostError::EventSize { .. } => ErrorCode::TooLarge,

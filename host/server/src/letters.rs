@@ -7,9 +7,11 @@ use crate::principal::{DASHBOARD, Principal};
 use crate::state::{HostState, LedgerState};
 use axum::extract::{Path, State};
 use manes_api::{
-    DeadLetter, Decision, DecisionRequest, ErrorCode, PersonSignature, Scopes, SubmitReply,
+    DeadLetter, Decision, DecisionRequest, ErrorCode, PersonSignature, RequeueRequest, Scopes,
+    SubmitReply,
 };
 use manes_format::ids::{ActivationId, PublicKey, unhex};
+use manes_format::record::AnswerStatus;
 use manes_runtime::host::{ApprovalAnswer, HostError};
 use manes_runtime::query;
 
@@ -17,6 +19,17 @@ pub(crate) async fn dead(
     State(state): State<LedgerState>,
 ) -> Result<Json<Vec<DeadLetter>>, RouteError> {
     state.run(|ledger| Ok(Json(query::dead(ledger)?))).await
+}
+
+pub(crate) async fn retry(
+    State(state): State<HostState>,
+    client: Principal,
+    Path(id): Path<String>,
+    Json(RequeueRequest { wait_ms }): Json<RequeueRequest>,
+) -> Result<Json<SubmitReply>, RouteError> {
+    let activation = events::activation(&state, id).await?;
+    let receipt = state.host.retry(activation, &client.name).await?;
+    events::finish(&state, &receipt, wait_ms).await
 }
 
 pub(crate) async fn open_decisions(
@@ -29,6 +42,9 @@ pub(crate) async fn open_decisions(
     letters.retain(|letter| {
         client.is_asked(letter) || client.sees(&letter.source, letter.user.as_deref())
     });
+    if !client.may(Scopes::reads_all) {
+        letters.iter_mut().for_each(|letter| letter.writes.clear());
+    }
     Ok(Json(letters))
 }
 
@@ -43,17 +59,17 @@ pub(crate) async fn decide(
     // The outcome shows the whole flow.
     let wait_ms = request.wait_ms.filter(|_| client.may(Scopes::reads_all));
     let receipt = match request.decision {
-        Decision::Repeat | Decision::GiveUp => {
+        Decision::Repeat | Decision::GiveUp | Decision::Done => {
             client.check(
                 "decide about writes with an unknown outcome, which needs `--operate`",
                 |scopes| scopes.operate,
             )?;
-            host.answer(
-                activation,
-                request.decision == Decision::GiveUp,
-                &client.name,
-            )
-            .await?
+            let status = match request.decision {
+                Decision::GiveUp => AnswerStatus::GiveUp,
+                Decision::Done => AnswerStatus::Confirmed,
+                _ => AnswerStatus::Repeat,
+            };
+            host.answer(activation, status, &client.name).await?
         }
         Decision::Approve | Decision::Refuse => {
             let question = request.question.ok_or_else(|| {

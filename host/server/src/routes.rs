@@ -140,7 +140,7 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
 fn work_routes() -> Vec<Route<HostState>> {
     vec![
         post("/v1/decisions/{activation}", Decide, letters::decide)
-            .about("Answers an activation that waits for people. `approve` and `refuse` need `--approve`, and `repeat` and `give-up` \
+            .about("Answers an activation that waits for people. `approve` and `refuse` need `--approve`, and `repeat`, `done` and `give-up` \
                     need `--operate`. `wait_ms` counts only for a client that may read all flows. \
                     The error is `wrong-state` if the activation does not wait for this answer, and `refused` if the person cannot answer."),
         post("/v1/flows/{flow}/cancel", Token, events::cancel)
@@ -159,7 +159,9 @@ fn work_routes() -> Vec<Route<HostState>> {
                     It executes nothing but a replay. An invalid manifest gives `refused`."),
         get("/v1/flows/{flow}/grants", Read, replay::suggest)
             .about("The smallest manifest under which the flow would have run in the same way."),
-        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start. \
+        post("/v1/dead-letters/{activation}/retry", Operate, letters::retry).about("Continues a dead letter from its records, without \
+                    repeating a write. The error is `wrong-state` if it is no dead letter, or if its thread or workflow has moved on."),
+        post("/v1/dead-letters/{activation}/requeue", Operate, events::requeue).about("Runs a dead letter again from the start, and so repeats its writes. \
                     Any other activation gives `wrong-state`."),
         post("/v1/dead-letters/{activation}/dismiss", Operate, events::dismiss).about("Gives up a dead letter."),
         post("/v1/forks/{activation}", Operate, events::fork).about("Runs an attempt again from one of its calls, in a new flow. \

@@ -10,6 +10,7 @@
 use crate::routing::restart::copy;
 use anyhow::{Context as _, Result, ensure};
 use manes_format::next_step::NextStep;
+use manes_format::record::AnswerStatus;
 use manes_format::record::{CallStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_runtime::host::HostError;
@@ -362,14 +363,19 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
     let id = questions[0].activation;
     let view = host.host.agents().await?;
     ensure!(view[0].asking == 1 && view[0].parked == 1, "{view:?}");
-    host.host.answer(id, false, "client/tests").await?;
+    host.host
+        .answer(id, AnswerStatus::Repeat, "client/tests")
+        .await?;
     server.wait_for_requests(2).await?;
     let keys = server.keys();
     ensure!(
         keys.len() == 2 && keys[0].is_some() && keys[0] == keys[1],
         "{keys:?}"
     );
-    let second_answer = host.host.answer(id, false, "client/tests").await;
+    let second_answer = host
+        .host
+        .answer(id, AnswerStatus::Repeat, "client/tests")
+        .await;
     ensure!(
         matches!(second_answer, Err(HostError::NotWaiting { .. })),
         "{second_answer:?}"
@@ -394,7 +400,10 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
         "the request was repeated without an answer"
     );
     // With this answer the activation becomes a dead letter, and its flow ends.
-    last_host.host.answer(id, true, "client/tests").await?;
+    last_host
+        .host
+        .answer(id, AnswerStatus::GiveUp, "client/tests")
+        .await?;
     let flow = last_host.wait_for_end(&submitted).await?;
     ensure!(flow.status == "failed", "{}", view::describe(&flow));
     ensure!(query::waiting_for_answer(&last_host.ledger)?.is_empty());

@@ -13,6 +13,7 @@ use manes_engine::provider::{
     ProviderCall, ProviderFactory, ProviderFailure,
 };
 use manes_engine::providers::toolbox;
+use manes_format::record::AnswerStatus;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
 use manes_runtime::host::{Host, PreparedManifest, Submission};
@@ -192,7 +193,8 @@ impl Office {
                 .iter()
                 .filter(|_| goes_on)
             {
-                host.answer(letter.activation, false, "client/test").await?;
+                host.answer(letter.activation, AnswerStatus::Repeat, "client/test")
+                    .await?;
             }
             let submission = Submission {
                 submitter: "client/test".into(),

@@ -9,6 +9,32 @@ pub(crate) struct DeadArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("letters").required(true).multiple(true))]
+pub(crate) struct RetryArgs {
+    /// Ids of the activations, as `manes dead` prints them; the first digits are enough
+    #[arg(group = "letters", value_name = "ID")]
+    pub(crate) ids: Vec<String>,
+    /// All dead letters
+    #[arg(long, group = "letters", conflicts_with = "ids")]
+    pub(crate) all: bool,
+    /// The dead letters of this agent
+    #[arg(long, group = "letters", value_name = "NAME")]
+    pub(crate) agent: Option<String>,
+    /// The dead letters of this user
+    #[arg(long, group = "letters", value_name = "NAME")]
+    pub(crate) user: Option<String>,
+    /// Those that failed within this time, as in 2h, or since this date or time in UTC
+    #[arg(long, group = "letters", value_name = "TIME")]
+    pub(crate) since: Option<String>,
+    /// Those whose status or reason contains this text, as in 503
+    #[arg(long, group = "letters", value_name = "TEXT")]
+    pub(crate) reason: Option<String>,
+    /// Seconds to wait for the flows to end
+    #[arg(long, default_value_t = 120, value_name = "SECONDS")]
+    pub(crate) timeout: u64,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct RequeueArgs {
     /// Id of the activation, as `manes dead` prints it; the first digits are enough
     pub(crate) id: String,
@@ -45,7 +71,7 @@ pub(crate) struct ForkArgs {
 pub(crate) struct AnswerArgs {
     /// Id of the question, as `manes answer` prints it; the first digits are enough
     pub(crate) id: Option<String>,
-    /// The decision: `yes` or `no` for a call that needs an approval, otherwise `repeat` or `give-up`
+    /// The decision: `yes` or `no` for a call that needs an approval, otherwise `repeat`, `done` or `give-up`
     #[arg(value_enum, requires = "id")]
     pub(crate) answer: Option<AnswerChoice>,
     /// With `yes`: change these arguments of the call, as in '{"amount":900}'
@@ -68,6 +94,8 @@ pub(crate) enum AnswerChoice {
     No,
     /// Go on, even if a write then happens twice, or in another form
     Repeat,
+    /// The tool's write has taken effect; go on without repeating it
+    Done,
     /// Do not repeat it; the event becomes a dead letter
     GiveUp,
 }

@@ -33,6 +33,20 @@ impl HostClient {
         }
     }
 
+    /// Continues a dead letter from its records.
+    pub(crate) async fn retry(&self, activation: ActivationId) -> anyhow::Result<SubmitReply> {
+        self.post(
+            &format!("/v1/dead-letters/{activation}/retry"),
+            &RequeueRequest::default(),
+        )
+        .await
+    }
+
+    /// The events and attempts of a flow.
+    pub(crate) async fn flow_without_calls(&self, flow: FlowId) -> anyhow::Result<FlowView> {
+        self.get(&format!("/v1/flows/{flow}?calls=false")).await
+    }
+
     /// Requeues a dead letter.
     pub(crate) async fn requeue(
         &self,

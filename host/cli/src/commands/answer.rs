@@ -57,6 +57,7 @@ fn request(
         AnswerChoice::Yes => Decision::Approve,
         AnswerChoice::No => Decision::Refuse,
         AnswerChoice::Repeat => Decision::Repeat,
+        AnswerChoice::Done => Decision::Done,
         AnswerChoice::GiveUp => Decision::GiveUp,
     };
     if args.change.is_some() && choice != AnswerChoice::Yes {
@@ -126,7 +127,7 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
     let Some(question) = &letter.question else {
         dead::show(letter);
         print_line!(
-            "answers     repeat: go on, even if a write then happens twice · give-up: the event becomes a dead letter"
+            "answers     repeat: go on, even if a write then happens twice · done: the tool's write took effect, so go on without it · give-up: the event becomes a dead letter"
         );
         return Ok(CommandExit::Done);
     };

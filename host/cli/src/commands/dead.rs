@@ -44,7 +44,7 @@ pub(crate) struct LetterList {
 pub(crate) const DEAD: LetterList = LetterList {
     what: "dead letter",
     command: "manes dead",
-    next: "`manes dead ID` shows one, `manes requeue ID` runs it again from the start, `manes dismiss ID` gives it up",
+    next: "`manes dead ID` shows one, `manes retry ID` continues it without repeating a write, `manes dismiss ID` gives it up",
 };
 
 pub(super) fn list_or_show(
@@ -103,8 +103,9 @@ fn list(global: &Global, letters: &[DeadLetter], of: &LetterList) -> anyhow::Res
             letter.topic.clone(),
         ];
         let reason = format!(
-            "{}  {}: {}",
+            "{}  {}{}: {}",
             style.dim(&letter.time),
+            written(letter),
             style.bad(&letter.status),
             render::excerpt(&render::failure(&letter.message, &letter.stderr))
         );
@@ -119,6 +120,15 @@ fn list(global: &Global, letters: &[DeadLetter], of: &LetterList) -> anyhow::Res
         print_note!("{}", of.next);
     }
     Ok(())
+}
+
+/// Marks a letter that has changed something.
+fn written(letter: &DeadLetter) -> &'static str {
+    match letter.writes.iter().map(|write| write.certain).max() {
+        None => "",
+        Some(true) => "has written  ",
+        Some(false) => "may have written  ",
+    }
 }
 
 pub(super) fn show(letter: &DeadLetter) {
@@ -140,6 +150,14 @@ pub(super) fn show(letter: &DeadLetter) {
         style.bad(&letter.status),
         render::failure(&letter.message, &letter.stderr)
     );
+    for write in &letter.writes {
+        let label = if write.certain { "written" } else { "unknown" };
+        print_line!(
+            "{label}     {} {}",
+            render::plain(&write.target),
+            render::plain(&write.arguments)
+        );
+    }
     for line in letter.stderr.lines() {
         print_line!("stderr      {}", render::plain(line));
     }

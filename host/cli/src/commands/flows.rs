@@ -90,7 +90,7 @@ pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<C
 }
 
 /// Reads a duration before now, a date, or a time.
-fn since_ns(text: &str) -> anyhow::Result<u64> {
+pub(super) fn since_ns(text: &str) -> anyhow::Result<u64> {
     let now = Duration::from_nanos(System::real().clock.now_ns());
     let ago = humantime::parse_duration(text)
         .ok()

@@ -202,6 +202,7 @@ fn detail(record: &RecordView) -> String {
             .key
             .map(|key| format!("key {}", key.short()))
             .unwrap_or_default(),
+        "retry" => format!("by {}", text(&record.principal)),
         "requeue" => {
             format!(
                 "generation {}  by {}",
@@ -225,6 +226,7 @@ fn detail(record: &RecordView) -> String {
         "answer" => {
             let answer = match record.status.and_then(AnswerStatus::from_number) {
                 Some(AnswerStatus::GiveUp) => "give-up",
+                Some(AnswerStatus::Confirmed) => "done",
                 Some(AnswerStatus::Approved | AnswerStatus::Counted) => "yes",
                 Some(AnswerStatus::Refused) => "no",
                 Some(AnswerStatus::Expired) => "too late",

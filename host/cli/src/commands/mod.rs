@@ -31,6 +31,7 @@ pub(crate) mod quality;
 pub(crate) mod receipt;
 pub(crate) mod reference;
 pub(crate) mod replay;
+pub(crate) mod retry;
 pub(crate) mod run;
 pub(crate) mod test;
 pub(crate) mod token;

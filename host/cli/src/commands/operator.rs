@@ -49,7 +49,7 @@ pub(crate) async fn requeue(global: &Global, args: RequeueArgs) -> anyhow::Resul
                 .filter(|call| call.status == "returned" && !call.function.starts_with(FILES));
             let writes: Vec<&CallView> = writes.collect();
             if !writes.is_empty() {
-                let what = "the agent has made these writes, and `manes requeue` repeats them:";
+                let what = "the agent has made these writes, and `manes requeue` repeats them (`manes retry` does not):";
                 fork::confirm(what, &writes)?;
             }
         }

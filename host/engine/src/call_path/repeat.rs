@@ -3,10 +3,12 @@
 
 use super::call::{CallPath, UNKNOWN, decode};
 use crate::abort::AbortReason;
+use crate::content::tool_result;
 use crate::interface::InterfaceFunction;
 use crate::journal::{CallEnd, CallRecord};
 use crate::recorded::ends::has_changed_nothing;
 use crate::recorded::prior_writes::PriorWrite;
+use crate::recorded::writes::CONFIRMED;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification};
 use manes_policy::function::FunctionId;
@@ -69,6 +71,13 @@ impl CallPath {
                 // ones, so the call has to be repeated.
                 (leaf, "its result was lost with that attempt")
             }
+            PriorWrite::Confirmed { leaf } => {
+                let outcome = tool_result::output(CONFIRMED.to_owned(), None);
+                call.earlier = Some(leaf);
+                self.journal()
+                    .outcome(call, None, &CallEnd::Reused(Some(&outcome)))?;
+                return Ok(Some(Some(outcome)));
+            }
             PriorWrite::Answered { leaf } => {
                 call.earlier = Some(leaf);
                 return Ok(None);
@@ -108,7 +117,11 @@ impl CallPath {
             .grants()
             .map(|grants| grants.on_unknown(&classification.facts))
             .max_by_key(|choice| choice.caution());
-        let (advice, asks) = match choice.unwrap_or_default() {
+        let choice = match choice.unwrap_or_default() {
+            OnUnknown::Fail if self.journal().is_retried() => OnUnknown::Ask,
+            choice => choice,
+        };
+        let (advice, asks) = match choice {
             OnUnknown::Repeat => return Ok(()),
             OnUnknown::Ask => (
                 "check whether it took effect, then answer with `manes answer`".to_owned(),
@@ -119,7 +132,7 @@ impl CallPath {
                     let section = self.section();
                     let advice = format!(
                         "if repeating it is safe, allow that in its grant in {section} with: \
-                         on-unknown = \"repeat\""
+                         on-unknown = \"repeat\"; `manes retry` asks you about this call"
                     );
                     (advice, None)
                 }
@@ -127,8 +140,8 @@ impl CallPath {
                     let activation = self.journal().subject().activation;
                     let advice = format!(
                         "if the tool performs a call with the same key only once, add it to `repeats` in the section \
-                         of its server. Otherwise check whether the call took effect. If it did, continue with its \
-                         answer: manes fork {} --call {} --answer '{{\"ok\":{{\"text\":\"done\",\"data\":null}}}}'",
+                         of its server. Otherwise `manes retry {0}` asks you whether the call took effect. To give the agent \
+                         its result instead, in a new flow: manes fork {0} --call {1} --answer '{{\"ok\":{{\"text\":\"done\",\"data\":null}}}}'",
                         activation.short(),
                         call.number
                     );
@@ -137,8 +150,7 @@ impl CallPath {
                     (advice + call.started.map_or("", |_| later), None)
                 }
                 _ => {
-                    let advice = "check whether it took effect, then requeue the activation to run \
-                                  it again from the start";
+                    let advice = "check whether it took effect, then continue with `manes retry`";
                     (advice.to_owned(), None)
                 }
             },

@@ -733,6 +733,11 @@ impl Journal {
         self.with(|mode| mode.live().and_then(|live| live.earlier.answer(key)))
     }
 
+    /// True if an operator has retried this activation after it had become a dead letter.
+    pub(crate) fn is_retried(&self) -> bool {
+        self.with(|mode| mode.live().is_some_and(|live| live.earlier.is_retried))
+    }
+
     /// True if people have approved a call of this activation.
     #[must_use]
     pub fn has_approval(&self) -> bool {

@@ -6,3 +6,4 @@ pub mod ends;
 pub mod kept;
 pub mod prior_calls;
 pub mod prior_writes;
+pub mod writes;

@@ -33,6 +33,11 @@ pub enum PriorWrite {
         /// The leaf hash of the intent's record.
         leaf: Digest,
     },
+    /// An operator has confirmed that the write took effect.
+    Confirmed {
+        /// The leaf hash of the record that the question was about.
+        leaf: Digest,
+    },
     /// An operator decided to repeat the write.
     Answered {
         /// The leaf hash of the record that the question was about.
@@ -53,6 +58,10 @@ pub struct PriorWrites {
     failed: HashSet<Digest>,
     /// The records of the writes that an operator decided to repeat.
     answered: HashSet<Digest>,
+    /// The records of the writes that an operator has confirmed.
+    confirmed: HashSet<Digest>,
+    /// True if an operator has retried the activation, and so is there to decide about unknown outcomes.
+    pub(crate) is_retried: bool,
     /// The starts of the attempts that have written something.
     starts: HashSet<Digest>,
     /// The writes of the attempts that an operator has released: they may be repeated if they cannot be reused.
@@ -91,6 +100,7 @@ impl PriorWrites {
     }
 
     fn learn(&mut self, entry: &Entry, announced: &mut HashMap<Digest, Digest>) {
+        self.is_retried |= entry.envelope.kind() == RecordKind::Retry;
         if entry.envelope.kind() == RecordKind::Question {
             let question = QuestionBody::decode(&entry.envelope, entry.body.as_deref());
             self.questions.extend(question.map(|question| {
@@ -121,6 +131,7 @@ impl PriorWrites {
                 {
                     self.released.extend(self.by_key.keys());
                 }
+                (_, Some(AnswerStatus::Confirmed)) => self.confirmed.extend(entry.envelope.cause),
                 _ => self.answered.extend(entry.envelope.cause),
             }
             return;
@@ -223,8 +234,11 @@ impl PriorWrites {
         }
         let (PriorWrite::Returned { leaf, .. }
         | PriorWrite::Unknown { leaf }
+        | PriorWrite::Confirmed { leaf }
         | PriorWrite::Answered { leaf }) = write;
-        Some(if self.answered.contains(&leaf) {
+        Some(if self.confirmed.contains(&leaf) {
+            PriorWrite::Confirmed { leaf }
+        } else if self.answered.contains(&leaf) {
             PriorWrite::Answered { leaf }
         } else {
             write

@@ -71,6 +71,7 @@ fn is_letter(envelope: &Envelope) -> bool {
                 | RecordKind::Answer
                 | RecordKind::Cancel
                 | RecordKind::Dismiss
+                | RecordKind::Retry
         ),
     }
 }

@@ -16,6 +16,7 @@ mod prepared;
 mod quality;
 mod registry;
 mod resumed;
+mod retry;
 mod run;
 mod submissions;
 mod tokens;

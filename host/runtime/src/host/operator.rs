@@ -8,6 +8,8 @@ use crate::query::{self, DeadLetter};
 use crate::router::RouterCommand;
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::{AnswerStatus, Envelope, Record, RecordKind};
+use manes_ledger::Entry;
+use manes_policy::classifier::TOOLS;
 
 impl Host {
     /// Cancels a flow: its running attempts are stopped and its waiting work is closed. Returns
@@ -148,7 +150,7 @@ impl Host {
     ) -> Result<(), HostError> {
         let _one = self.decisions.lock().await;
         let letter = query::dead_letter(self.ledger(), activation)?;
-        let letter = letter.ok_or(HostError::NotDismissed { activation })?;
+        let letter = letter.ok_or(HostError::NoLetter { activation })?;
         self.ledger()
             .append(vec![self.dismissal(letter, principal)])
             .await?;
@@ -165,15 +167,14 @@ impl Host {
         Record::new(envelope, None, true)
     }
 
-    /// Decides about a write with an unknown outcome: the write is retried, or (`give_up`) its
-    /// activation becomes a dead letter.
+    /// Decides about a write with an unknown outcome: it is repeated, confirmed or given up.
     ///
     /// # Errors
     /// The activation does not wait for an answer.
     pub async fn answer(
         &self,
         activation: ActivationId,
-        give_up: bool,
+        status: AnswerStatus,
         principal: &str,
     ) -> Result<SubmissionReceipt, HostError> {
         let (work, about) = self.asking(activation).await?;
@@ -183,10 +184,27 @@ impl Host {
                 possible: "`yes` and `no`",
             });
         }
-        let status = match give_up {
-            true => AnswerStatus::GiveUp,
-            false => AnswerStatus::Repeat,
+        let is_of_tool = |write: &Entry| {
+            write.leaf == about
+                && write
+                    .envelope
+                    .function
+                    .as_deref()
+                    .is_some_and(|function| function.starts_with(TOOLS))
         };
+        // The host cannot make up a result of any other type.
+        if status == AnswerStatus::Confirmed
+            && !self
+                .ledger()
+                .read_each(&[&work.earlier[..], &work.calls].concat())?
+                .iter()
+                .any(is_of_tool)
+        {
+            return Err(HostError::OtherAnswer {
+                activation,
+                possible: "`repeat` and `give-up`, because `done` confirms only the call of a tool",
+            });
+        }
         let envelope = Envelope {
             cause: Some(about),
             flow: Some(work.flow),

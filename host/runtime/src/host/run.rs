@@ -193,8 +193,13 @@ pub enum HostError {
         activation: ActivationId,
         why: &'static str,
     },
+    #[error("the dead letter {} is not retried: {why}", activation.short())]
+    NotRetried {
+        activation: ActivationId,
+        why: &'static str,
+    },
     #[error("activation {activation} is not a dead letter; `manes dead` lists the dead letters")]
-    NotDismissed { activation: ActivationId },
+    NoLetter { activation: ActivationId },
     #[error(
         "activation {activation} does not wait for an answer; `manes answer` lists the activations \
          that do"

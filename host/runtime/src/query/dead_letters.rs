@@ -2,9 +2,11 @@
 
 use super::questions;
 use super::view::beginning;
-use manes_api::DeadLetter;
+use crate::attempt_record::records_of;
+use manes_api::{DeadLetter, WriteView};
 use manes_engine::content::event::Event;
 use manes_engine::recorded::bodies::EndBody;
+use manes_engine::recorded::writes;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{EndStatus, RecordKind};
@@ -177,6 +179,22 @@ fn details(
             }
         })?;
     }
+    for (_, letter) in dead
+        .values_mut()
+        .chain(waiting.values_mut())
+        .filter(|(_, letter)| letter.question.is_none())
+    {
+        // The bodies of an open letter are erased only together with the letter.
+        let made =
+            writes::of(&records_of(records, letter.flow, letter.activation)?).unwrap_or_default();
+        letter
+            .writes
+            .extend(made.into_iter().map(|write| WriteView {
+                target: write.target,
+                arguments: write.arguments.chars().take(REQUEST_CHARS_MAX).collect(),
+                certain: write.is_certain,
+            }));
+    }
     Ok((with_topics(records, dead)?, with_topics(records, waiting)?))
 }
 
@@ -260,5 +278,6 @@ fn letter(end: &Record) -> DeadLetter {
         stderr: body.stderr,
         record: end.index,
         question: None,
+        writes: Vec::new(),
     }
 }

@@ -54,7 +54,7 @@ impl OpenWork {
             RecordKind::End => self.ended(entry),
             // The router's decision counts, not the subscriptions.
             RecordKind::Unrouted => drop(envelope.cause.map(|event| self.events.remove(&event))),
-            RecordKind::Requeue => self.requeued(entry),
+            RecordKind::Requeue | RecordKind::Retry => self.requeued(entry),
             RecordKind::Answer => self.answered(entry),
             // A cancellation closes activations that wait for an answer. A later answer has no
             // effect.

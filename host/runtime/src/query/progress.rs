@@ -205,7 +205,10 @@ impl FlowProgress {
                 let status = AnswerStatus::from_number(record.status?)?;
                 let is_decided = !matches!(
                     status,
-                    AnswerStatus::Counted | AnswerStatus::Repeat | AnswerStatus::GiveUp
+                    AnswerStatus::Counted
+                        | AnswerStatus::Repeat
+                        | AnswerStatus::GiveUp
+                        | AnswerStatus::Confirmed
                 );
                 let by = AnswerBody::decode(entry.body.as_deref()).by;
                 is_decided.then_some(RunEvent::Answer {

@@ -58,6 +58,7 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
     let envelope = &asked.envelope;
     let question = view(asked);
     DeadLetter {
+        writes: Vec::new(),
         id: asked.leaf,
         activation: envelope.activation.unwrap_or_default(),
         agent: envelope.agent.clone().unwrap_or_default(),

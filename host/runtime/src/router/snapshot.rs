@@ -17,7 +17,7 @@ const WINDOW: usize = 1024;
 /// Name of the stored snapshot.
 const NAME: &str = "router";
 
-/// Applies the next entry to `state`. For a requeue record, this first looks up the event of the
+/// Applies the next entry to `state`. For a requeue or a retry, this first looks up the records of the
 /// dead letter.
 ///
 /// # Errors
@@ -27,16 +27,28 @@ pub(super) fn take(
     records: &impl Records,
     entry: &Entry,
 ) -> Result<Vec<RouterAction>, LedgerError> {
-    let (RecordKind::Requeue, Some(flow)) = (entry.envelope.kind(), entry.envelope.flow) else {
+    let (kind @ (RecordKind::Requeue | RecordKind::Retry), Some(flow)) =
+        (entry.envelope.kind(), entry.envelope.flow)
+    else {
         return Ok(state.apply(entry));
     };
-    let mut found = None;
-    records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |event| {
-        if event.envelope.kind() == RecordKind::Event && Some(event.leaf) == entry.envelope.cause {
-            found = Some(event);
+    let (mut found, mut own) = (None, Vec::new());
+    records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |record| {
+        let record = Entry {
+            body: None,
+            ..record
+        };
+        if record.envelope.kind() == RecordKind::Event && Some(record.leaf) == entry.envelope.cause
+        {
+            found = Some(record);
+        } else if record.envelope.activation == entry.envelope.activation
+            && record.index < entry.index
+        {
+            own.push(record);
         }
     })?;
     match found {
+        Some(event) if kind == RecordKind::Retry => state.retry(entry, &event, &own),
         Some(event) => state.requeue(entry, &event),
         None => drop(state.apply(entry)),
     }

@@ -3,6 +3,7 @@
 mod attempts;
 mod costs;
 mod events;
+mod letters;
 
 use super::agent::{AgentQueue, Concurrency, NextWork};
 use super::flows::OpenFlows;
@@ -283,8 +284,8 @@ impl RouterState {
                 }
                 self.mark_busy(entry.envelope.agent.as_deref().unwrap_or_default());
             }
-            // Handled by [`RouterState::requeue`].
-            RecordKind::Requeue => {}
+            // Handled by [`RouterState::requeue`] and [`RouterState::retry`].
+            RecordKind::Requeue | RecordKind::Retry => {}
             RecordKind::Genesis
             | RecordKind::Key
             | RecordKind::Conflict

@@ -156,6 +156,7 @@ fn is_of_pages(path: &str) -> bool {
         parts.as_slice(),
         ["", "v1", "flows", _, "replay" | "policy"]
             | ["", "v1", "runs"]
+            | ["", "v1", "dead-letters", _, "retry"]
             | ["", "v1", "decisions", _]
     )
 }
@@ -216,7 +217,7 @@ impl DashboardState {
             _ => false,
         };
         if !is_allowed {
-            let message = "the dashboard only reads, replays, chats and answers questions; use the command line";
+            let message = "the dashboard only reads, replays, retries, chats and answers questions; use the command line";
             return Err(RouteError::new(ErrorCode::Refused, message));
         }
         let mut response = call(&self.api, http::Request::from_parts(head, body)).await;

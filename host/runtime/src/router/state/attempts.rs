@@ -1,7 +1,7 @@
 //! Follows an activation through its records: starts, calls, waits, answers and ends.
 
 use super::RouterState;
-use crate::open_activations::{ActivationPhase, OpenActivation, QueuedEvent};
+use crate::open_activations::{ActivationPhase, OpenActivation};
 use crate::undoing;
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
@@ -217,46 +217,5 @@ impl RouterState {
         self.sweep |= self.tasks.with(|tasks| tasks.end_owner(&work.id));
         self.close_task(work.task, position, has_failed);
         self.settle(Some(work.flow));
-    }
-
-    /// Requeues the dead letter of `event`.
-    pub fn requeue(&mut self, entry: &Entry, event: &Entry) {
-        let (index, thread, user) = (event.index, event.envelope.thread, event.envelope.user);
-        self.next = entry.index + 1;
-        let envelope = &entry.envelope;
-        let generation = envelope.generation.unwrap_or_default();
-        let (Some(event), Some(flow), Some(agent)) =
-            (envelope.event, envelope.flow, &envelope.agent)
-        else {
-            return;
-        };
-        if !self.flows.has_work(&flow) {
-            // The flow has ended, and begins with new budgets.
-            self.spending.with(|spending| spending.end_flow(&flow));
-        }
-        if !envelope
-            .activation
-            .is_some_and(|letter| self.requeued.insert(letter))
-        {
-            return;
-        }
-        let id = ActivationId::new(&self.ledger, agent, &event, generation);
-        let queued = QueuedEvent {
-            index,
-            event,
-            flow,
-            // The task has ended.
-            task: None,
-        };
-        let mut work = OpenActivation::new(id, agent.clone(), queued);
-        work.generation = generation;
-        work.thread = thread;
-        self.flows.begin(work.flow, None, user.is_some());
-        self.flows.add(work.flow, 1);
-        self.sweep |= self.cancelled.contains(&work.flow);
-        match thread {
-            Some(_) => self.join_line(work, envelope.time_ns),
-            None => self.continue_now(work),
-        }
     }
 }

@@ -1,0 +1,174 @@
+//! `manes retry`: continues dead letters from their records.
+
+use super::dead::{DEAD, find_letter};
+use super::flows::since_ns;
+use crate::args::{Global, RetryArgs};
+use crate::client::HostClient;
+use crate::exit::{self, CommandExit};
+use crate::output::{print_line, print_note};
+use crate::progress::Progress;
+use crate::{context, render};
+use manes_api::{DeadLetter, FlowView};
+use manes_runtime::query;
+use serde_json::json;
+use std::time::{Duration, UNIX_EPOCH};
+use tokio::time::{Instant, sleep};
+
+/// The time between two looks at a flow that has not ended.
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// What has become of a dead letter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Done,
+    Failed,
+    Waiting,
+    Open,
+    Skipped,
+}
+
+impl Fate {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Done => "done",
+            Self::Failed => "failed",
+            Self::Waiting => "waiting",
+            Self::Open => "open",
+            Self::Skipped => "skipped",
+        }
+    }
+}
+
+/// Retries the chosen letters at once, and reports on each.
+pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<CommandExit> {
+    let letters = chosen(query::dead(&context::reader(global)?)?, args)?;
+    let mut fates = Vec::new();
+    if letters.is_empty() {
+        print_note!("no dead letter matches");
+    } else {
+        let host = HostClient::open(global).await?;
+        let waiting = Progress::begin("waiting for the flows to end");
+        let retried = run(&host, &letters, Duration::from_secs(args.timeout)).await;
+        drop(waiting);
+        host.close().await?;
+        fates = retried?;
+    }
+    let rows = letters.iter().zip(&fates);
+    if global.json {
+        let rows = rows.map(|(letter, (fate, text))| json!({ "activation": letter.activation, "flow": letter.flow, "status": fate.name(), "text": text }));
+        print_line!("{}", rows.collect::<serde_json::Value>());
+    } else {
+        let rows = rows.map(|(letter, (fate, text))| {
+            (
+                vec![
+                    letter.id.short(),
+                    letter.agent.clone(),
+                    fate.name().to_owned(),
+                ],
+                render::plain(text),
+            )
+        });
+        for line in render::table("  ", [8, 12, 7], rows) {
+            print_line!("{line}");
+        }
+    }
+    let any = |wanted| fates.iter().any(|(fate, _)| *fate == wanted);
+    Ok(
+        if any(Fate::Failed) || (any(Fate::Skipped) && !args.ids.is_empty()) {
+            CommandExit::Rejected
+        } else if any(Fate::Waiting) || any(Fate::Open) {
+            CommandExit::Unfinished
+        } else {
+            CommandExit::Done
+        },
+    )
+}
+
+/// The letters that meet all conditions of the command line.
+fn chosen(mut letters: Vec<DeadLetter>, args: &RetryArgs) -> anyhow::Result<Vec<DeadLetter>> {
+    let named = args
+        .ids
+        .iter()
+        .map(|id| Ok(find_letter(&letters, id, &DEAD)?.id));
+    let named = named.collect::<anyhow::Result<Vec<_>>>()?;
+    let since = UNIX_EPOCH + Duration::from_nanos(args.since.as_deref().map_or(Ok(0), since_ns)?);
+    letters.retain(|letter| {
+        let reason = format!("{}: {}", letter.status, letter.message);
+        (named.is_empty() || named.contains(&letter.id))
+            && args
+                .agent
+                .as_ref()
+                .is_none_or(|agent| *agent == letter.agent)
+            && (args.user.is_none() || args.user == letter.user)
+            && args
+                .reason
+                .as_ref()
+                .is_none_or(|text| reason.contains(text))
+            && humantime::parse_rfc3339(&letter.time).is_ok_and(|time| time >= since)
+    });
+    Ok(letters)
+}
+
+async fn run(
+    host: &HostClient,
+    letters: &[DeadLetter],
+    patience: Duration,
+) -> anyhow::Result<Vec<(Fate, String)>> {
+    let mut fates = Vec::new();
+    for letter in letters {
+        fates.push(match host.retry(letter.activation).await {
+            Ok(_) => (Fate::Open, String::new()),
+            Err(error) if exit::of(&error) == CommandExit::Usage => {
+                (Fate::Skipped, error.to_string())
+            }
+            Err(error) => return Err(error),
+        });
+    }
+    let began = Instant::now();
+    for (letter, fate) in letters.iter().zip(&mut fates) {
+        while fate.0 == Fate::Open {
+            *fate = fate_of(letter, &host.flow_without_calls(letter.flow).await?);
+            if fate.0 != Fate::Open || began.elapsed() >= patience {
+                break;
+            }
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+    Ok(fates)
+}
+
+/// The state of a retried letter, with the answer of its flow or with the reason why there is none.
+fn fate_of(letter: &DeadLetter, flow: &FlowView) -> (Fate, String) {
+    let mut new = flow
+        .activations
+        .iter()
+        .filter(|attempt| attempt.record > letter.record);
+    if flow.status == "open" {
+        return match new
+            .any(|attempt| attempt.question.is_some() || attempt.next_step == "question")
+        {
+            true => (
+                Fate::Waiting,
+                "`manes answer` shows its question".to_owned(),
+            ),
+            false => (
+                Fate::Open,
+                format!("`manes flow {}` shows its progress", letter.flow.short()),
+            ),
+        };
+    }
+    if let Some(failed) = flow
+        .failures()
+        .find(|attempt| attempt.record > letter.record)
+    {
+        return (
+            Fate::Failed,
+            format!("{}: {}", failed.status, failed.message),
+        );
+    }
+    let results: Vec<&str> = flow
+        .results()
+        .filter_map(|event| event.data.as_deref())
+        .collect();
+    (Fate::Done, results.join("\n"))
+}
