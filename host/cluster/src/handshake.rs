@@ -44,7 +44,7 @@ impl Handshake {
     /// The side that has asked for the connection.
     pub(crate) async fn connect(self, mut stream: DuplexStream) -> io::Result<Secured> {
         let own = AlwaysResolvesClientRawPublicKeys::new(certified(&self.own)?);
-        let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let mut config = ClientConfig::builder_with_provider(manes_tls::algorithms())
             .with_protocol_versions(&[&TLS13])
             .map_err(io::Error::other)?
             .dangerous()
@@ -67,7 +67,7 @@ impl Handshake {
     /// The side that listens.
     pub(crate) async fn accept(self, mut stream: DuplexStream) -> io::Result<Secured> {
         let own = AlwaysResolvesServerRawPublicKeys::new(certified(&self.own)?);
-        let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let mut config = ServerConfig::builder_with_provider(manes_tls::algorithms())
             .with_protocol_versions(&[&TLS13])
             .map_err(io::Error::other)?
             .with_client_cert_verifier(Arc::new(AcceptedKeys(self.accepted)))

@@ -7,18 +7,29 @@ mod company;
 
 pub use company::{Company, Proxy, company};
 
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use std::sync::{Arc, LazyLock};
 
 /// With these variables, the operator chooses the trusted roots. A wrong path must not make the host trust more.
 const CHOSEN_ROOTS: [&str; 2] = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
+/// The algorithms of all TLS connections.
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "the provider with post-quantum algorithms needs a large C library"
+)]
+pub fn algorithms() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 /// Prepares TLS for this process. Returns the roots that a client has to add to the roots of the system.
 #[must_use]
 pub fn prepare() -> Vec<&'static CertificateDer<'static>> {
     static EXTRA_ROOTS: LazyLock<&[CertificateDer<'static>]> = LazyLock::new(|| {
         // This fails if a library has already installed the provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = CryptoProvider::clone(&algorithms()).install_default();
         let are_chosen = CHOSEN_ROOTS
             .iter()
             .any(|name| std::env::var_os(name).is_some());
@@ -52,17 +63,19 @@ fn trusting() -> reqwest::ClientBuilder {
 }
 
 /// TLS for one request of an agent. It trusts Mozilla's roots and the company's, whatever else the machine trusts.
-#[must_use]
-pub fn for_agents() -> Arc<rustls::ClientConfig> {
+///
+/// # Errors
+/// The algorithms fit no version of TLS.
+pub fn for_agents() -> Result<Arc<rustls::ClientConfig>, rustls::Error> {
     let mut roots = rustls::RootCertStore {
         roots: webpki_roots::TLS_SERVER_ROOTS.into(),
     };
     roots.add_parsable_certificates(company().roots.iter().cloned());
-    Arc::new(
-        rustls::ClientConfig::builder()
-            .with_root_certificates(roots)
-            .with_no_client_auth(),
-    )
+    let config = rustls::ClientConfig::builder_with_provider(algorithms())
+        .with_safe_default_protocol_versions()?;
+    Ok(Arc::new(
+        config.with_root_certificates(roots).with_no_client_auth(),
+    ))
 }
 
 /// The time for which a server wants no requests, according to the headers of its response.

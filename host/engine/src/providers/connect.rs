@@ -45,7 +45,9 @@ pub(super) async fn open(
         return Ok((stream, proxy));
     }
     let name = rustls::pki_types::ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-    let connector = tokio_rustls::TlsConnector::from(manes_tls::for_agents());
+    let config =
+        manes_tls::for_agents().map_err(|error| Error::Tls(std::io::Error::other(error)))?;
+    let connector = tokio_rustls::TlsConnector::from(config);
     let stream = connector.connect(name, stream).await.map_err(Error::Tls)?;
     Ok((Box::new(stream), None))
 }

@@ -37,17 +37,16 @@ impl TlsFiles {
             chain.map_err(|error| format!("cannot read the certificate {certificate}: {error}"))?;
         let private = PrivateKeyDer::from_pem_file(&self.key)
             .map_err(|error| format!("cannot read the key {key}: {error}"))?;
-        let config =
-            ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_safe_default_protocol_versions()
-                .and_then(|config| {
-                    config
-                        .with_no_client_auth()
-                        .with_single_cert(chain, private)
-                })
-                .map_err(|error| {
-                    format!("{certificate} and {key} are not a certificate and its key: {error}")
-                })?;
+        let config = ServerConfig::builder_with_provider(manes_tls::algorithms())
+            .with_safe_default_protocol_versions()
+            .and_then(|config| {
+                config
+                    .with_no_client_auth()
+                    .with_single_cert(chain, private)
+            })
+            .map_err(|error| {
+                format!("{certificate} and {key} are not a certificate and its key: {error}")
+            })?;
         Ok(Arc::new(config).into())
     }
 }
