@@ -84,12 +84,11 @@ impl Dialect {
         let mut next = self;
         if is_about_thinking && says(&["signature", "modified"]) {
             next.takes_thinking = false;
-        } else if is_about_thinking
+        } else if (is_about_thinking
             && says(&["disabled"])
-            && prompt.effort.as_deref() == Some("none")
+            && prompt.effort.as_deref() == Some("none"))
+            || (is_refusal && self.format == Format::Gemini && says(&["minimal"]))
         {
-            next.always_thinks = true;
-        } else if is_refusal && self.format == Format::Gemini && says(&["minimal"]) {
             next.always_thinks = true;
         } else if is_refusal
             && prompt.is_relayed

@@ -3,7 +3,7 @@ import { LitElement, html } from './vendor/lit.js';
 import { get } from './api.js';
 import './letters.js';
 import { inert } from './value.js';
-import { many, short } from './words.js';
+import { short } from './words.js';
 
 const WAITS = {
   answer: 'for an answer of',

@@ -338,7 +338,7 @@ async fn a_question_about_an_unknown_write_survives_restarts() -> Result<()> {
         .host
         .answer(
             manes_format::ids::ActivationId([7; 32]),
-            false,
+            manes_format::record::AnswerStatus::GiveUp,
             "client/tests",
         )
         .await;

@@ -7,7 +7,7 @@ use crate::language::Language;
 use crate::sources::BuildTarget;
 use crate::sources::program::OUTPUT;
 use crate::toolchain::{LackingCompiler, Toolchain};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::Stdio;

@@ -6,7 +6,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
 use manes_engine::content::event::Event;
 use manes_engine::journal::{Journal, Merge};
-use manes_engine::recorded::bodies::{CallBody, MemoryBody};
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_engine::recorded::ends::ending;
 use manes_format::cbor::Item;
 use manes_format::record::{CallStatus, EndStatus, Envelope};
