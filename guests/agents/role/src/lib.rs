@@ -65,6 +65,7 @@ impl Agent for Role {
         let turns = turns
             .or_else(|| history::sent_along(&event))
             .unwrap_or_default();
+        let mut new_turns = history::unfinished(&event)?;
         let recall = Recall::of(&event);
         if let Some(recall) = &recall {
             instructions += &recall.remembered(&turns)?;
@@ -86,7 +87,7 @@ impl Agent for Role {
             };
             conversation = conversation.with_example(&text_of(event), &answer);
         }
-        for Episode { question, answer } in &turns {
+        for Episode { question, answer } in turns.iter().chain(&new_turns) {
             conversation = conversation.with_example(question, answer);
         }
         let mut question = question(&event)?;
@@ -95,7 +96,11 @@ impl Agent for Role {
         }
         let answer = conversation.answer(&question)?;
         if let Some(history) = history {
-            history.add(&question, &answer);
+            new_turns.push(Episode {
+                question: question.clone(),
+                answer: answer.clone(),
+            });
+            history.add(&new_turns);
         }
         if let Some(recall) = recall {
             recall.remember(&setting("model"), &question, &answer)?;
@@ -113,6 +118,7 @@ manes_sdk::agent!(Role);
 #[cfg(test)]
 mod tests {
     use super::*;
+    use manes_sdk::models::{Message, Reply, chat};
     use manes_sdk::testing;
     use serde_json::json;
 
@@ -124,5 +130,73 @@ mod tests {
             text(json!({ "a": "x", "b": [1] })),
             "# a\n\nx\n\n# b\n\n[1]"
         );
+    }
+
+    /// Returns the texts that the model gets. Each extension is a conversation that the user begins.
+    fn seen(text: &str, thread: Option<&str>, extensions: &[(&str, &[&str])]) -> Vec<String> {
+        testing::set_config(&[("name", "desk"), ("history", "4096")]);
+        tools::host::mock::available(Vec::new);
+        let (sender, texts) = std::sync::mpsc::channel();
+        chat::mock::complete(move |request| {
+            for message in &request.messages {
+                match message {
+                    Message::User(text) => sender.send(text.clone()).unwrap(),
+                    Message::Assistant(turn) => sender.send(turn.text.clone()).unwrap(),
+                    _ => {}
+                }
+            }
+            Ok(Reply::from_text("ok"))
+        });
+        let mut event = testing::event("desk", text);
+        event
+            .extensions
+            .extend(thread.map(|name| ("partitionkey".to_owned(), name.to_owned())));
+        for &(name, texts) in extensions {
+            let messages = texts.iter().zip(["user", "assistant"].iter().cycle());
+            let messages: Value = messages
+                .map(|(text, role)| json!({ "role": role, "content": text }))
+                .collect();
+            event
+                .extensions
+                .push((name.to_owned(), messages.to_string()));
+        }
+        testing::run::<Role>(&event).unwrap();
+        texts.try_iter().collect()
+    }
+
+    #[test]
+    fn unfinished_turns_stay_in_the_thread() {
+        seen("hi", Some("t"), &[]);
+        let unfinished = ["pay", "paid", "well?", "failed"];
+        let second = seen("pay", Some("t"), &[("manesunfinished", &unfinished)]).join(" ");
+        assert_eq!(second, "hi ok pay paid well? failed pay");
+        assert_eq!(seen("bye", Some("t"), &[]).join(" "), second + " ok bye");
+    }
+
+    #[test]
+    fn the_history_of_a_client_doubles_no_unfinished_turn() {
+        for thread in [Some("t"), None] {
+            seen("hi", thread, &[]);
+            let extensions = [
+                ("maneshistory", &["hi", "ok", "pay"][..]),
+                ("manesunfinished", &["pay", "paid"]),
+            ];
+            assert_eq!(
+                seen("well?", thread, &extensions).join(" "),
+                "hi ok pay paid well?"
+            );
+        }
+    }
+
+    #[test]
+    fn an_empty_or_long_message_does_not_fail_the_next_turn() {
+        let long = "x".repeat(5000);
+        let texts = seen(
+            "well?",
+            Some("t"),
+            &[("manesunfinished", &["", "failed", &long, &long])],
+        );
+        assert!(!texts[0].is_empty() && texts[2].len() <= 1024);
+        assert_eq!(texts[3], long);
     }
 }

@@ -41,7 +41,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// The beginning and the end of a long text.
-fn within(text: &str, bytes: usize) -> String {
+pub(crate) fn within(text: &str, bytes: usize) -> String {
     if text.len() <= bytes {
         return text.to_owned();
     }
