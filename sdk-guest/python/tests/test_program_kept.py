@@ -249,6 +249,8 @@ def test_an_object_of_a_library_that_is_only_data_is_kept_whole(turn):
     for text in "abc":
         turn(program, text)
     assert turn(program, "d") == "Namespace(moves=['a', 'b', 'c', 'd'], pawns=4, is_white=True) 1"
+    assert "without the change of `program.client.users`" in warnings()
+    assert "board" not in warnings()
 
 
 def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):

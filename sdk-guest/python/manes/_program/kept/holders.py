@@ -63,8 +63,7 @@ class Entries:
         now = self.read()
         for key in [*now, *(key for key in self.before if key not in now)]:
             old, new = self.before.get(key, _MISSING), now.get(key, _MISSING)
-            is_same = old is new or (is_plain(old) and type(old) is type(new) and old == new)
-            if not is_same and self.counts(key, old, new):
+            if not _is_same(old, new) and self.counts(key, old, new):
                 yield ("remove", key) if new is _MISSING else ("set", key, new)
 
     def is_loaded(self, change: Change) -> bool:
@@ -143,6 +142,16 @@ class Value(Fields):
         self._is_own = self._has_moved() and self._is_data()
         return super().changes()
 
+    def lost_numbers(self) -> list[str]:
+        """Returns the changed numbers that ``changes`` has left out, because they may describe a connection."""
+        return [
+            key
+            for key, new in self.read().items()
+            if not self._is_own
+            and type(new) in (float, int)
+            and not _is_same(self.before.get(key), new)
+        ]
+
     def _has_moved(self) -> bool:
         # A flag alone may stand for something outside the object, such as a connection.
         return any(
@@ -156,6 +165,10 @@ class Value(Fields):
         except TypeError:
             return False
         return True
+
+
+def _is_same(old: object, new: object) -> bool:
+    return old is new or (is_plain(old) and type(old) is type(new) and old == new)
 
 
 def _digest(items: list[Any]) -> int:

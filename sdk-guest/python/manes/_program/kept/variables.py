@@ -105,6 +105,9 @@ class Variables:
                 except TypeError as error:
                     if path not in self._caches:
                         lost.append((f"{path}.{change[1]}" if names else path, str(error)))
+            if isinstance(holder, Value):
+                why = "its object also holds something that is no data, such as a lock"
+                lost += [(f"{path}.{name}", why) for name in holder.lost_numbers()]
         lost += [(path, "the program has too many objects") for path, *_ in list(self._pending)[:1]]
         return found, [f"{shown(path)}, because {why}" for path, why in lost]
 
