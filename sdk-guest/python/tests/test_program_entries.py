@@ -235,3 +235,23 @@ def test_the_advice_to_grant_the_whole_project_moves_the_ledger(write, file):
     project = write({"agent.py": "import sqlite3", file: ""})
     [advice] = commands.describe(project, "agent.py", "__main__")["obstacles"]
     assert ("`ledger = " in advice) == ('host = "."' in advice) == (file == "shop.db")
+
+
+@pytest.mark.parametrize(
+    ("kind", "definition", "function"),
+    [
+        ("AgentQuery", "", "run"),
+        ("ChatSession", "class Base(BaseModel): ...\nclass ChatSession(Base): ...", "run"),
+        ("Browser", "class Browser: ...", "__main__"),
+        ("Crew", "class Crew(BaseModel):\n async def start(self): ...", "__main__"),
+    ],
+)
+def test_the_definition_of_a_type_says_whether_it_is_data(write, kind, definition, function):
+    library = ".venv/lib/python3.11/site-packages/shop"
+    agent = f"from shop import {kind}\ndef run(a: {kind}): ...\ndef main(): run({kind}())"
+    files = {
+        f"{library}/__init__.py": f"from .kinds import {kind}",
+        f"{library}/kinds.py": definition,
+    }
+    [entry] = best(write(files | {"agent.py": agent + GUARD + "main()"}))
+    assert entry["function"] == function

@@ -55,7 +55,7 @@ class Code:
 
     def __init__(self, trees: dict[str, ast.Module], site: Path | None = None) -> None:
         self.trees = trees
-        self._site = site
+        self.site = site
         self.definitions = {
             node.name: node
             for tree in trees.values()
@@ -93,9 +93,9 @@ class Code:
 
     def _fields_in_library(self, name: str) -> dict[str, tuple[str, bool]]:
         module = self.origins.get(name, "").replace(".", "/")
-        if not self._site or module.startswith(("pydantic", "typing")):
+        if not self.site or module.startswith(("pydantic", "typing")):
             return {}
-        file = self._site / f"{module}.py"
+        file = self.site / f"{module}.py"
         try:
             return Code({module: ast.parse(file.read_bytes())}).fields(name)
         except (OSError, SyntaxError):

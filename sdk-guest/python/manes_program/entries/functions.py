@@ -1,9 +1,9 @@
 """Plain functions that take the data of an event."""
 
 import ast
-import re
 from collections.abc import Iterator
 
+from manes_program.entries.classes import is_machinery
 from manes_program.entries.code import Code, Entry, Rank, template
 from manes_program.syntax import Function, is_main_guard, last_name, names_in, required
 
@@ -35,20 +35,13 @@ def find(tree: ast.Module, code: Code) -> Iterator[Entry]:
         users = [each for each in tree.body if each is not node and node.name in names_in(each)]
         if node.name in passed and users:
             continue
-        if users and needed and _is_machinery(_annotation(node, needed[0]), code):
+        if users and needed and is_machinery(_annotation(node, needed[0]), code):
             continue
         if node.name in _USUAL_NAMES and (needed or not users):
             yield Entry(node.name, "a function", Rank.NAMED_FUNCTION, input=given)
         elif needed and all(map(is_main_guard, users)) and node.name not in passed:
             rank = Rank.CALLED_FUNCTION if users else Rank.FUNCTION
             yield Entry(node.name, "a function", rank, input=given)
-
-
-def _is_machinery(annotation: str, code: Code) -> bool:
-    """Returns whether a type is that of a library's object which no data can stand for."""
-    is_named = re.search("Agent|Client|Connection|Graph|Runner|Server|Session", annotation)
-    is_data = re.search("Input|Message|Request|State", annotation)
-    return bool(is_named and not is_data) and annotation not in code.definitions
 
 
 def _annotation(function: Function, name: str) -> str:
