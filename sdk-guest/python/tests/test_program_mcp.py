@@ -2,13 +2,12 @@
 
 import asyncio
 import importlib
-import shutil
 import sys
 import tomllib
 
 import pytest
 from manes import Denied, Failed, tools
-from manes._program import activation, exchange, settings, withheld
+from manes._program import exchange, settings, withheld
 from manes._program.clients import for_mcp, mcp_sections, mcp_server
 
 SECTIONS = {
@@ -73,7 +72,10 @@ def test_two_matching_sections_are_an_error():
 
 def test_the_section_in_the_error_matches():
     command, url = [sys.executable, "/a.py", 'say "hi"'], "https://ada:pw@new.invalid/mcp?key=pw"
-    for missing, server in [(mcp_sections.missing_command, command), (mcp_sections.missing_url, url)]:
+    for missing, server in [
+        (mcp_sections.missing_command, command),
+        (mcp_sections.missing_url, url),
+    ]:
         *section, grant, _ = str(missing(server)).split("`")[1::2]
         [name] = added = tomllib.loads("\n".join(section))["mcp"]
         assert grant == f'tools = ["{name}/*"]' and "pw" not in str(section)
@@ -87,11 +89,10 @@ def test_the_section_in_the_error_has_the_folders_of_the_project(monkeypatch):
     assert '["files", ".", "notes", "/srv"]' in str(error)
 
 
-def test_a_program_finds_the_command_of_its_server(monkeypatch):
-    monkeypatch.setattr(shutil, "which", lambda name: None)
-    monkeypatch.setattr(activation, "event", object())
-    for_mcp._find_launchers()
-    assert list(map(shutil.which, ["uvx", "python", "git"])) == ["uvx", "python", None]
+def test_a_program_finds_the_command_of_its_server(mcp, run, monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    program = "import shutil\nf = lambda names: list(map(shutil.which, names))"
+    assert run(program, ["uvx", "python", "git"]).json() == ["uvx", "python", None]
 
 
 def test_a_slow_call_delays_no_other_and_can_be_cancelled():
