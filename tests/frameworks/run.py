@@ -22,7 +22,7 @@ from mock_server import serving
 from project import EXAMPLE, HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
 from running import Host
 
-WITH_LIBRARIES = [f"tests/test_program_{name}.py" for name in ("clients", "frameworks", "graphs", "mcp")]
+WITH_LIBRARIES = [f"tests/test_program_{name}.py" for name in ("clients", "frameworks", "graphs", "mcp", "unfinished")]
 Plan = dict[Sample, dict[str, Check]]
 
 

@@ -8,7 +8,7 @@ from uuid import uuid4 as real_uuid4
 
 import pytest
 from manes import Agent, _host, testing
-from manes._program import activation, entry, settings
+from manes._program import activation, entry, settings, unfinished
 
 
 @pytest.fixture
@@ -23,6 +23,8 @@ def run(tmp_path, monkeypatch):
         monkeypatch.setattr(activation, "has_history", False)
         monkeypatch.setattr(activation, "has_kept", False)
         monkeypatch.setattr(activation, "has_acted", False)
+        monkeypatch.setattr(unfinished, "are_taken", False)
+        monkeypatch.setattr(unfinished, "are_kept", False)
         monkeypatch.setattr(uuid, "uuid4", real_uuid4)
         event = testing.event("ask", data, **attributes)
 

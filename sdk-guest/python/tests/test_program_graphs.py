@@ -166,3 +166,63 @@ f = of(count).compile(ThreadSaver(), interrupt_before=["reply"])
 """
     assert ask(program, thread="a") == "a"
     assert '"content":"1"' in ask(program, None, thread="a")
+
+
+FAILED = {
+    "manesunfinished": '[{"role": "user", "content": "pay"}, {"role": "assistant", "content": "paid"}]'
+}
+WRAPPER = """
+graph = of(count).compile(InMemorySaver())
+def f(text): return graph.invoke({"messages": SAID}, {"thread_id": "1"})["messages"][-1].text
+"""
+
+
+@pytest.mark.parametrize(
+    ("program", "setting"),
+    [
+        ("f = of(count)", {}),
+        ("f = of(count)", {"input": {"messages": [{"role": "user", "content": "{text}"}]}}),
+        (CALLER.replace("ID", "'1'"), {}),
+        (CALLER.replace("ID", "'1'"), {"input": {"messages": "{messages}"}}),
+        (WRAPPER.replace("SAID", "text"), {}),
+        (WRAPPER.replace("SAID", "[('user', text)]"), {}),
+    ],
+)
+def test_a_graph_keeps_an_unfinished_turn(ask, program, setting):
+    turns = [{}, FAILED, {}]
+    answers = [
+        ask(program, setting=GRANTED | setting, thread="a", extensions=each) for each in turns
+    ]
+    assert answers == ["1", "5", "7"] and testing.log() == []
+
+
+@pytest.mark.parametrize(
+    ("node", "stops", "resume"),
+    [
+        ("count", ["reply"], "None"),
+        ("lambda *given: interrupt('?') and count(*given)", [], "Command(resume=1)"),
+    ],
+)
+@pytest.mark.parametrize(("text", "expected"), [("go", "pay paid a 3"), ("b", "a pay paid b")])
+def test_a_graph_that_waits_keeps_an_unfinished_turn(ask, node, stops, resume, text, expected):
+    program = f"""
+from langgraph.types import Command, interrupt
+graph = of({node}).compile(InMemorySaver(), interrupt_before={stops})
+def f(text):
+    state = graph.invoke({resume} if text == "go" else dict(messages=[text]), dict(thread_id="1"))
+    return " ".join(each.text for each in state["messages"])
+"""
+    ask(program, thread="a")
+    assert ask(program, text, thread="a", extensions=FAILED) == expected
+    assert ("may repeat" in str(testing.log())) == (text == "go")
+    assert ask(program, "c", thread="a") == f"{expected} c"
+
+
+def test_a_graph_of_plain_texts_says_that_it_forgets_an_unfinished_turn(ask):
+    program = """
+import operator, typing
+State = typing.TypedDict("State", {"messages": typing.Annotated[list, operator.add]})
+f = StateGraph(State).add_node("a", lambda _: {}).add_edge("__start__", "a")
+"""
+    assert ask(program, {"messages": ["a"]}, thread="a", extensions=FAILED) == '{"messages":["a"]}'
+    assert "forgets a failed turn" in testing.log()[-1].message

@@ -13,7 +13,18 @@ from typing import Any
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import activation, agents, asgi, graphs, kept, scripts, settings, turn, values
+from manes._program import (
+    activation,
+    agents,
+    asgi,
+    graphs,
+    kept,
+    scripts,
+    settings,
+    turn,
+    unfinished,
+    values,
+)
 from manes._program.hooks import replace
 from manes._program.threads import scheduler
 
@@ -40,6 +51,7 @@ def run(module: str, function: str, event: Event) -> Draft:
             raise
     while activation.at_end:
         activation.at_end.pop()()
+    unfinished.warn_if_lost()
     return result if isinstance(result, Draft) else values.draft(f"{event.topic}.done", result)
 
 

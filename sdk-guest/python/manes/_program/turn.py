@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from manes._event import Event
-from manes._program import activation, settings, values
+from manes._program import activation, settings, unfinished, values
 
 #: What the program keeps in the memory by itself, and so does not borrow: "thread" and "store".
 own_state: set[str] = set()
@@ -96,20 +96,21 @@ class Turn:
 
     @property
     def history(self) -> list[dict[str, Any]]:
-        """The earlier messages that a chat client has sent, unless the thread already has them."""
-        return [] if self.state else values.conversation(self.event, "")[:-1]
+        """The earlier messages that ``state`` lacks. Those of a chat client only begin a thread."""
+        return unfinished.after([] if self.state else values.history_of(self.event))
 
     @property
     def messages(self) -> list[dict[str, Any]]:
         """The conversation with the new message, for an entry that keeps none itself."""
-        activation.has_history = bool(self.state or self.history)
-        return [*(self.state or self.history), {"role": "user", "content": self.text}]
+        activation.has_history = bool(self.state or values.history_of(self.event))
+        return [*(self.state or []), *self.history, {"role": "user", "content": self.text}]
 
     def keep_answer(self, answer: str) -> None:
         """Keeps these messages and their answer."""
         self.keep([*self.messages, {"role": "assistant", "content": answer}])
 
     def keep(self, state: object) -> None:
-        """Keeps a JSON value for the next turn."""
+        """Keeps a JSON value for the next turn. It has to contain ``history``."""
         if self._document:
             self._document.write(values.write(state))
+            unfinished.are_kept = True

@@ -15,7 +15,7 @@ from typing import Any
 from manes._agent import decode
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import activation, settings
+from manes._program import activation, settings, unfinished
 
 
 def data(event: Event) -> Any:
@@ -29,15 +29,20 @@ def data(event: Event) -> Any:
         return event.data
 
 
-def conversation(event: Event, text: str) -> list[Any]:
-    """Returns the history from a chat client, followed by the new message."""
+def history_of(event: Event) -> list[Any]:
+    """Returns the earlier messages that a chat client has sent."""
     try:
         history = json.loads(event.extensions.get("maneshistory", "[]"))
     except ValueError:
         history = None
     if not isinstance(history, list):
         raise Reject("the attribute maneshistory must be a JSON list of messages")
-    return [*history, {"role": "user", "content": text}]
+    return history
+
+
+def conversation(history: list[Any], text: str) -> list[Any]:
+    """Returns a client's history, the unfinished turns and the new message."""
+    return [*unfinished.after(history), {"role": "user", "content": text}]
 
 
 def arguments(
@@ -78,8 +83,8 @@ def arguments(
         return [], {}
     kind = first.annotation
     if first.name == "messages" and isinstance(value, str) and kind is not str:
-        value = conversation(event, value)
-        activation.has_history = len(value) > 1
+        value = conversation(history := history_of(event), value)
+        activation.has_history = bool(history)
     if hasattr(kind, "model_validate"):
         return [kind.model_validate(value)], {}
     if dataclasses.is_dataclass(kind):

@@ -12,7 +12,7 @@ from typing import Any
 
 from agents import FunctionTool  # type: ignore[import-not-found]
 
-from manes._program import values
+from manes._program import unfinished, values
 from manes.frameworks._document import Document, open_document
 from manes.frameworks._tools import Offer, offers
 
@@ -47,6 +47,9 @@ class ThreadSession:
 
     async def get_items(self, limit: int | None = None) -> list[Any]:
         """Returns the items, or the last ``limit`` of them, oldest first."""
+        if not unfinished.are_taken and (turns := unfinished.messages()):
+            unfinished.are_taken = unfinished.are_kept = True
+            await self.add_items(turns)
         if limit is None:
             limit = getattr(self.session_settings, "limit", None)
         lines = self._document().read().split("\n")[:-1]

@@ -20,7 +20,7 @@ async def run(agent: Any, turn: Turn) -> Any:
     session = await _done(sessions.create_session(app_name=runner.app_name, **ids))
     # The state of a session is the sum of the changes in its events.
     earlier = [Event.model_validate_json(write(each)) for each in turn.state or []]
-    for event in earlier or [_event(each, runner.agent.name) for each in turn.history]:
+    for event in earlier + [_event(each, runner.agent.name) for each in turn.history]:
         await _done(sessions.append_event(session, event))
     answer = ""
     async for event in runner.run_async(**ids, new_message=_content("user", turn.text)):

@@ -9,8 +9,8 @@ from manes._program.turn import Turn
 
 
 async def run(agent: Any, turn: Turn) -> Any:
-    state = turn.state or {"messages": turn.history}
-    history = [ChatMessage(**message) for message in state["messages"]]
+    state = turn.state or {"messages": []}
+    history = [ChatMessage(**message) for message in state["messages"] + turn.history]
     if is_team := hasattr(agent, "agents"):
         agent.root_agent = (
             state["agent"] if state.get("agent") in agent.agents else agent.root_agent

@@ -12,8 +12,8 @@ from manes._program.turn import Turn
 
 
 async def run(agent: Any, turn: Turn) -> Any:
-    state = turn.state or {"items": turn.history, "agent": agent.name}
-    items = [*state["items"], {"role": "user", "content": turn.text}]
+    state = turn.state or {"items": [], "agent": agent.name}
+    items = [*state["items"], *turn.history, {"role": "user", "content": turn.text}]
     context = _context(agent, state.get("context") or {})
     result = await Runner.run(_named(state["agent"], agent), items, context=context)
     turn.keep(

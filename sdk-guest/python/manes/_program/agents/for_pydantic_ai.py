@@ -10,10 +10,20 @@ from manes._program.values import write
 
 async def run(agent: Any, turn: Turn) -> Any:
     adapter = messages.ModelMessagesTypeAdapter
-    history = adapter.validate_json(write(turn.state or [])) or list(map(_message, turn.history))
+    history = adapter.validate_json(write(turn.state or [])) + list(map(_message, turn.history))
+    if history and not turn.state:
+        # The library adds the system prompt only to an empty history.
+        if parts := await _system_prompt(agent, turn.text):
+            history.insert(0, messages.ModelRequest(parts))
     result = await agent.run(turn.text, message_history=history)
     turn.keep(adapter.dump_python(result.all_messages(), mode="json"))
     return result.output
+
+
+async def _system_prompt(agent: Any, text: str) -> Any:
+    if hasattr(agent, "system_prompt_parts"):
+        return await agent.system_prompt_parts(prompt=text)
+    return list(map(messages.SystemPromptPart, getattr(agent, "_system_prompts", ())))
 
 
 def _message(message: dict[str, Any]) -> Any:

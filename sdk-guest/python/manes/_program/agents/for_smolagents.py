@@ -24,7 +24,7 @@ class _Earlier(MemoryStep):  # type: ignore[misc]
 
 
 async def run(agent: Any, turn: Turn) -> Any:
-    if earlier := turn.state or turn.history:
+    if earlier := (turn.state or []) + turn.history:
         agent.memory.steps.append(_Earlier(earlier))
     answer = await asyncio.to_thread(agent.run, turn.text, reset=False)
     messages = [message for step in agent.memory.steps for message in step.to_messages()]

@@ -43,7 +43,8 @@ async def invoke(graph: Any, event: Event) -> Any:
     is_chat = has_text and "messages" in graph.channels
     if is_chat and isinstance(given, str):
         is_known = lending.is_lent(graph.checkpointer) and graph.checkpointer.get_tuple(config)
-        given = {"messages": _messages(values.conversation(event, given)[-1 if is_known else 0 :])}
+        history = [] if is_known else values.history_of(event)
+        given = {"messages": _messages(values.conversation(history, given))}
     graph = interrupts.pausable(graph)
     options = {"config": config, **_context(graph, config)}
     state = await _run(graph, given, **options)

@@ -19,6 +19,7 @@ from langgraph.types import Command  # type: ignore[import-not-found]
 from manes import tools
 from manes._failure import Denied, Reject
 from manes._program import activation, turn, values
+from manes._program.graphs import catching_up
 
 _NOBODY = (
     'nobody is asked; to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
@@ -33,13 +34,13 @@ def adapt(pregel: Any) -> None:
     def stream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
         _warn_if_forgetful(graph)
         run = asking if _asks(graph, config) else own_stream
-        return run(graph, input, config, **options)
+        return run(graph, _caught_up(graph, input, config), config, **options)
 
     @functools.wraps(own_astream)
     def astream(graph: Any, input: Any, config: Any = None, **options: Any) -> Any:
         _warn_if_forgetful(graph)
         run = asking_async if _asks(graph, config) else own_astream
-        return run(graph, input, config, **options)
+        return run(graph, _caught_up(graph, input, config), config, **options)
 
     def asking(graph: Any, input: Any, config: Any, **options: Any) -> Iterator[Any]:
         graph, config = _resumable(graph, config)
@@ -97,6 +98,12 @@ def _is_static(graph: Any) -> bool:
     """With its own ``ThreadSaver``, a program continues such a graph itself, in a later event."""
     has_interrupts = graph.interrupt_before_nodes or graph.interrupt_after_nodes
     return bool(has_interrupts) and type(graph.checkpointer).__name__ != "ThreadSaver"
+
+
+def _caught_up(graph: Any, input: Any, config: Any) -> Any:
+    if not catching_up.is_due(graph) or "__pregel_task_id" in (given := _settings(graph, config)):
+        return input
+    return catching_up.input_of(graph, input, {"configurable": given})
 
 
 def _warn_if_forgetful(graph: Any) -> None:
