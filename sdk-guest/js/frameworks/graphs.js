@@ -1,9 +1,10 @@
 // Lends graphs what LangGraph's server would, lets them handle events, and lets `interrupt` ask people.
 
 import { warnOnce } from '../program/activation.js';
-import { conversation } from '../program/input.js';
+import { conversation, newMessages } from '../program/input.js';
 import { runContext, threadPrefix } from '../program/lending.js';
 import { settings } from '../program/settings.js';
+import { caughtUp, isDue } from './catching-up.js';
 import { lendSaver } from './graph-saver.js';
 import { lendStore } from './graph-store.js';
 import { ask, people, TO_ASK } from './people.js';
@@ -102,11 +103,24 @@ export function adaptGraphs(
     });
   }
 
+  /** @type {(graph: any, input: unknown, options: any) => AsyncGenerator<unknown>} */
+  function running(graph, input, options) {
+    const group = people();
+    return group ? answering(graph, group, input, options) : iterate.call(graph, input, options);
+  }
+
+  /** @type {typeof running} */
+  async function* catchingUp(graph, input, options) {
+    yield* running(graph, await caughtUp(graph, input, options), options);
+  }
+
   /** @type {(this: any, input: unknown, options: any) => AsyncGenerator<unknown>} */
   prototype._streamIterator = function (input, options = {}) {
     const isNested = options.configurable?.__pregel_read !== undefined;
-    const group = this.checkpointer && !isNested && people();
-    return group ? answering(this, group, input, options) : iterate.call(this, input, options);
+    if (!this.checkpointer || isNested) return iterate.call(this, input, options);
+    const isBehind =
+      isDue(this) && (this.checkpointer.constructor !== MemorySaver || threadPrefix());
+    return (isBehind ? catchingUp : running)(this, input, options);
   };
 
   /**
@@ -128,7 +142,7 @@ export function adaptGraphs(
       // The history of a chat client only begins a thread.
       const knowsHistory =
         event.extensions.maneshistory && (await this.checkpointer?.getTuple?.(config));
-      input = { messages: conversation(event, data).slice(knowsHistory ? -1 : 0) };
+      input = { messages: knowsHistory ? newMessages(data) : conversation(event, data) };
     }
     let state = await runnable.invoke(input, config);
     // With a lasting checkpointer of its own, the program continues the graph itself, in a later event.

@@ -1,3 +1,5 @@
+import { activation } from '../program/activation.js';
+import { unfinished } from '../program/unfinished.js';
 import { checkedPrefix, load, store } from './stored.js';
 
 /** A `Session` of the OpenAI Agents SDK in the memory. */
@@ -18,6 +20,10 @@ export class ThreadSession {
   }
 
   async getItems(limit = Infinity) {
+    if (!activation.keepsUnfinished && unfinished().length > 0) {
+      activation.keepsUnfinished = true;
+      await this.addItems(unfinished().map(itemOf));
+    }
     return limit > 0 ? this.#items().slice(-limit) : [];
   }
 
@@ -36,3 +42,13 @@ export class ThreadSession {
     if (this.#items().length > 0) store(this.#prefix, undefined);
   }
 }
+
+/** @type {(message: any) => object} The SDK takes an earlier answer only in the form in which it has made it. */
+export const itemOf = (message) =>
+  message.role === 'assistant' && typeof message.content === 'string'
+    ? {
+        role: 'assistant',
+        status: 'completed',
+        content: [{ type: 'output_text', text: message.content }],
+      }
+    : message;

@@ -1,6 +1,7 @@
 // Keeps the conversation of a thread for an entry that takes a list of messages.
 
-import { conversation } from '../program/input.js';
+import { activation } from '../program/activation.js';
+import { conversation, newMessages } from '../program/input.js';
 import { threadPrefix } from '../program/lending.js';
 import { load, store } from './stored.js';
 
@@ -15,10 +16,11 @@ import { load, store } from './stored.js';
 export async function converse(event, text, ask) {
   const prefix = threadPrefix();
   const kept = prefix && load(`${prefix}turns/`);
-  const messages = kept ? [...kept, { role: 'user', content: text }] : conversation(event, text);
+  const messages = kept ? [...kept, ...newMessages(text)] : conversation(event, text);
   const { result, history } = await ask([...messages]);
   const content = typeof result === 'string' ? result : JSON.stringify(result ?? null);
   if (prefix) store(`${prefix}turns/`, history ?? [...messages, { role: 'assistant', content }]);
+  activation.keepsUnfinished ||= Boolean(prefix);
   return result;
 }
 

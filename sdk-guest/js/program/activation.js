@@ -2,7 +2,7 @@
 
 import { log } from '../index.js';
 
-/** @type {{ event?: import('../index.js').Event, hasActed?: boolean }} Only a program has the event here. */
+/** @type {{ event?: import('../index.js').Event, hasActed?: boolean, keepsUnfinished?: boolean }} Only a program has the event here. */
 export const activation = {};
 
 /** @type {Set<string>} */

@@ -21,6 +21,7 @@ import { settings } from './settings.js';
 import { endBuild } from './snapshot.js';
 import { evaluate, isScript, program } from './source.js';
 import { stderr, stdout } from './stdio.js';
+import { warnOfLostTurns } from './unfinished.js';
 
 /** @typedef {import('./libraries.js').Library} Library */
 /** @typedef {import('../index.js').Event} Event */
@@ -62,6 +63,7 @@ function handle(libraries, event) {
     const result = run(start(libraries, event, prints), prints);
     for (const lastStep of lastSteps) lastStep();
     if (prints) reviewScript(event, result, scriptExports, hasStored());
+    warnOfLostTurns();
     return [sent(draftOf(`${event.topic}.done`, result))];
   } catch (error) {
     if (error instanceof Error && !isFailure(error)) log.debug(String(error.stack));

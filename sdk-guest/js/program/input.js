@@ -2,6 +2,7 @@
 
 import { dataOf } from '../dispatch.js';
 import { Reject } from '../errors.js';
+import { unfinished, withUnfinished } from './unfinished.js';
 
 /** @typedef {import('../index.js').Event} Event */
 /** @typedef {'data' | 'text' | 'messages' | 'none'} Parameter */
@@ -35,7 +36,7 @@ export function filled(template, event, text) {
 export const messagesField = (input) =>
   Object.keys(input ?? {}).find((name) => input[name] === '{messages}');
 
-/** @type {(event: Event, text: string) => object[]} Returns the history from a chat client, and the new message. */
+/** @type {(event: Event, text: string) => object[]} Returns the history from a chat client, the unfinished turns and the new message. */
 export function conversation({ extensions }, text) {
   let history;
   try {
@@ -45,8 +46,11 @@ export function conversation({ extensions }, text) {
   }
   if (!Array.isArray(history))
     throw new Reject('the attribute maneshistory must be a JSON list of messages');
-  return [...history, { role: 'user', content: text }];
+  return [...withUnfinished(history), { role: 'user', content: text }];
 }
+
+/** @type {(text: string) => object[]} Returns what a conversation that the thread keeps does not have yet. */
+export const newMessages = (text) => [...unfinished(), { role: 'user', content: text }];
 
 /** @param {Event} event The command line also calls plain text JSON. */
 function decoded(event) {

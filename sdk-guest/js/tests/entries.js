@@ -3,12 +3,14 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { withAccessors } from '../dispatch.js';
+import { ThreadSession } from '../frameworks/session.js';
 import { Agent } from '../index.js';
 import { activation } from '../program/activation.js';
 import { answer, entryOf } from '../program/entry.js';
 import { resultOf } from '../program/response.js';
 import { settings } from '../program/settings.js';
 import { program } from '../program/source.js';
+import { warnOfLostTurns } from '../program/unfinished.js';
 import { logs, reset, run } from '../testing.js';
 
 beforeEach(() => {
@@ -18,12 +20,17 @@ beforeEach(() => {
 });
 
 /** Gives the data to the entry in an attempt, which has the memory. */
-async function ask(entry, data, { thread, user, history } = {}) {
+async function ask(entry, data, { thread, user, history, failed } = {}) {
   const extensions = { partitionkey: thread, manesuser: user, maneshistory: history };
+  extensions.manesunfinished = failed;
+  activation.keepsUnfinished = false;
   const event = { flow: 'f', contentType: 'application/json', data: JSON.stringify(data) };
   activation.event = withAccessors({ ...event, extensions });
   let result;
-  const handler = async () => void (result = await answer(await entryOf(entry), activation.event));
+  const handler = async () => {
+    result = await answer(await entryOf(entry), activation.event);
+    warnOfLostTurns();
+  };
   await run(new Agent({ name: 'a' }).on('t', handler), 't', {}, { thread, user });
   return result;
 }
@@ -128,4 +135,40 @@ test('the streams of the AI SDK become text, and their errors fail', async () =>
   ]) {
     await assert.rejects(resultOf(response), /no luck/);
   }
+});
+
+const chat = (...texts) =>
+  JSON.stringify(texts.map((content, at) => ({ role: at % 2 ? 'assistant' : 'user', content })));
+const texts = (messages) => messages.map(({ content }) => content);
+const failed = chat('pay', 'paid');
+
+test('an unfinished turn comes before the new message, and stays', async () => {
+  program.parameter = 'messages';
+  settings().thread = 'thread/a/';
+  await ask(() => 'ok', 'hi', { thread: 't' });
+  await ask(() => 'done', 'pay', { thread: 't', failed, history: chat('hi', 'ok', 'pay') });
+  assert.equal((await ask(texts, 'bye', { thread: 't' })).join(' '), 'hi ok pay paid pay done bye');
+  assert.deepEqual(logs, []);
+});
+
+test('the history of a client doubles no unfinished turn', async () => {
+  program.parameter = 'messages';
+  settings().thread = 'thread/a/';
+  for (const [thread, history, expected] of [
+    ['a', chat('hi', 'ok'), ['hi', 'ok', 'pay', 'paid', '?']],
+    ['b', chat('hi', 'ok', 'pay'), ['hi', 'ok', 'pay', 'paid', '?']],
+    ['c', chat('pay', 'I will'), ['pay', 'I will\n\npaid', '?']],
+  ])
+    assert.deepEqual(await ask(texts, '?', { thread, history, failed }), expected);
+  await assert.rejects(ask(texts, '?', { failed: '[1]' }), /manesunfinished/);
+});
+
+test('a session takes an unfinished turn once, and a plain function causes a warning', async () => {
+  const count = async () => (await new ThreadSession().getItems()).length;
+  const twice = async () => [await count(), await count()];
+  assert.deepEqual(await ask(twice, '?', { thread: 't', failed }), [2, 2]);
+  assert.equal(await ask(count, '?', { thread: 't' }), 2);
+  assert.deepEqual(logs, []);
+  await ask(() => '', '?', { thread: 't', failed });
+  assert.match(logs[0].message, /forgets a failed turn/);
 });

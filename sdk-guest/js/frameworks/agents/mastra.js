@@ -1,7 +1,8 @@
 // An `Agent` of Mastra, or a `Mastra` with one agent.
 
 import { Reject } from '../../errors.js';
-import { conversation } from '../../program/input.js';
+import { activation } from '../../program/activation.js';
+import { conversation, newMessages } from '../../program/input.js';
 import { program } from '../../program/source.js';
 import { Store } from '../mastra-storage.js';
 import { approves } from '../people.js';
@@ -35,8 +36,9 @@ export function mastraAgent(entry) {
     if (!memory.hasOwnStorage) memory.setStorage(new Store());
     const thread = event.thread ?? event.flow;
     const isNew = !(await memory.getThreadById({ threadId: thread }));
+    activation.keepsUnfinished = !program.usesMemory;
     return (
-      await ask(isNew ? conversation(event, data) : data, {
+      await ask(isNew ? conversation(event, data) : newMessages(data), {
         memory: { thread, resource: event.user ?? 'default' },
       })
     ).result;

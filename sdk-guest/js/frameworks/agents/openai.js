@@ -3,6 +3,7 @@
 import { runContext } from '../../program/lending.js';
 import { loaded } from '../../program/libraries.js';
 import { approves } from '../people.js';
+import { itemOf } from '../session.js';
 import { converseAbout } from '../turns.js';
 
 /** @type {import('./index.js').Recogniser} */
@@ -27,13 +28,3 @@ export function openAiAgent(agent) {
   }
   return (data, event) => converseAbout(data, event, ask);
 }
-
-/** @type {(message: any) => object} The SDK takes an earlier answer only in the form in which it has made it. */
-const itemOf = (message) =>
-  message.role === 'assistant' && typeof message.content === 'string'
-    ? {
-        role: 'assistant',
-        status: 'completed',
-        content: [{ type: 'output_text', text: message.content }],
-      }
-    : message;
