@@ -10,7 +10,7 @@ import { continueVariables } from './kept/variables.js';
 import { runContext } from './lending.js';
 import { collected } from './result.js';
 import { settings } from './settings.js';
-import { program } from './source.js';
+import { compiled, evaluate, isScript, program } from './source.js';
 
 /** @param {any} root The value of the first name in `function`. */
 export async function entryOf(root) {
@@ -24,7 +24,17 @@ export async function entryOf(root) {
   if (!program.name.endsWith('()')) return entry;
   if (typeof entry !== 'function')
     throw new Reject(`${program.name} in ${program.source} is no factory; remove the parentheses`);
+  if (settings().only_load) return entry;
   return program.parameter === 'none' ? entry() : entry({ configurable: runContext() });
+}
+
+/** Fails if the program could not start. It calls neither the entry nor its factory. */
+export async function tryLoading() {
+  if (isScript()) return void compiled();
+  const entry = await entryOf((await evaluate()).entry);
+  if (typeof entry === 'function' || (settings().route && entry?.fetch)) return;
+  const isGraph = entry?.addNode ?? entry?.handleManesEvent ?? entry?.graph?.handleManesEvent;
+  if (!isGraph && !agentOf(entry)) throw unknown(entry);
 }
 
 /** @type {(entry: any, event: import('../index.js').Event) => Promise<unknown>} */
@@ -59,10 +69,15 @@ export async function answer(entry, event) {
 
   const ask = agentOf(entry);
   if (ask) return ask(isShaped ? data : (text ?? data), event);
+  throw unknown(entry);
+}
+
+/** @param {any} entry */
+function unknown(entry) {
   const advice = entry?.fetch
     ? `add a line such as \`route = "POST /chat"\` to the agent's section`
     : 'let `function` name one of these';
-  throw new Reject(
+  return new Reject(
     `${program.name} in ${program.source} is neither a function nor a compiled graph nor an agent; ${advice}`,
   );
 }

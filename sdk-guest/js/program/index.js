@@ -7,7 +7,7 @@ import { hasStored } from '../frameworks/stored.js';
 import { log } from '../index.js';
 import { activation } from './activation.js';
 import { lastSteps } from './ending.js';
-import { answer, entryOf } from './entry.js';
+import { answer, entryOf, tryLoading } from './entry.js';
 import { failureOf, prepareStackTrace } from './failure.js';
 import { runJobs } from './jobs.js';
 import { loadEarly, loadLate } from './libraries.js';
@@ -60,6 +60,10 @@ function handle(libraries, event) {
     activation.event = event;
     const prints = isScript() || settings().args !== undefined;
     if (prints) beginScript(event);
+    if (settings().only_load) {
+      run(loadLate(libraries).then(tryLoading), false);
+      return [];
+    }
     const result = run(start(libraries, event, prints), prints);
     for (const lastStep of lastSteps) lastStep();
     if (prints) reviewScript(event, result, scriptExports, hasStored());

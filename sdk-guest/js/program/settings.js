@@ -8,6 +8,7 @@ import { config } from '../index.js';
  * @property {string} [route]
  * @property {unknown} [input]
  * @property {string[]} [keep]
+ * @property {boolean} [only_load] Whether this is a trial of the program's start.
  * @property {Record<string, unknown>} [config]
  * @property {string} [thread] The prefix for its conversation, if that is granted.
  * @property {string} [user_store] The prefix for the store of an event with a user, if that is granted.

@@ -91,6 +91,12 @@ function linkNames(names, library) {
   if (isPlaceholder(library)) Object.setPrototypeOf(names, Object.getPrototypeOf(library));
 }
 
+/** Returns the user's modules as a function. */
+export function compiled() {
+  // oxlint-disable-next-line no-eval -- The engine has no other way to load code after the build.
+  return (0, eval)(program.code);
+}
+
 /** Runs the top level of the user's modules. `entry` of the result is what the manifest names, or the exports of a script. */
 export async function evaluate() {
   const link = {
@@ -102,7 +108,6 @@ export async function evaluate() {
     placeholder,
     entry: /** @type {any} */ (undefined),
   };
-  // oxlint-disable-next-line no-eval -- The engine has no other way to load code after the build.
-  await (0, eval)(program.code)(link, {});
+  await compiled()(link, {});
   return link;
 }

@@ -6,7 +6,7 @@ import { withAccessors } from '../dispatch.js';
 import { ThreadSession } from '../frameworks/session.js';
 import { Agent } from '../index.js';
 import { activation } from '../program/activation.js';
-import { answer, entryOf } from '../program/entry.js';
+import { answer, entryOf, tryLoading } from '../program/entry.js';
 import { resultOf } from '../program/response.js';
 import { settings } from '../program/settings.js';
 import { program } from '../program/source.js';
@@ -171,4 +171,19 @@ test('a session takes an unfinished turn once, and a plain function causes a war
   assert.deepEqual(logs, []);
   await ask(() => '', '?', { thread: 't', failed });
   assert.match(logs[0].message, /forgets a failed turn/);
+});
+
+test('a trial finds the entry, calls nothing, and only compiles a script', async () => {
+  settings().only_load = true;
+  const load = (name, code) => {
+    Object.assign(program, { name, code: `(async (link) => { ${code} })` });
+    return tryLoading();
+  };
+  const fails = 'throw new Error("it ran")';
+  await load('answer', `link.entry = () => { ${fails} }`);
+  await load('make()', `link.entry = () => { ${fails} }`);
+  await load('__main__', fails);
+  await assert.rejects(load('answer', fails), /it ran/);
+  await assert.rejects(load('shop.answer', 'link.entry = {}'), /neither a function/);
+  await assert.rejects(load('__main__', '('), SyntaxError);
 });

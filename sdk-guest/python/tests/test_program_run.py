@@ -202,3 +202,33 @@ def test_a_message_of_an_early_langchain_has_a_text_and_a_json_form():
 def test_the_error_for_a_process_says_what_to_do():
     error = OSError(58, "wasi does not support processes.")
     assert "MCP server" in str(failures.judge(error, []))
+
+
+@pytest.mark.parametrize(
+    ("text", "function", "setting"),
+    [
+        ("def f(a): 1 / 0", "f", {}),
+        ("def f(): 1 / 0", "f()", {}),
+        ("import sys\nsys.argv[1]\ndef f(): 1 / 0", "f", {"args": ["{text}"]}),
+        ("1 / 0", "__main__", {}),
+    ],
+)
+def test_a_trial_calls_nothing(run, text, function, setting):
+    assert run(text, "", function, setting | {"only_load": True}) is None
+    assert testing.log() == []
+
+
+@pytest.mark.parametrize(
+    ("text", "function", "message"),
+    [
+        ("\n1 / 0", "f", "program.py:2)"),
+        ("raise SystemExit('no key')", "f", "no key"),
+        ("f = 1", "f", "has the type int"),
+        ("f = 1", "f.answer", "'answer'"),
+        ("\nreturn", "__main__", "program.py, line 2"),
+    ],
+)
+def test_a_trial_fails_if_the_program_could_not_start(run, tmp_path, text, function, message):
+    with pytest.raises((Exception, SystemExit)) as raised:
+        run(text, "", function, {"only_load": True})
+    assert message in str(failures.judge(raised.value, [str(tmp_path / "program.py")]))

@@ -9,6 +9,7 @@ import runpy
 import sys
 import uuid
 from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
 from typing import Any
 
 from manes._event import Draft, Event
@@ -29,11 +30,14 @@ from manes._program.hooks import replace
 from manes._program.threads import scheduler
 
 
-def run(module: str, function: str, event: Event) -> Draft:
-    """Imports the program, calls its function, and returns the event for the result."""
+def run(module: str, function: str, event: Event) -> Draft | None:
+    """Imports the program, calls its function, and returns the event for the result. A trial has none."""
     activation.event = event
     # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
     asyncio.set_event_loop(asyncio.new_event_loop())
+    if settings.get("only_load"):
+        _load(module, function, event)
+        return None
     _steady_cache_key(event)
     thread = kept.Thread()
     result = None
@@ -53,6 +57,33 @@ def run(module: str, function: str, event: Event) -> Draft:
         activation.at_end.pop()()
     unfinished.warn_if_lost()
     return result if isinstance(result, Draft) else values.draft(f"{event.topic}.done", result)
+
+
+def _load(module: str, function: str, event: Event) -> None:
+    """Fails if the program could not start. It calls neither the entry nor its factory."""
+    if function == "__main__":
+        # `importlib` would run the packages around the script.
+        stem = module.replace(".", "/")
+        for file in (
+            Path(root, stem + end) for root in sys.path for end in (".py", "/__main__.py")
+        ):
+            if str(file) in activation.own_files:
+                compile(file.read_bytes(), file, "exec")
+        return
+    if is_command := settings.get("args") is not None:
+        sys.argv[:] = [module, *turn.fill(settings.get("args"), event)]
+    try:
+        entry = _find(module, function)
+    except SystemExit as end:
+        if end.code:
+            raise
+    except EOFError:
+        # A command may ask its first question during its import.
+        if not is_command:
+            raise
+    else:
+        if not callable(entry) and (is_command or function.endswith("()") or not _is_object(entry)):
+            raise _unknown(entry, function)
 
 
 def _steady_cache_key(event: Event) -> None:

@@ -33,7 +33,7 @@ class Exports:
             fresh.renew()
             _mount(program)
             result = entry.run(program["module"], program["function"], events.from_host(event))
-            return [events.to_host(result)]
+            return [events.to_host(result)] if result else []
         except BaseException as error:
             failure = failures.judge(error, program["texts"])
         finally:
