@@ -86,6 +86,8 @@ pub struct Deployment {
     pub capabilities: Capabilities,
     /// Maximum number of attempts for one event.
     pub attempts: u64,
+    /// The number of seconds for which the agent's requests for a retry do not count as attempts.
+    pub retry_for_s: Option<u64>,
     /// The hosts that run the agent. `None` if its grants decide.
     pub hosts: Option<AgentHosts>,
     /// Leaf hash of the deployment record.
@@ -110,6 +112,14 @@ impl Deployment {
     pub fn section(&self) -> String {
         let kind = self.config.get(SECTION_SETTING);
         format!("[{}.{}]", kind.map_or(AGENT, String::as_str), self.name)
+    }
+
+    /// True if the agent is a role, whose settings are its whole behaviour.
+    #[must_use]
+    pub fn is_role(&self) -> bool {
+        self.config
+            .get(SECTION_SETTING)
+            .is_some_and(|kind| kind == "role")
     }
 
     /// The environment of its guests.
@@ -163,6 +173,7 @@ impl Deployment {
             providers,
             capabilities: Capabilities::new(),
             attempts: body.attempts,
+            retry_for_s: body.retry_for_s,
             hosts: body.hosts,
             leaf,
         }
@@ -210,6 +221,9 @@ pub struct DeploymentBody {
     /// Maximum number of attempts for one event.
     #[serde(default = "attempts_default")]
     pub attempts: u64,
+    /// The manifest's `retry_for`, in seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_for_s: Option<u64>,
     /// The hosts of a shared ledger that run an agent. `None` if its grants decide.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<AgentHosts>,

@@ -20,12 +20,12 @@ mod openapi;
 mod place;
 mod program;
 mod recorded;
-mod retain;
 mod role;
 mod schema;
 mod services;
 pub mod text;
 pub mod text_file;
+mod times;
 mod toolboxes;
 mod workflow;
 
@@ -117,9 +117,19 @@ pub struct Manifest {
     pub ledger: Option<PathBuf>,
     /// How long a flow keeps its content after it has ended. `manes up` then [erases](retention.md) it for good. Without
     /// this key, the content stays.
-    #[serde(deserialize_with = "retain::parse")]
+    #[serde(deserialize_with = "times::retain")]
     #[schemars(with = "Option<String>", extend("examples" = ["30d"]))]
     pub retain: Option<std::time::Duration>,
+    /// How long an event [waits out an outage](recovery.md#outages) of a model or a service before it becomes a dead letter. Without
+    /// this key, it gets only the `attempts` of its agent, which take about two minutes. An agent with `attempts = 1` is never retried.
+    #[serde(deserialize_with = "times::retry_for")]
+    #[schemars(with = "Option<String>", extend("examples" = ["1h"]))]
+    pub retry_for: Option<std::time::Duration>,
+    /// After this time, a chat completion that is not streamed gets status 200 and white space, so that
+    /// [a proxy keeps waiting](recovery.md#slow-answers) for the answer. A later failure appears only in the body.
+    #[serde(deserialize_with = "times::keep_alive")]
+    #[schemars(with = "Option<String>", extend("examples" = ["30s"]))]
+    pub keep_alive: Option<std::time::Duration>,
     /// Topics whose events are results. `manes run` prints them. They need no subscribers.
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub results: Vec<Pattern>,

@@ -13,6 +13,7 @@ use manes_ledger::{LedgerError, RecordQuery};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 impl Manifest {
     /// Returns this manifest with the agents, capabilities and results that are in force according to the
@@ -54,6 +55,7 @@ impl Manifest {
             let (name, component) = (body.name.clone(), body.component);
             if body.role == AGENT {
                 manifest.flow.clone_from(&body.grants.flows);
+                manifest.retry_for = body.retry_for_s.map(Duration::from_secs);
                 manifest.budget.clone_from(&body.grants.budgets.shared);
                 manifest.people.extend(body.grants.people.clone());
                 let section = agent(body, file);

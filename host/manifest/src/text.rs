@@ -293,6 +293,7 @@ limits = { memory_mib = 256 }
             limits: Limits::default(),
             config: BTreeMap::new(),
             concurrency: 0,
+            retry_for_s: None,
             waiting_is_free: false,
             attempts: 0,
             hosts: None,

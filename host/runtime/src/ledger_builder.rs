@@ -96,6 +96,7 @@ impl LedgerBuilder {
             limits: Limits::default(),
             config: BTreeMap::new(),
             concurrency: 1,
+            retry_for_s: None,
             waiting_is_free: false,
             attempts: 1,
             hosts: None,

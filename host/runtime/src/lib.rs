@@ -20,6 +20,7 @@ mod ledger_builder;
 mod memory_writer;
 mod native;
 pub mod open_activations;
+mod outages;
 mod people;
 mod prior_attempts;
 pub mod proof;

@@ -1,5 +1,6 @@
 //! What a new attempt learns from the records of the earlier attempts of its activation.
 
+use crate::outages::Outage;
 use crate::undoing;
 use manes_engine::deploy::Deployment;
 use manes_engine::recorded::calls;
@@ -85,7 +86,13 @@ pub(crate) fn calls(
     }
     let imports = &deployment.component.imports;
     let grants = &deployment.grants;
-    Ok(PriorCalls::new(attempts, activation, imports, grants))
+    Ok(PriorCalls::new(
+        attempts,
+        activation,
+        imports,
+        grants,
+        deployment.is_role(),
+    ))
 }
 
 /// True for the outcome of a write that no earlier attempt has made. Requests to models are writes too.
@@ -104,14 +111,16 @@ pub(crate) struct UncountedAttempts {
     earlier: u64,
     /// True if the open attempt has made progress.
     has_progress: bool,
+    pub(crate) outage: Outage,
 }
 
 impl UncountedAttempts {
     /// Reads the writes and ends of an activation whose open attempt has the number `attempt`.
     pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a Entry>, attempt: u64) -> Self {
         let (mut with_progress, mut interrupted) = (BTreeSet::new(), BTreeSet::new());
-        let mut before_retry = 0;
+        let (mut before_retry, mut outage) = (0, Outage::default());
         for Entry { envelope, .. } in records {
+            outage.learn(envelope);
             if envelope.kind() == RecordKind::Retry {
                 // An operator's retry begins the count anew.
                 before_retry = envelope.attempt.unwrap_or_default();
@@ -128,12 +137,19 @@ impl UncountedAttempts {
         Self {
             earlier: before_retry + earlier.min(UNCOUNTED_MAX) as u64,
             has_progress: with_progress.contains(&attempt) && earlier < UNCOUNTED_MAX,
+            outage,
         }
     }
 
     /// The number of attempts that count, if attempt number `attempt` ends with `status`.
     pub(crate) fn counted(self, attempt: u64, status: EndStatus) -> u64 {
         let is_uncounted = self.has_progress && status == EndStatus::Interrupted;
-        attempt.saturating_sub(self.earlier + u64::from(is_uncounted))
+        // A request for a retry is counted only when the outage has lasted too long, and then all of them are.
+        let of_outage = if status == EndStatus::Retry {
+            0
+        } else {
+            self.outage.attempts
+        };
+        attempt.saturating_sub(self.earlier + of_outage + u64::from(is_uncounted))
     }
 }

@@ -87,6 +87,7 @@ fn body(
     config: &BTreeMap<String, String>,
 ) -> DeploymentBody {
     DeploymentBody {
+        retry_for_s: None,
         role: role.into(),
         name: name.into(),
         component: Digest::default(),

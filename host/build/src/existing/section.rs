@@ -127,6 +127,10 @@ impl Draft {
         for model in unsure.iter().filter(|model| model.name != DEFAULT_MODEL) {
             self.others += "\n# The program also names this model. To use it, set its key and add it to `models`.\n";
             self.others += &commented(&model.section());
+            self.steps.push(format!(
+                "enable [model.{}], if the program uses it",
+                model.name
+            ));
         }
     }
 

@@ -7,6 +7,7 @@ use crate::{build, paths, render};
 use anyhow::Context as _;
 use manes_build::existing::{self, Draft, Entry, LANGGRAPH_FILE, Surveyor};
 use manes_build::language::Language;
+use manes_build::project::SERVICE_SETTINGS;
 use manes_build::toolchain::Toolchain;
 use manes_runtime::manifest::Manifest;
 use std::fs::File;
@@ -50,7 +51,9 @@ pub(super) async fn write_manifest(
     let draft = Draft::new(name, &entry, &survey, folder);
     let text = draft.text();
     Manifest::parse(&text, folder).map_err(usage)?;
-    match File::create_new(&global.manifest).and_then(|mut new| new.write_all(text.as_bytes())) {
+    match File::create_new(&global.manifest)
+        .and_then(|mut new| write!(new, "{SERVICE_SETTINGS}\n{text}"))
+    {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             return Err(usage(format!(
                 "{manifest} exists already; add the sections that it lacks:\n\n{text}"

@@ -99,13 +99,15 @@ fn digest(
 }
 
 impl PriorCalls {
-    /// Finds the attempt that a new one has to follow: the last one that has reached all effects of those before it.
+    /// Finds the attempt that a new one has to follow: the last one that has reached all effects of those before it. A role
+    /// also gets the prompt of that attempt, because it could not follow the record with a newer one.
     #[must_use]
     pub fn new(
         attempts: Vec<PriorAttempt>,
         activation: &ActivationId,
         imports: &BTreeMap<String, Interface>,
         grants: &Grants,
+        is_role: bool,
     ) -> Self {
         let mut followed = Self::default();
         let mut calls = Vec::new();
@@ -132,7 +134,7 @@ impl PriorCalls {
             calls = read;
         }
         if let Some((_, last)) = followed.last_effect() {
-            followed.keep_results(calls, last, &versioned, grants);
+            followed.keep_results(calls, last, &versioned, grants, is_role);
         }
         followed
     }
@@ -145,12 +147,15 @@ impl PriorCalls {
         last: u64,
         versioned: &HashSet<String>,
         grants: &Grants,
+        is_role: bool,
     ) {
         let with_handles = resources::answered(&calls, last, grants);
         for call in calls {
             let number = call.recorded.number;
             let is_answered = with_handles.contains(&number)
-                || (number < last && call.is_answered_alone(versioned));
+                || (number < last
+                    && (call.is_answered_alone(versioned)
+                        || (is_role && call.reads_instructions())));
             let outcome = match call.recorded.outcome {
                 RecordedOutcome::Returned(outcome) if is_answered => Some(outcome),
                 _ if number > last => continue,

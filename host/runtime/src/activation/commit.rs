@@ -1,6 +1,7 @@
 //! The commit point: appends the changes of the memory, the emitted events and the end of an attempt together.
 
 use super::{AttemptTask, HostContext, emitted_event, next_step};
+use crate::outages::OUTAGE;
 use crate::prior_attempts::UncountedAttempts;
 use crate::undoing;
 use manes_engine::abort::AbortReason;
@@ -30,6 +31,7 @@ const PAUSE_NS: u64 = 100_000;
 pub(crate) struct EndRules {
     /// The maximum number of attempts for one event.
     attempts: u64,
+    retry_for_s: Option<u64>,
     uncounted: UncountedAttempts,
     /// True if the attempt continues after an answer of people, or after tasks.
     has_waited: bool,
@@ -55,6 +57,7 @@ impl EndRules {
         });
         Self {
             attempts: deployment.attempts,
+            retry_for_s: deployment.retry_for_s.filter(|_| deployment.attempts > 1),
             uncounted: UncountedAttempts::of(&task.earlier, task.attempt),
             has_waited,
             original_was_done: task.fork.as_ref().map(|fork| fork.was_done),
@@ -244,8 +247,14 @@ impl Commit<'_> {
     /// Adds the status of `run` and the next step to the envelope of an end, and logs a failure.
     fn end(&self, run: &AttemptResult, end: Envelope) -> Envelope {
         let (subject, rules) = (self.subject, self.rules);
+        let retry_for_s = rules
+            .retry_for_s
+            .filter(|_| run.status == EndStatus::Retry && !run.is_outdated);
+        let outage_ns =
+            retry_for_s.and_then(|seconds| rules.uncounted.outage.pause_ns(seconds, end.time_ns));
         let next_step = match open_question(run) {
             Some(_) => NextStep::AskOperator,
+            None if outage_ns.is_some() => NextStep::Retry,
             // The people and agents who have answered must not do it in vain.
             None if rules.has_waited && run.status == EndStatus::Interrupted => NextStep::Retry,
             None if run.is_outdated && subject.attempt < CONFLICTS_MAX => NextStep::Retry,
@@ -278,10 +287,15 @@ impl Commit<'_> {
         Envelope {
             status: Some(run.status.number()),
             next_step: (next_step != NextStep::Finished).then(|| next_step.number()),
-            not_before_ns: (next_step == NextStep::Retry)
-                .then(|| end.time_ns.saturating_add(wait_ns)),
+            not_before_ns: (next_step == NextStep::Retry).then(|| {
+                end.time_ns
+                    .saturating_add(wait_ns.max(outage_ns.unwrap_or_default()))
+            }),
             earlier: open_question(run),
-            rule: is_undone.then(|| UNDO.to_owned()),
+            rule: is_undone
+                .then_some(UNDO)
+                .or_else(|| outage_ns.and(Some(OUTAGE)))
+                .map(str::to_owned),
             ..end
         }
     }

@@ -361,6 +361,8 @@ impl Host {
         plan.agents.push(Deployment {
             // The manifest stays in memory, so the agent needs no copy of its settings.
             config: section.config.clone(),
+            // A stub that fails does not recover.
+            retry_for_s: body.retry_for_s.filter(|_| self.script.is_none()),
             ..parts.agent(body, leaf, providers)
         });
     }

@@ -129,6 +129,8 @@ fn compare(
         ("results", ours.results != theirs.results),
         ("cloudevents", ours.cloudevents != theirs.cloudevents),
         ("retain", ours.retain != theirs.retain),
+        ("retry_for", ours.retry_for != theirs.retry_for),
+        ("keep_alive", ours.keep_alive != theirs.keep_alive),
         ("budget", ours.budget != theirs.budget),
         ("flow", ours.flow != theirs.flow),
         ("model", ours.model != theirs.model),

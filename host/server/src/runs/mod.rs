@@ -10,6 +10,7 @@
 pub(crate) mod ag_ui;
 pub(crate) mod chat;
 mod follow;
+mod keep_alive;
 pub(crate) mod mcp;
 pub(crate) mod openai;
 pub(crate) mod retries;

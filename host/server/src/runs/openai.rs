@@ -2,7 +2,7 @@
 
 use super::chat::{Chat, Replies, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
-use super::{Protocol, event, retries, stream, topics};
+use super::{Protocol, event, keep_alive, retries, stream, topics};
 use crate::error::RouteError;
 use crate::events;
 use crate::json::Json;
@@ -146,27 +146,32 @@ pub(crate) async fn complete(
         replies: Replies::default(),
         last: None,
     };
+    let interval = state.host.manifest().keep_alive;
     let run = Run::new(state, client, submitted, None);
     if request.stream == Some(true) {
         return Ok(stream::<Value>(run.stop_for_people(), completion).into_response());
     }
+    // The flow goes on after an error of the host, so a request that the host cannot recognise would start it twice.
+    let may_retry = counted.is_some() || headers.contains_key("idempotency-key");
+    let answer = async move { with_error_body(whole_answer(run, &completion, may_retry).await) };
+    Ok(keep_alive::respond(interval, answer).await)
+}
+
+async fn whole_answer(run: Run, completion: &Completion, may_retry: bool) -> Response {
     let answer = match timeout(WAIT_MAX, run.finish()).await {
         Ok(Ok(Some(RunEnd {
             error: Some(why),
             code,
             ..
-        }))) => return Err(RouteError(completion.failure(code, &why))),
+        }))) => return RouteError(completion.failure(code, &why)).into_response(),
         Ok(Ok(Some(end))) => completion.whole(&end.text, "done", Some(&end)),
         Ok(Ok(None)) => completion.whole(WAITING, "waiting", None),
         Err(_) => completion.whole(UNFINISHED, "open", None),
         Ok(Err(error)) => {
-            // The flow goes on, so a request that the host cannot recognise would start it twice.
-            let may_retry =
-                (counted.is_some() || headers.contains_key("idempotency-key")).to_string();
-            return Ok(([("x-should-retry", may_retry)], error).into_response());
+            return ([("x-should-retry", may_retry.to_string())], error).into_response();
         }
     };
-    Ok(Json(answer).into_response())
+    Json(answer).into_response()
 }
 
 /// An error with the keys that OpenAI's clients read, beside those of this API.

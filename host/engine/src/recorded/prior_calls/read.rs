@@ -104,6 +104,12 @@ impl ReadCall {
         (is_memory && has_version).then(|| key.to_owned())
     }
 
+    /// True if the call reads a setting of a role, except the name of its model, which the role may no longer use.
+    pub(super) fn reads_instructions(&self) -> bool {
+        self.recorded.function.name == "config"
+            && self.args.first().and_then(Value::as_str) != Some("model")
+    }
+
     /// True if the recorded result can answer the call without its provider. Settings, the number of the attempt and the
     /// log belong to the new attempt.
     pub(super) fn is_answered_alone(&self, versioned: &HashSet<String>) -> bool {

@@ -2,7 +2,7 @@
 
 use super::RouterState;
 use crate::open_activations::{ActivationPhase, OpenActivation};
-use crate::undoing;
+use crate::{outages, undoing};
 use manes_engine::recorded::bodies::WaitBody;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
@@ -176,12 +176,11 @@ impl RouterState {
             .unwrap_or(NextStep::Finished);
         match (work, next_step) {
             (Some(mut work), NextStep::Retry) => {
-                match undoing::is_marked(entry) {
-                    true => work.earlier.push(entry.index),
-                    // Later attempts read the end together with the calls.
-                    false => work.calls.push(entry.index),
-                }
+                let is_needed = undoing::is_marked(entry) || outages::is_marked(envelope);
+                // Later attempts read any other end only together with its calls.
+                work.calls.extend((!is_needed).then_some(entry.index));
                 work.next_attempt();
+                work.earlier.extend(is_needed.then_some(entry.index));
                 self.sweep |= self.is_cancelled(&work.flow, work.task);
                 self.wait_until(work, envelope.not_before_ns.unwrap_or_default());
             }

@@ -1,0 +1,30 @@
+//! The keys whose values are times.
+
+use serde::de::Error as _;
+use serde::{Deserialize as _, Deserializer};
+use std::time::Duration;
+
+type Parsed<'de, D> = Result<Option<Duration>, <D as Deserializer<'de>>::Error>;
+
+pub(crate) fn retain<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
+    parse(deserializer, "\"30d\"; without `retain`, nothing is erased")
+}
+
+pub(crate) fn retry_for<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
+    parse(deserializer, "\"1h\"")
+}
+
+pub(crate) fn keep_alive<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
+    parse(deserializer, "\"15s\"")
+}
+
+/// Zero is refused, because it often means "no limit".
+fn parse<'de, D: Deserializer<'de>>(deserializer: D, example: &str) -> Parsed<'de, D> {
+    let text = String::deserialize(deserializer)?;
+    match humantime::parse_duration(&text) {
+        Ok(time) if time >= Duration::from_secs(1) => Ok(Some(time)),
+        _ => Err(D::Error::custom(format!(
+            "{text:?} is not a time of a second or more, such as {example}"
+        ))),
+    }
+}
