@@ -14,6 +14,7 @@ pub(crate) use commit::{EndRules, commit_for_worker};
 use crate::attempt_record::root_event;
 use crate::forked::ForkRecords;
 use crate::open_activations::OpenActivation;
+use crate::unfinished::{self, FailedTurn};
 use crate::{prior_attempts, undoing};
 use commit::Commit;
 use futures_util::FutureExt as _;
@@ -57,6 +58,8 @@ pub struct HostContext {
 pub struct AttemptOrder {
     pub deployment: Arc<Deployment>,
     pub work: OpenActivation,
+    /// The turns of its thread that have failed since the last successful one.
+    pub failed_turns: Vec<FailedTurn>,
     pub shared: SharedState,
     /// The slots that its agent may have on the host that runs it.
     pub slots: u32,
@@ -71,6 +74,8 @@ pub struct AttemptOrder {
 pub struct AttemptTask {
     /// The record of its event.
     pub event: Entry,
+    /// The messages about the failed turns of its thread.
+    pub unfinished: Option<String>,
     pub activation: ActivationId,
     /// Number of the attempt.
     pub attempt: u64,
@@ -154,8 +159,15 @@ impl AttemptTask {
             }),
             None => None,
         };
+        let fork = ForkRecords::read(ledger, &event)?;
+        let unfinished = match (&begun, &fork) {
+            (Some(begun), _) => unfinished::in_start(&begun.start),
+            (None, Some(fork)) => fork.attempt.first().and_then(unfinished::in_start),
+            (None, None) => unfinished::describe(ledger, &order.failed_turns)?,
+        };
         Ok(Self {
-            fork: ForkRecords::read(ledger, &event)?,
+            fork,
+            unfinished,
             event,
             activation: work.id,
             attempt: work.attempt,
@@ -175,7 +187,8 @@ impl AttemptTask {
             .event
             .body
             .as_deref()
-            .and_then(|body| Event::from_record(&self.event.envelope, body));
+            .and_then(|body| Event::from_record(&self.event.envelope, body))
+            .map(|event| unfinished::added_to(event, self.unfinished.clone()));
         event.ok_or_else(|| {
             ActivationError::Attempt("the data of its event is missing in the ledger".to_owned())
         })
@@ -197,6 +210,7 @@ impl AttemptTask {
             hops: event.hops,
             audience: event.audience(),
             has_history: event.content.extensions.contains_key(HISTORY),
+            unfinished: self.unfinished.clone(),
             activation: self.activation,
             attempt: self.attempt,
             cause: self.event.leaf,

@@ -33,6 +33,7 @@ pub mod router;
 pub mod schedules;
 mod task_calls;
 mod undoing;
+mod unfinished;
 pub mod workers;
 
 pub use manes_manifest::{self as manifest, did_you_mean};

@@ -4,7 +4,7 @@ use manes_engine::recorded::prior_calls::starts_tasks;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, ThreadId};
 use manes_format::record::CallStatus;
 use manes_ledger::{Entry, Ledger, LedgerError};
-use manes_policy::classifier::Effect;
+use manes_policy::classifier::{Effect, MODELS};
 use manes_policy::function::FunctionId;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -90,6 +90,8 @@ pub struct OpenActivation {
     pub has_user: bool,
     /// True from a wait for a budget until the attempt records something else.
     pub lacks_budget: bool,
+    /// True if one of its attempts has begun a write other than a request to a model.
+    pub has_written: bool,
     /// Number of times that the event was requeued for this agent.
     pub generation: u64,
     /// Number of the running attempt, or of the next one.
@@ -131,6 +133,7 @@ impl OpenActivation {
             root: None,
             has_user: false,
             lacks_budget: false,
+            has_written: false,
             generation: 0,
             resumed: 0,
             attempt: 1,
@@ -188,6 +191,8 @@ impl OpenActivation {
         if effect == Effect::Write || function().is_some_and(|function| starts_tasks(&function)) {
             self.writes.push(entry.index);
         }
+        self.has_written |= effect == Effect::Write
+            && function().is_some_and(|function| function.unversioned() != MODELS);
         let has_returned = envelope.status == Some(CallStatus::Returned.number());
         if has_returned && envelope.parent.is_none() {
             // The attempt has made progress since its host stopped.

@@ -13,6 +13,7 @@ pub use manes_api::{FuelComparison, ReplayReport};
 
 use crate::attempt_record::{AttemptRecord, root_event};
 use crate::undoing;
+use crate::unfinished;
 use compare::{compare, is_imposed};
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt;
@@ -306,7 +307,10 @@ fn inputs(recorded: &AttemptRecord) -> Result<(Event, DeploymentBody), ReplayErr
         .as_deref()
         .ok_or_else(|| expired("deployment", deployment.index))?;
     let body = DeploymentBody::decode(bytes).ok_or(ReplayError::Absent("deployment's body"))?;
-    Ok((event, body))
+    Ok((
+        unfinished::added_to(event, unfinished::in_start(&recorded.start)),
+        body,
+    ))
 }
 
 /// Checks that the bodies of the emitted events are stored, because the replay must compare them.

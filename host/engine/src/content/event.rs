@@ -34,6 +34,8 @@ pub const WEBHOOK: &str = "webhook/";
 pub const TRUSTED: &str = "manestrusted";
 /// The extension attribute with the earlier messages that a chat client has sent, as JSON.
 pub const HISTORY: &str = "maneshistory";
+/// The extension attribute with the turns of the thread that have failed since its last successful one, as JSON. Only the host sets it.
+pub const UNFINISHED: &str = "manesunfinished";
 
 /// The user or the thread of an event.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -76,6 +76,8 @@ pub struct AttemptContext {
     pub audience: Audience,
     /// True if a chat client has sent earlier messages along with the event.
     pub has_history: bool,
+    /// The event's attribute [`crate::content::event::UNFINISHED`], which the start record keeps for replays.
+    pub unfinished: Option<String>,
     /// The activation that the attempt belongs to.
     pub activation: ActivationId,
     /// The number of the attempt.

@@ -30,6 +30,7 @@ pub use memory::{MemoryChange, MemoryChanges, Merge};
 pub use observer::{CallObserver, ObservedCall};
 
 use crate::abort::AbortReason;
+use crate::content::event::UNFINISHED;
 use crate::limits::LimitKey;
 use crate::recorded::bodies::{QuestionBody, StoredArgs, call_body};
 use crate::recorded::prior_writes::{GivenAnswer, PriorWrite, PriorWrites};
@@ -172,7 +173,10 @@ impl Journal {
                 rule: subject.is_undoing.then(|| UNDO.to_owned()),
                 ..Envelope::new(RecordKind::Start, system.clock.now_ns())
             },
-            None,
+            subject.unfinished.clone().map(|turns| {
+                let body = Item::Map(vec![(Item::Text(UNFINISHED.to_owned()), Item::Text(turns))]);
+                (system.salt(), body.to_bytes())
+            }),
             true,
         );
         let live = LiveJournal {

@@ -6,6 +6,7 @@
 use super::queue::EventQueue;
 use super::recent::RecentAttempts;
 use crate::open_activations::{ActivationPhase, OpenActivation, OpenActivations, QueuedEvent};
+use crate::unfinished::FailedTurn;
 use manes_engine::deploy::{DeploymentBody, SECTION_SETTING};
 use manes_format::ids::{ActivationId, Digest, ThreadId};
 use serde::{Deserialize, Serialize};
@@ -80,6 +81,9 @@ pub struct AgentQueue {
     ready: VecDeque<ActivationId>,
     /// Most agents never get an event with a thread.
     threads: Option<Box<Threads>>,
+    /// True if the agent may use the memory of threads. Only then does it learn about failed turns.
+    pub(super) remembers_threads: bool,
+    pub(super) failed_turns: HashMap<ThreadId, Vec<FailedTurn>>,
     /// Number of running attempts, including those that wait with or without an instance.
     pub running: u32,
     /// The running attempts that count for [`Concurrency::FreeInThreads`] or [`Concurrency::FreeForUsers`].
@@ -125,6 +129,8 @@ impl AgentQueue {
             queue: EventQueue::default(),
             ready: VecDeque::new(),
             threads: None,
+            remembers_threads: false,
+            failed_turns: HashMap::new(),
             running: 0,
             counted: Vec::new(),
             recent: RecentAttempts::default(),

@@ -4,6 +4,7 @@ mod attempts;
 mod costs;
 mod events;
 mod letters;
+mod turns;
 
 use super::agent::{AgentQueue, Concurrency, NextWork};
 use super::flows::OpenFlows;
@@ -322,6 +323,11 @@ impl RouterState {
             agent.deployment = entry.leaf;
             agent.concurrency = Concurrency::of(&body);
             agent.attempts = body.attempts;
+            agent.remembers_threads = body
+                .grants
+                .memory
+                .iter()
+                .any(|rule| rule.name().starts_with("thread/") || rule.name() == "*");
             agent.queue_max = body.limits.queue_max;
         }
         // The new queue limit may be lower.

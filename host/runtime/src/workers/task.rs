@@ -17,6 +17,7 @@ pub(super) struct TaskMessage {
     pub(super) deployment: Digest,
     pub(super) attempt: AttemptId,
     event: EntryMessage,
+    unfinished: Option<String>,
     generation: u64,
     earlier: Vec<EntryMessage>,
     begun: Option<(EntryMessage, Vec<EntryMessage>)>,
@@ -41,6 +42,7 @@ impl TaskMessage {
                 number: task.attempt,
             },
             event: EntryMessage::new(&task.event),
+            unfinished: task.unfinished.clone(),
             generation: task.generation,
             earlier: entries(&task.earlier),
             begun: begun.map(|begun| (EntryMessage::new(&begun.start), entries(&begun.calls))),
@@ -85,6 +87,7 @@ impl TaskMessage {
         Some(AttemptTask {
             fork,
             event: self.event.entry()?,
+            unfinished: self.unfinished,
             activation: self.attempt.activation,
             attempt: self.attempt.number,
             generation: self.generation,

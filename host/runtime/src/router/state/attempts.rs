@@ -211,6 +211,7 @@ impl RouterState {
         if agent.is_some_and(|agent| agent.leave_line(work, &mut self.works)) {
             self.mark_busy(&work.agent);
         }
+        self.end_turn(work, position, has_failed);
         self.spending
             .with(|spending| spending.end_activation(work.flow, work.id));
         self.sweep |= self.tasks.with(|tasks| tasks.end_owner(&work.id));

@@ -318,6 +318,7 @@ impl Router {
         // crashed because of it.
         let may_have_started = work.index < self.past || work.resumed > 0;
         AttemptOrder {
+            failed_turns: self.state.failed_turns(&work),
             deployment,
             work,
             shared,

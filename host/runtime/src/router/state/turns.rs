@@ -1,0 +1,48 @@
+//! Remembers the turns of each thread that have failed since its last successful one.
+
+use super::RouterState;
+use crate::open_activations::OpenActivation;
+use crate::unfinished::FailedTurn;
+
+/// Beyond this number of failed turns, a thread forgets the oldest ones that have written nothing.
+const TURNS_MAX: usize = 10;
+
+impl RouterState {
+    /// Notes how an activation has ended with the record at `position`.
+    pub(super) fn end_turn(&mut self, work: &OpenActivation, position: u64, has_failed: bool) {
+        let (Some(thread), Some(agent)) = (work.thread, self.agents.get_mut(&work.agent)) else {
+            return;
+        };
+        if !has_failed || !agent.remembers_threads {
+            agent.failed_turns.remove(&thread);
+            return;
+        }
+        let turns = agent.failed_turns.entry(thread).or_default();
+        turns.retain(|turn| turn.activation != work.id);
+        if turns.len() >= TURNS_MAX
+            && let Some(oldest) = turns.iter().position(|turn| !turn.has_written)
+        {
+            turns.remove(oldest);
+        }
+        turns.push(FailedTurn {
+            activation: work.id,
+            event: work.index,
+            end: position,
+            has_written: work.has_written,
+        });
+    }
+
+    /// The failed turns that `work` has to know. An event that is retried or requeued is not its own predecessor.
+    #[must_use]
+    pub fn failed_turns(&self, work: &OpenActivation) -> Vec<FailedTurn> {
+        let turns = work
+            .thread
+            .and_then(|thread| self.agents.get(&work.agent)?.failed_turns.get(&thread));
+        turns
+            .into_iter()
+            .flatten()
+            .filter(|turn| turn.event != work.index)
+            .copied()
+            .collect()
+    }
+}
