@@ -154,3 +154,9 @@ impl CopyProgress {
         Ok(())
     }
 }
+
+/// True if `folder` is a backup, or a copy of one, that no host has continued.
+#[must_use]
+pub fn is_backup(folder: &Path) -> bool {
+    LedgerFiles::new(Arc::new(RealDisk), folder).is_backup()
+}

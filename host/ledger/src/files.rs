@@ -73,6 +73,12 @@ impl LedgerFiles {
         self.folder.join("LOCK")
     }
 
+    /// True if the folder contains a ledger that no process has written there.
+    pub(super) fn is_backup(&self) -> bool {
+        let names = self.disk.list(&self.folder).unwrap_or_default();
+        names.iter().any(|name| name == "segments") && names.iter().all(|name| name != "LOCK")
+    }
+
     /// The ledger that the folder's checkpoint names, and the number of blocks that the checkpoint
     /// covers.
     pub(super) fn checkpoint_head(&self) -> Option<(LedgerId, u64)> {

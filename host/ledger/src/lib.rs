@@ -69,12 +69,13 @@ pub use api::{
     Appended, BATCH_BYTES_MAX, BoxFuture, Entry, EraseRequest, ErasedBodies, FlowRecords, IdPrefix,
     KeyChange, Ledger, READ_BYTES_MAX, RecordQuery, RecordSink,
 };
-pub use backup::{Backup, backup};
+pub use backup::{Backup, backup, is_backup};
 pub use copy::LedgerCopy;
 pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;
 pub use error::{LedgerError, OpenError, SharedLogError};
+pub use opening::restore_record;
 pub use options::{LedgerOptions, RollbackPolicy};
 pub use ranges::RecordRanges;
 pub use reader::LedgerReader;

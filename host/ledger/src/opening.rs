@@ -50,11 +50,20 @@ pub(super) fn open(
     system: System,
     options: &LedgerOptions,
 ) -> Result<LedgerWriter, OpenError> {
-    let (opener, found) = LedgerOpener::read(folder, home, system, options, false)?;
-    match found.scan.verifier.ledger() {
-        Some(id) => opener.resume(id, found),
-        None => opener.create(&found, None),
+    let files = LedgerFiles::new(options.disk.clone(), folder);
+    let is_backup = files.is_backup();
+    let opened =
+        LedgerOpener::read(folder, home, system, options, false).and_then(|(opener, found)| {
+            match found.scan.verifier.ledger() {
+                Some(id) => opener.resume(id, found, is_backup),
+                None => opener.create(&found, None),
+            }
+        });
+    if is_backup && !matches!(opened, Ok(_) | Err(OpenError::Locked { .. })) {
+        // The next try, for example with the keys, must still find a backup.
+        let _may_be_missing = files.disk.remove(&files.lock());
     }
+    opened
 }
 
 /// Creates a ledger in an empty folder and in an empty log that other hosts share.
@@ -85,6 +94,22 @@ pub(super) fn open_copy(
             folder: folder.to_owned(),
         }),
     }
+}
+
+/// The record which says that a ledger continues from an earlier state. `lost` is the checkpoint that it does not extend, or empty if
+/// none is known.
+#[must_use]
+pub fn restore_record(system: &System, lost: &str, by: &str) -> Record {
+    let envelope = Envelope {
+        principal: Some(by.to_owned()),
+        critical: Some(true),
+        ..Envelope::new(RecordKind::Restore, system.clock.now_ns())
+    };
+    let body = Item::Map(vec![(
+        Item::Text("head".into()),
+        Item::Text(lost.to_owned()),
+    )]);
+    Record::new(envelope, Some((system.salt(), body.to_bytes())), true)
 }
 
 /// The blocks that were found in a folder.
@@ -312,9 +337,18 @@ impl LedgerOpener {
     }
 
     /// Continues the ledger that was found in the folder.
-    fn resume(self, id: LedgerId, found: FoundBlocks) -> Result<LedgerWriter, OpenError> {
+    fn resume(
+        self,
+        id: LedgerId,
+        found: FoundBlocks,
+        is_backup: bool,
+    ) -> Result<LedgerWriter, OpenError> {
         let keystore = self.keystore.clone();
-        let lost = self.check(&id, &found)?;
+        let mut lost = self.check(&id, &found)?;
+        if is_backup && lost.is_empty() {
+            // The ledger may have gone on after the backup, with heads that this machine has never seen.
+            lost.push(String::new());
+        }
         let verifier = &found.scan.verifier;
         let root = self.root_for_restore(&id, verifier)?;
         let (key, enrolling) = match (self.enrolled_key(&id, verifier), root) {
@@ -330,7 +364,7 @@ impl LedgerOpener {
         }
         let mut restored: Vec<Record> = lost
             .iter()
-            .map(|lost| self.restored(lost, OPERATOR))
+            .map(|lost| restore_record(&self.system, lost, OPERATOR))
             .collect();
         restored.extend(enrolling);
         let (others, records) = self.others(&id, OPERATOR)?;
@@ -424,7 +458,7 @@ impl LedgerOpener {
             records.extend(
                 self.keystore
                     .head(other)?
-                    .map(|head| self.restored(&head, by)),
+                    .map(|head| restore_record(&self.system, &head, by)),
             );
         }
         Ok((others, records))
@@ -541,21 +575,6 @@ impl LedgerOpener {
         let key = new_key(&self.system);
         records.extend(enrolment(id, root, keys::public(&key), &old, now));
         Ok((key, records))
-    }
-
-    /// The record that names a checkpoint which the accepted ledger does not extend.
-    fn restored(&self, lost: &str, by: &str) -> Record {
-        let principal = Some(by.to_owned());
-        let envelope = Envelope {
-            principal,
-            critical: Some(true),
-            ..Envelope::new(RecordKind::Restore, self.system.clock.now_ns())
-        };
-        let body = Item::Map(vec![(
-            Item::Text("head".into()),
-            Item::Text(lost.to_owned()),
-        )]);
-        Record::new(envelope, Some((self.system.salt(), body.to_bytes())), true)
     }
 
     fn warn_of_torn(&self, end: LedgerEnd) {

@@ -65,6 +65,8 @@ pub struct AttemptOrder {
     pub slots: u32,
     /// See [`AttemptTask::may_have_started`].
     pub may_have_started: bool,
+    /// See [`AttemptContext::is_restored`].
+    pub is_restored: bool,
     /// See [`AttemptTask::was_dropped`].
     pub was_dropped: bool,
 }
@@ -95,6 +97,8 @@ pub struct AttemptTask {
     /// True if an earlier try of this attempt may have left no record. The start is then durable
     /// before any code of the attempt runs. So an attempt that crashes its host is counted.
     pub may_have_started: bool,
+    /// See [`AttemptContext::is_restored`].
+    pub is_restored: bool,
     /// True if the attempt continues after a host has dropped its instance.
     pub was_dropped: bool,
 }
@@ -179,6 +183,7 @@ impl AttemptTask {
             root,
             may_have_started: order.may_have_started,
             was_dropped: order.was_dropped,
+            is_restored: order.is_restored,
         })
     }
 
@@ -231,6 +236,7 @@ impl AttemptTask {
                 .map(|fork| fork.tasks.clone())
                 .unwrap_or_default(),
             is_undoing: self.is_undoing(),
+            is_restored: self.is_restored,
             memory: self.changes.clone(),
             ..AttemptContext::default()
         }

@@ -11,7 +11,9 @@ use anyhow::Context as _;
 use manes_cluster::{ClusterError, SharedLedger};
 use manes_format::ids::LedgerId;
 use manes_ledger::keystore::Keystore;
+use manes_ledger::{Ledger as _, RollbackPolicy, is_backup, restore_record};
 use manes_ledger::{LedgerReader, backup};
+use manes_system::System;
 use manes_system::disk::RealDisk;
 use std::path::Path;
 use std::sync::Arc;
@@ -43,6 +45,14 @@ pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<Comm
         Some(_) => restore(&target, &server)?,
         None => move_folder(global, &target, &server)?,
     };
+    if source.is_none()
+        && is_backup(&paths::ledger(global))
+        && let Err(error) = record_restore(&target).await
+    {
+        print_note!(
+            "cannot record that the ledger comes from a backup: {error:#}. Its open flows may repeat writes; check `manes flows` before you start a host"
+        );
+    }
     drop(copying);
     if global.json {
         print_line!(
@@ -62,6 +72,15 @@ pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<Comm
         );
     }
     Ok(CommandExit::Done)
+}
+
+/// Lets the open flows of a backup ask before they write.
+async fn record_restore(target: &Global) -> anyhow::Result<()> {
+    let ledger = context::ledger(target, RollbackPolicy::Refuse).await?;
+    ledger
+        .append(vec![restore_record(&System::real(), "", "client/cli")])
+        .await?;
+    Ok(ledger.close().await?)
 }
 
 /// Sends the server the records of this machine's copy that it lacks. Returns the ledger's id and the number of records.

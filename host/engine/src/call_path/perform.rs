@@ -134,6 +134,8 @@ impl CallPath {
             false => call.number,
         };
         let announced = AnnouncedCall {
+            is_withheld: call.earlier.is_none()
+                && self.may_be_in_lost_records(&function.id, classification),
             effects: self.journal.subject().effects.of(call.agent_call()),
             record: call,
             facts: Cow::Borrowed(&classification.facts),

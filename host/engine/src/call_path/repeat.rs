@@ -3,16 +3,19 @@
 
 use super::call::{CallPath, UNKNOWN, decode};
 use crate::abort::AbortReason;
+use crate::content::snippet::is_snippet;
 use crate::content::tool_result;
 use crate::interface::InterfaceFunction;
+use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord};
 use crate::recorded::ends::has_changed_nothing;
+use crate::recorded::prior_calls::is_effect;
 use crate::recorded::prior_writes::PriorWrite;
 use crate::recorded::writes::CONFIRMED;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification};
 use manes_policy::function::FunctionId;
-use manes_policy::grants::OnUnknown;
+use manes_policy::grants::{OnUnknown, PEOPLE};
 
 impl CallPath {
     /// Looks up whether an earlier attempt announced this write. Returns the earlier outcome if it
@@ -96,6 +99,26 @@ impl CallPath {
         Ok(None)
     }
 
+    /// True for a write outside of the ledger in a flow that comes from a backup.
+    pub(super) fn may_be_in_lost_records(
+        &self,
+        function: &FunctionId,
+        Classification { effect, facts }: &Classification,
+    ) -> bool {
+        let is_outside = || match facts {
+            CallFacts::Tool { name, .. } => {
+                !name.starts_with(PEOPLE)
+                    && !is_snippet(name, &self.providers.guest().environment.config)
+            }
+            CallFacts::Http { .. } | CallFacts::Capability { .. } => true,
+            _ => false,
+        };
+        self.journal.subject().is_restored
+            && self.scope == CallScope::Agent
+            && is_effect(function, *effect, facts)
+            && is_outside()
+    }
+
     /// True for a tool that performs a call with the same key only once.
     fn is_idempotent(&self, function: &FunctionId, classification: &Classification) -> bool {
         matches!(&classification.facts, CallFacts::Tool { name, .. } if self.claims(function).is_idempotent(name))
@@ -110,7 +133,9 @@ impl CallPath {
         classification: &Classification,
         reason: &'static str,
     ) -> Result<(), AbortReason> {
-        if self.is_idempotent(function, classification) {
+        // The lost call may have had another key.
+        let may_be_lost = self.may_be_in_lost_records(function, classification);
+        if !may_be_lost && self.is_idempotent(function, classification) {
             return Ok(());
         }
         let choice = self
@@ -118,6 +143,7 @@ impl CallPath {
             .map(|grants| grants.on_unknown(&classification.facts))
             .max_by_key(|choice| choice.caution());
         let choice = match choice.unwrap_or_default() {
+            _ if may_be_lost => OnUnknown::Ask,
             OnUnknown::Fail if self.journal().is_retried() => OnUnknown::Ask,
             choice => choice,
         };

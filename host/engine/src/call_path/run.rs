@@ -44,6 +44,8 @@ pub(super) struct AnnouncedCall<'a> {
     pub(super) facts: Cow<'a, CallFacts>,
     /// The leaf hash of the record that announced the call.
     pub(super) intent: Option<Digest>,
+    /// True if a person first has to check whether the write was made after a backup.
+    pub(super) is_withheld: bool,
     pub(super) approval: Option<CallApproval>,
     pub(super) reservation: Reservation,
     /// The start on the monotonic clock, in nanoseconds.
@@ -131,7 +133,8 @@ impl CallPath {
             let performing = announced.when_durable(journal, performing);
             boxed(|| absence.wait(journal, WaitEnd::Endpoint, performing)).await
         } else if let Err(failed) = announced.durable(journal).await {
-            return Err(failed);
+            drop(performing);
+            Err(ProviderFailure::Ended(failed)).into()
         } else if has_own_deadline {
             boxed(|| {
                 absence.wait(
@@ -238,6 +241,7 @@ impl ReadyCall<'_> {
             record: old.record.into_owned(),
             facts: Cow::Owned(old.facts.into_owned()),
             intent: old.intent,
+            is_withheld: old.is_withheld,
             approval: old.approval,
             reservation: old.reservation,
             since: old.since,
@@ -260,10 +264,21 @@ impl ReadyCall<'_> {
 impl AnnouncedCall<'_> {
     /// Intent before effect: a write is not performed before its intent is durable.
     async fn durable(&self, journal: &Journal) -> Result<(), AbortReason> {
-        match self.intent.filter(|_| self.record.effect == Effect::Write) {
-            Some(intent) => journal.make_durable(intent).await,
-            None => Ok(()),
+        let Some(intent) = self.intent.filter(|_| self.record.effect == Effect::Write) else {
+            return Ok(());
+        };
+        journal.make_durable(intent).await?;
+        if !self.is_withheld {
+            return Ok(());
         }
+        Err(AbortReason::Unknown {
+            function: self.record.function.to_string(),
+            what: format!(
+                "({}) may have been made after the backup from which this ledger was restored; check whether it took effect, then answer with `manes answer`",
+                self.facts
+            ),
+            asks: Some(intent),
+        })
     }
 
     async fn when_durable(
@@ -292,6 +307,7 @@ impl AnnouncedCall<'_> {
             reservation,
             since,
             effects,
+            ..
         } = self;
         let ProviderAnswer {
             outcome: result,

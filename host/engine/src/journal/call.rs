@@ -103,6 +103,8 @@ pub struct AttemptContext {
     pub inherited: Arc<InheritedTasks>,
     /// True if the attempt undoes the steps of a workflow that the host has ended.
     pub is_undoing: bool,
+    /// True if the flow comes from a backup, so that any of its writes may have been made already.
+    pub is_restored: bool,
     /// The changes of this attempt in the memory.
     pub memory: MemoryChanges,
     /// What later requests to models need from earlier calls.

@@ -112,6 +112,8 @@ pub struct RouterState {
     sweep: bool,
     /// Position of the next entry.
     pub next: u64,
+    /// The position of the last record that says that the ledger comes from a backup, or 0.
+    restored_at: u64,
     /// Events without subscribers whose unrouted record has not been read from the ledger yet.
     unrouted: HashSet<EventKey>,
     /// Agents that may have an attempt to start. An agent that cannot start one for its own
@@ -148,6 +150,7 @@ impl RouterState {
             cancelled: BTreeSet::new(),
             sweep: false,
             next: 0,
+            restored_at: 0,
             unrouted: HashSet::new(),
             busy: VecDeque::new(),
             is_crowded: false,
@@ -273,6 +276,7 @@ impl RouterState {
             RecordKind::Question => self.waits_for_approval(entry),
             RecordKind::Wait => self.waits_for_tasks(entry),
             RecordKind::Answer => self.answered(entry),
+            RecordKind::Restore => self.restored_at = entry.index,
             RecordKind::Cancel => self.cancelled(entry),
             RecordKind::Pause | RecordKind::Unpause => {
                 let agent = entry
@@ -290,7 +294,6 @@ impl RouterState {
             RecordKind::Genesis
             | RecordKind::Key
             | RecordKind::Conflict
-            | RecordKind::Restore
             | RecordKind::Erasure
             | RecordKind::User
             | RecordKind::Forget
@@ -607,6 +610,12 @@ impl RouterState {
     #[must_use]
     pub fn root_of(&self, flow: &FlowId) -> Option<u64> {
         self.flows.root(flow)
+    }
+
+    /// True if the flow of `work` comes from a backup. It may have gone on in the records that were lost.
+    #[must_use]
+    pub fn is_restored(&self, work: &OpenActivation) -> bool {
+        self.root_of(&work.flow).unwrap_or(work.index) < self.restored_at
     }
 
     /// True if the event that started an open flow has a user.

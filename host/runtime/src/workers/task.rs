@@ -26,6 +26,7 @@ pub(super) struct TaskMessage {
     /// The slots that its agent may have on the worker.
     pub(super) slots: u32,
     was_dropped: bool,
+    is_restored: bool,
     root: Option<EntryMessage>,
     fork: Option<(EntryMessage, Vec<EntryMessage>)>,
     may_have_started: bool,
@@ -49,6 +50,7 @@ impl TaskMessage {
             last,
             slots: order.slots,
             was_dropped: task.was_dropped,
+            is_restored: task.is_restored,
             root: task.root.as_ref().map(EntryMessage::new),
             fork: task
                 .fork
@@ -99,6 +101,7 @@ impl TaskMessage {
             root,
             may_have_started: self.may_have_started,
             was_dropped: self.was_dropped,
+            is_restored: self.is_restored,
         })
     }
 }

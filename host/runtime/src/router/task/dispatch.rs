@@ -319,6 +319,7 @@ impl Router {
         let may_have_started = work.index < self.past || work.resumed > 0;
         AttemptOrder {
             failed_turns: self.state.failed_turns(&work),
+            is_restored: self.state.is_restored(&work),
             deployment,
             work,
             shared,
