@@ -707,6 +707,7 @@ impl Manifest {
         self.check_workflows()?;
         self.check_names()?;
         self.check_people()?;
+        self.check_once()?;
         self.check_memory()?;
         self.check_front_door()?;
         self.check_components()
@@ -897,6 +898,38 @@ impl Manifest {
         let as_tools = as_tools.map(|(name, group)| (name.clone(), group.clone()));
         let people = people.chain(as_tools).collect();
         Grants { people, ..grants }
+    }
+
+    /// Refuses `once` in the lists of rules where it would have no effect.
+    fn check_once(&self) -> Result<(), (Vec<String>, String)> {
+        let of_agents = self.agent.iter().flat_map(|(name, agent)| {
+            let section = if self.role.contains_key(name) {
+                "role"
+            } else {
+                "agent"
+            };
+            [("models", &agent.models), ("memory", &agent.memory)]
+                .map(|(key, rules)| ([section, name, key], Some(rules)))
+        });
+        let of_flows = self.flow.iter().flat_map(|(topic, flow)| {
+            [
+                ("tools", &flow.tools),
+                ("models", &flow.models),
+                ("memory", &flow.memory),
+            ]
+            .map(|(key, rules)| (["flow", topic.as_str(), key], rules.as_ref()))
+        });
+        let has_once = |rules: &Vec<Rule>| rules.iter().any(|rule| rule.once().is_some());
+        match of_agents
+            .chain(of_flows)
+            .find(|(_, rules)| rules.is_some_and(has_once))
+        {
+            Some((place, _)) => Err((
+                place.map(str::to_owned).to_vec(),
+                "`once` is possible only in the `tools` of an agent or a role".to_owned(),
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Checks the groups of people, and the grants that name them.

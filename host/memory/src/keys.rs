@@ -11,3 +11,6 @@ pub const SCORES: &str = "scores/";
 pub const TOKENS: &str = "tokens/";
 /// The beginning of the keys that say up to which record a group was notified. The name of the group follows.
 pub const NOTIFIED: &str = "notified/";
+
+/// The beginning of the keys of the values that rules with `once` have used. A hash follows.
+pub const ONCE: &str = "once/";

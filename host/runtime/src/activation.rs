@@ -14,6 +14,7 @@ pub(crate) use commit::{EndRules, commit_for_worker};
 use crate::attempt_record::root_event;
 use crate::forked::ForkRecords;
 use crate::open_activations::OpenActivation;
+use crate::replaced::ActiveGrants;
 use crate::unfinished::{self, FailedTurn};
 use crate::{prior_attempts, undoing};
 use commit::Commit;
@@ -51,6 +52,7 @@ pub struct HostContext {
     pub threads: AgentThreads,
     /// The memory of the agents.
     pub memory: Arc<Memory>,
+    pub active_grants: ActiveGrants,
 }
 
 /// An attempt as the router hands it out. Its records are read later, so that they do not delay the router.

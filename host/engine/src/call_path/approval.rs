@@ -171,7 +171,7 @@ impl CallPath {
     /// The groups with these names. Those of the active deployment come first.
     fn approvers(&self, groups: &BTreeSet<String>) -> Approvers {
         let mut approvers = Approvers::new();
-        for grants in self.grants() {
+        for grants in self.grants().chain(&self.newer_grants) {
             for (name, group) in grants.approvers(groups) {
                 if grants.people.contains_key(&name) || !approvers.contains_key(&name) {
                     approvers.insert(name, group);

@@ -42,14 +42,16 @@ pub struct CallPath {
     pub scope: CallScope,
     pub(super) journal: Journal,
     pub(super) providers: ProviderSet,
-    grants: Arc<Grants>,
+    pub(super) grants: Arc<Grants>,
     /// The grants of the active deployment, if the attempt runs under an older one. A call then
     /// needs both.
     active_grants: Option<Arc<Grants>>,
+    /// The grants of a deployment that has become active since, as of the last write or call of a tool.
+    pub(super) newer_grants: Option<Arc<Grants>>,
     limits: Limits,
     classifier: CallClassifier,
     /// The texts from which arguments may come, if a grant has a condition about that.
-    evidence: Option<Evidence>,
+    pub(super) evidence: Option<Evidence>,
     /// Counts equal writes. The count is part of the idempotency key.
     occurrences: WriteCounter,
     /// The number of the last call.
@@ -94,6 +96,7 @@ impl CallPath {
             providers,
             grants,
             active_grants: None,
+            newer_grants: None,
             limits,
             classifier: CallClassifier::new(),
             evidence: None,

@@ -27,6 +27,8 @@ mod call;
 mod follow;
 mod handles;
 mod meter;
+mod newer;
+mod once;
 mod open;
 mod perform;
 mod pieces;

@@ -1,16 +1,20 @@
 //! Begins a live call: checks it, reserves its cost, waits for its turn, and records its intent.
 
+use super::approval::CallApproval;
 use super::boxed::boxed;
 use super::call::{CallPath, blame};
+use super::refuse::Refusal;
 use super::run::{AnnouncedCall, ReadyCall, Request};
 use crate::abort::AbortReason;
 use crate::interface::InterfaceFunction;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord};
 use crate::provider::{ProviderSet, WASI};
+use crate::shared::arbiter::OnceStep;
 use crate::shared::spending::Reservation;
+use manes_format::ids::Digest;
 use manes_format::value::{Handle, Value};
-use manes_policy::classifier::{Classification, Effect, TASKS};
+use manes_policy::classifier::{CallFacts, Classification, Effect, TASKS};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, denial_message_in, denied_value};
 use std::borrow::Cow;
@@ -89,10 +93,10 @@ impl CallPath {
             return self.refuse(function, call, refusal).map(Begun::Answered);
         }
         let mut approval = None;
-        if let (Some(groups), Some(key)) = (decision.approvers(), key) {
-            let about = (classification, groups);
-            match boxed(|| self.approval(function, &call, about, key, &mut args)).await {
-                Ok(approved) => approval = Some(approved),
+        if decision.approvers().is_some() || self.is_restrictable(classification) {
+            let decided = (classification, decision);
+            match boxed(|| self.permit(function, &call, decided, key, &mut args)).await {
+                Ok(given) => approval = given,
                 Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
             }
         }
@@ -119,6 +123,19 @@ impl CallPath {
             let checked = self.providers.check().await;
             checked.map_err(|failure| blame(failure, &call.provider))?;
         }
+        let mut claim = None;
+        if let CallFacts::Tool { .. } = classification.facts {
+            // A person may have changed the arguments.
+            let approved = approval.as_ref().map(|_| self.classify(function, &args));
+            let facts = &approved.as_ref().unwrap_or(classification).facts;
+            match boxed(|| self.once(OnceStep::Take, facts, key)).await {
+                Ok(taken) => claim = taken,
+                Err(refusal) => {
+                    call.charge = None;
+                    return self.refuse(function, call, refusal).map(Begun::Answered);
+                }
+            }
+        }
         // A started call always has an intent, which keeps its place among the calls.
         let intent = match is_write(classification) || call.started.is_some() {
             true => Some(self.journal.intent(&call)?),
@@ -141,6 +158,7 @@ impl CallPath {
             facts: Cow::Borrowed(&classification.facts),
             intent,
             approval,
+            claim,
             reservation,
             since: self.journal.system().clock.monotonic_ns(),
         };
@@ -152,6 +170,33 @@ impl CallPath {
             args,
         };
         Ok(Begun::Ready(Box::new(ReadyCall { announced, request })))
+    }
+
+    /// Checks a call against the rules that are active now, and returns its approval if it needs one.
+    async fn permit(
+        &mut self,
+        function: &InterfaceFunction,
+        call: &CallRecord<'_>,
+        (classification, decision): (&Classification, &Decision),
+        key: Option<Digest>,
+        args: &mut Vec<Value>,
+    ) -> Result<Option<CallApproval>, Refusal> {
+        let newer = match self.is_restrictable(classification) {
+            true => self.decide_newer(&function.id, classification).await?,
+            false => None,
+        };
+        let both = newer.map(|newer| decision.clone().and(newer));
+        let (Some(groups), Some(key)) = (both.as_ref().unwrap_or(decision).approvers(), key) else {
+            return Ok(None);
+        };
+        if self.journal.answer(&key).is_none() {
+            // People are not asked in vain.
+            self.once(OnceStep::Check, &classification.facts, Some(key))
+                .await?;
+        }
+        self.approval(function, call, (classification, groups), key, args)
+            .await
+            .map(Some)
     }
 
     fn deny(

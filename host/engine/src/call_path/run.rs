@@ -3,15 +3,17 @@
 use super::approval::CallApproval;
 use super::boxed::boxed;
 use super::call::{CallPath, blame};
+use super::once;
 use super::open::{CallNews, CallState};
 use crate::abort::AbortReason;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord, Journal};
 use crate::provider::{PieceSender, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
-use crate::recorded::ends::HAS_WRITTEN;
+use crate::recorded::ends::{HAS_WRITTEN, MAY_HAVE_WRITTEN};
 use crate::recorded::prior_calls::is_effect;
 use crate::scheduling::gate::GatePass;
 use crate::scheduling::slots::WaitEnd;
+use crate::shared::arbiter::OnceClaim;
 use crate::shared::spending::Reservation;
 use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
@@ -47,6 +49,8 @@ pub(super) struct AnnouncedCall<'a> {
     /// True if a person first has to check whether the write was made after a backup.
     pub(super) is_withheld: bool,
     pub(super) approval: Option<CallApproval>,
+    /// The values that the call has taken for rules with `once`.
+    pub(super) claim: Option<OnceClaim>,
     pub(super) reservation: Reservation,
     /// The start on the monotonic clock, in nanoseconds.
     pub(super) since: u64,
@@ -243,6 +247,7 @@ impl ReadyCall<'_> {
             intent: old.intent,
             is_withheld: old.is_withheld,
             approval: old.approval,
+            claim: old.claim,
             reservation: old.reservation,
             since: old.since,
             effects: old.effects,
@@ -304,6 +309,7 @@ impl AnnouncedCall<'_> {
             facts,
             intent,
             approval,
+            claim,
             reservation,
             since,
             effects,
@@ -326,6 +332,13 @@ impl AnnouncedCall<'_> {
         let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
         if has_failed && attempt.effects.of(call.agent_call()) > effects {
             call.notes = Some(json!({ HAS_WRITTEN: true }));
+        } else if let Some(claim) = claim.filter(|_| has_failed && call.earlier.is_none())
+            && call
+                .notes
+                .as_ref()
+                .is_none_or(|notes| notes.get(MAY_HAVE_WRITTEN).is_none())
+        {
+            boxed(|| once::give_back(journal, claim)).await;
         }
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));

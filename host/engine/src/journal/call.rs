@@ -7,6 +7,7 @@ use crate::journal::background::Background;
 use crate::journal::scope::CallScope;
 use crate::recorded::kept::Kept;
 use crate::scheduling::slots::AttemptSlot;
+use crate::shared::arbiter::Arbiter;
 use crate::shared::flow_events::FlowEvents;
 use crate::shared::inherited_tasks::InheritedTasks;
 use crate::shared::leader::Leader;
@@ -60,6 +61,8 @@ pub struct SharedState {
     pub slot: AttemptSlot,
     /// Present on a worker. The leader then has the real events, amounts and tasks.
     pub leader: Option<Arc<dyn Leader>>,
+    /// Present in every live attempt of a host.
+    pub arbiter: Option<Arc<dyn Arbiter>>,
 }
 
 /// Identifies an attempt.

@@ -22,7 +22,7 @@ impl Journal {
     }
 
     /// Waits until all records so far are durable.
-    pub(super) async fn flush(&self) -> Result<(), AbortReason> {
+    pub(crate) async fn flush(&self) -> Result<(), AbortReason> {
         let last = self.submit();
         self.wait(last).await
     }

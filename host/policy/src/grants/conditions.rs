@@ -335,7 +335,7 @@ impl Conditions {
 
 /// The argument at a path.
 #[derive(Debug, Clone, Copy)]
-enum Argument<'a> {
+pub(super) enum Argument<'a> {
     Value(&'a Json),
     Missing,
     /// The path leads into a value that has no fields.
@@ -344,7 +344,7 @@ enum Argument<'a> {
     OtherCase(&'a str),
 }
 
-fn other_case(name: &str, path: &str) -> String {
+pub(super) fn other_case(name: &str, path: &str) -> String {
     let name = excerpt(name);
     format!("the name {name} differs from {path} only in upper and lower case; use only {path}")
 }
@@ -361,7 +361,7 @@ fn is_equal_without_case(one: &str, other: &str) -> bool {
 }
 
 /// The arguments at a path. Lists are replaced by their items.
-fn values<'a>(arguments: &'a Json, path: &[String]) -> Vec<Argument<'a>> {
+pub(super) fn values<'a>(arguments: &'a Json, path: &[String]) -> Vec<Argument<'a>> {
     match (arguments, path.split_first()) {
         (Json::Array(items), _) if items.is_empty() => vec![Argument::Missing],
         (Json::Array(items), _) => items.iter().flat_map(|item| values(item, path)).collect(),
@@ -535,8 +535,8 @@ impl FromStr for Conditions {
     }
 }
 
-struct ConditionReader<'a> {
-    rest: &'a str,
+pub(super) struct ConditionReader<'a> {
+    pub(super) rest: &'a str,
 }
 
 impl ConditionReader<'_> {
@@ -572,7 +572,7 @@ impl ConditionReader<'_> {
     }
 
     /// Reads a symbol. Returns false if another text comes next.
-    fn symbol(&mut self, symbol: &str) -> bool {
+    pub(super) fn symbol(&mut self, symbol: &str) -> bool {
         let rest = self.rest.trim_start().strip_prefix(symbol);
         self.rest = rest.unwrap_or(self.rest);
         rest.is_some()
@@ -586,7 +586,7 @@ impl ConditionReader<'_> {
         rest.is_some()
     }
 
-    fn path(&mut self) -> Result<Vec<String>, ConditionError> {
+    pub(super) fn path(&mut self) -> Result<Vec<String>, ConditionError> {
         let text = self.rest.trim_start();
         let end = text.find(|c: char| !(c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '$')));
         let (path, rest) = text.split_at(end.unwrap_or(text.len()));

@@ -29,6 +29,7 @@ mod evidence;
 mod flow;
 mod http;
 mod minimal;
+mod once;
 mod publish;
 mod rule;
 #[cfg(feature = "schema")]
@@ -49,6 +50,7 @@ pub use evidence::Evidence;
 pub use flow::FlowRules;
 pub use http::{HttpGrant, HttpGrantError};
 pub use minimal::MinimalGrants;
+pub use once::Once;
 pub use publish::{PublishGrant, PublishGrantError};
 pub use rule::{Rule, RuleError};
 pub use set::{Grants, PEOPLE, distinct_directories, variable_names};

@@ -7,6 +7,7 @@ use super::conditional::{self, ConditionalGrant, covering};
 use super::conditions::{ConditionError, Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::Evidence;
+use super::once::Once;
 use crate::classifier::excerpt;
 use crate::classifier::{CallFacts, extras};
 use crate::toml::quoted;
@@ -22,6 +23,7 @@ use thiserror::Error;
 pub struct Rule {
     name: String,
     conditions: Conditions,
+    once: Option<Once>,
 }
 
 /// Text that is not a rule.
@@ -46,12 +48,22 @@ impl Rule {
 
     /// The names of the arguments in its conditions.
     pub fn argument_names(&self) -> impl Iterator<Item = &str> {
-        self.conditions.argument_names()
+        self.argument_paths()
+            .filter_map(|path| path.first())
+            .map(String::as_str)
     }
 
     /// The same with the fields inside these arguments.
     pub fn argument_paths(&self) -> impl Iterator<Item = &[String]> {
-        self.conditions.paths()
+        self.conditions
+            .paths()
+            .chain(self.once.iter().flat_map(Once::paths))
+    }
+
+    /// The arguments with which the tool may be called only once.
+    #[must_use]
+    pub const fn once(&self) -> Option<&Once> {
+        self.once.as_ref()
     }
 
     /// Whether people have to approve the calls.
@@ -71,8 +83,20 @@ impl Rule {
     pub fn narrowed_to(&self, name: &str) -> Self {
         Self {
             name: name.to_owned(),
-            conditions: self.conditions.clone(),
+            ..self.clone()
         }
+    }
+
+    fn parse(text: &str, once: Option<Once>) -> Result<Self, RuleError> {
+        let (name, conditions) = Conditions::split(text)?;
+        if name.is_empty() || name.contains(char::is_whitespace) {
+            return Err(RuleError::Name(name.to_owned()));
+        }
+        Ok(Self {
+            name: name.to_owned(),
+            conditions,
+            once,
+        })
     }
 }
 
@@ -159,20 +183,18 @@ impl FromStr for Rule {
     type Err = RuleError;
 
     fn from_str(text: &str) -> Result<Self, RuleError> {
-        let (name, conditions) = Conditions::split(text)?;
-        if name.is_empty() || name.contains(char::is_whitespace) {
-            return Err(RuleError::Name(name.to_owned()));
-        }
-        Ok(Self {
-            name: name.to_owned(),
-            conditions,
+        // The words may also be a part of a quoted value.
+        Self::parse(text, None).or_else(|error| {
+            let (once, rest) = Once::split(text)?.ok_or(error)?;
+            Self::parse(&rest, Some(once))
         })
     }
 }
 
 impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.name, self.conditions)
+        write!(f, "{}{}", self.name, self.conditions)?;
+        self.once.iter().try_for_each(|once| write!(f, " {once}"))
     }
 }
 

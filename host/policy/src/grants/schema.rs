@@ -40,7 +40,7 @@ text!(PublishGrant, {
 text!(Budget, {
     "pattern": r"^ *([$][0-9]+([.][0-9]+)?|[0-9]+ +(tokens?|calls?|events?|minutes?))( of [^ ]+)? per (activation|flow|(user per )?(hour|day|month)) *$"
 });
-text!(Rule, { "pattern": r"^[^ ]+( +if .+| +ask( +[A-Za-z0-9_-]+)?)?$" });
+text!(Rule, { "pattern": r"^[^ ]+( +if .+| +ask( +[A-Za-z0-9_-]+)?)?( +once per .+)?$" });
 text!(HttpGrant, { "pattern": REQUEST } or HttpGrantTable);
 text!(CapabilityGrant, { "pattern": INTERFACE } or CapabilityGrantTable);
 

@@ -465,6 +465,11 @@ impl Host {
                 .values()
                 .chain(plan.components.agents.values()),
         )?;
+        let grants = plan
+            .agents
+            .iter()
+            .map(|agent| (agent.name.clone(), agent.grants.clone()))
+            .collect();
         for deployment in plan.agents {
             // The router needs the code before it reads the record that refers to it.
             self.send(RouterCommand::Prepare(Arc::new(deployment)))
@@ -514,6 +519,7 @@ impl Host {
                 .map(|(index, (name, recorded))| (name, RecordedDeployment { index, ..recorded }));
             registry.recorded.extend(placed);
         }
+        self.context.active_grants.set(grants);
         registry.components = plan.components;
         registry.capabilities = plan.capabilities;
         registry.claims = plan.claims;

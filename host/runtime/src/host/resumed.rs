@@ -2,8 +2,8 @@
 //! Such an attempt continues under the deployment it started with, if that deployment is still
 //! available.
 
-use super::registry::values;
 use super::{Host, HostError};
+use crate::replaced;
 use crate::router::RouterCommand;
 use manes_engine::deploy::{self, AGENT, Deployment, DeploymentBody};
 use manes_engine::provider::Capabilities;
@@ -11,8 +11,6 @@ use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_ledger::RecordQuery;
 use manes_ledger::records::Records as _;
-use manes_policy::grants::{DirectoryGrant, FlowRules, Grants};
-use manes_policy::topic::Pattern;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -38,33 +36,21 @@ impl Host {
             let Some(active) = agents.iter().find(is_newer) else {
                 continue;
             };
-            let Some(capabilities) = same_providers(&body, active) else {
+            let Some(capabilities) = same_components(&body, active) else {
                 continue;
             };
             // The engine may be another one: the attempt runs from its start, and must follow its records.
-            if !can_resume(&body.grants, &active.grants) {
-                continue;
-            }
             let Some(loaded) = self.stored_component(body.component).await? else {
                 continue;
             };
-            let env: Vec<String> = body
-                .grants
-                .env
-                .iter()
-                .filter(|name| active.grants.env.contains(name))
-                .cloned()
-                .collect();
-            let providers = active.providers.clone();
-            let deployment = Deployment {
-                env: values(&env),
-                active_grants: Some(active.grants.clone()),
-                folders: active.folders.clone(),
+            let old = Deployment {
                 capabilities,
-                ..Deployment::recorded(body, leaf, loaded, providers)
+                ..Deployment::recorded(body, leaf, loaded, active.providers.clone())
             };
-            self.send(RouterCommand::Prepare(Arc::new(deployment)))
-                .await?;
+            if let Some(continued) = replaced::continued(&old, active) {
+                self.send(RouterCommand::Prepare(Arc::new(continued)))
+                    .await?;
+            }
         }
         Ok(())
     }
@@ -90,39 +76,14 @@ impl Host {
     }
 }
 
-/// True if the call path can enforce every grant that was revoked since the attempt started. It
-/// cannot enforce three kinds: the permissions to emit events, which a replay checks only against the
-/// deployment of the attempt, the host folder that a guest folder stands for, and secrets in requests.
-fn can_resume(old: &Grants, now: &Grants) -> bool {
-    let elsewhere = |directory: &DirectoryGrant| {
-        let same = |other: &&DirectoryGrant| other.guest() == directory.guest();
-        now.directories
-            .iter()
-            .find(same)
-            .is_some_and(|other| other.host() != directory.host())
-    };
-    let is_unlimited = |(topic, rules): (&Pattern, &FlowRules)| {
-        let before = old
-            .flows
-            .get(topic)
-            .and_then(|rules| rules.publish.as_ref());
-        rules.publish.is_none() || rules.publish.as_ref() == before
-    };
-    old.publish.iter().all(|grant| now.publish.contains(grant))
-        && now.flows.iter().all(is_unlimited)
-        && !old.directories.iter().any(elsewhere)
-        && old.secrets.iter().all(|name| now.secrets.contains(name))
-}
-
-/// Returns the capabilities of the active deployment if they are identical to the capabilities of
-/// `body`: same code and same grants, including the capabilities that they use themselves.
-fn same_providers(body: &DeploymentBody, now: &Deployment) -> Option<Capabilities> {
-    let provider = |(interface, deployment): (&String, &Digest)| {
-        let capability = now
-            .capabilities
-            .get(interface)
-            .filter(|capability| capability.identity().version == *deployment)?;
-        Some((interface.clone(), capability.clone()))
+/// The active providers for the interfaces of `body`, unless one that was a component has changed its code or its grants.
+fn same_components(body: &DeploymentBody, now: &Deployment) -> Option<Capabilities> {
+    let provider = |(interface, version): (&String, &Digest)| {
+        let active = now.capabilities.get(interface)?;
+        let is_native = !body.provider_components.contains_key(interface)
+            && active.identity().component.is_none();
+        (is_native || active.identity().version == *version)
+            .then(|| (interface.clone(), active.clone()))
     };
     body.providers.iter().map(provider).collect()
 }

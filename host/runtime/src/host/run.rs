@@ -13,6 +13,7 @@ use crate::behavior::Behaviors;
 use crate::manifest::{Manifest, NativeCapabilities};
 use crate::native;
 use crate::proving::TaskReplayer;
+use crate::replaced::ActiveGrants;
 use crate::router::{
     self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot, Routes,
 };
@@ -341,6 +342,7 @@ impl Host {
         let file = ledger.derived();
         let file = file.and_then(|derived| derived.foreign_file(manes_memory::FILE));
         let context = HostContext {
+            active_grants: ActiveGrants::default(),
             memory: Arc::new(Memory::new(ledger.clone(), file)),
             ledger,
             system,

@@ -5,6 +5,7 @@
 //! in the ledger, never content.
 
 mod agent;
+mod arbiter;
 mod closing;
 mod command;
 mod flows;

@@ -485,7 +485,7 @@ impl Router {
     }
 
     /// Registers the code of a deployment. Drops older deployments of the same agent, except the
-    /// active one, once no attempt can start under them any more.
+    /// active one, once no attempt can start or continue under them.
     fn prepare(&mut self, deployment: Arc<Deployment>) {
         if self.begun {
             let current = self
@@ -497,6 +497,7 @@ impl Router {
                 other.name != deployment.name
                     || current == Some(*leaf)
                     || self.workers.use_deployment(leaf)
+                    || self.state.works.iter().any(|work| work.deployment == *leaf)
             });
         }
         self.workers.prepare(&deployment);

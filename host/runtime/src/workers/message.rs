@@ -3,6 +3,7 @@
 use super::task::{RecordMessage, TaskMessage};
 use crate::proof::{ProofError, ProvenTasks, SignedProof};
 use manes_engine::journal::MemoryChange;
+use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
 use manes_engine::shared::leader::{BudgetChoice, BudgetRequest};
 use manes_engine::shared::spending::{Allowance, BudgetGrant, CallCharge, CostRange};
 use manes_format::ids::{ActivationId, Digest};
@@ -147,6 +148,8 @@ pub(super) enum Request {
     CheckBudgets(BudgetChoice, CallCharge),
     Place(String),
     Cost(CallTarget),
+    NewerGrants,
+    Once(OnceStep, OnceClaim),
     /// Performs a call, or else runs [`manes_engine::provider::Provider::check`].
     Provide(Caller, Option<Box<CallMessage>>),
 }
@@ -187,6 +190,9 @@ pub(super) enum Reply {
     Refused(String),
     Held(Hold),
     Cost(CostRange),
+    /// As JSON.
+    Grants(String),
+    Once(Result<(), OnceError>),
     Answer(Box<AnswerMessage>),
 }
 

@@ -5,7 +5,9 @@ use super::{AttemptEnd, Router, RouterNote, SharedRouter};
 use crate::activation::{self, ActivationError, AttemptOrder, AttemptTask, Executed, HostContext};
 use crate::open_activations::{ActivationPhase, OpenActivation};
 use crate::recorded_spending::activate_user;
+use crate::replaced;
 use crate::router::agent::NextWork;
+use crate::router::arbiter::HostArbiter;
 use crate::router::closing::{self, RESUMES_MAX};
 use crate::router::command::RouterError;
 use crate::router::placement::AttemptPlace;
@@ -287,9 +289,14 @@ impl Router {
         let agent = self.state.agents.get(&work.agent);
         let agent = agent.filter(|agent| agent.is_active && free)?;
         let pinned = self.prepared.get(&work.deployment)?;
+        if agent.deployment == work.deployment {
+            return Some(pinned.clone());
+        }
+        let continued = replaced::continued(pinned, self.prepared.get(&agent.deployment)?);
         // An attempt that has waited must not keep grants that were removed in the meantime.
-        let is_current = agent.deployment == work.deployment || pinned.active_grants.is_some();
-        (is_current || !work.has_waited()).then(|| pinned.clone())
+        continued
+            .map(Arc::new)
+            .or_else(|| (!work.has_waited()).then(|| pinned.clone()))
     }
 
     /// Counts an attempt as running at `place`, and describes it.
@@ -302,6 +309,10 @@ impl Router {
     ) -> AttemptOrder {
         work.has_user = self.state.has_user(&work.flow);
         work.root = self.state.root_of(&work.flow);
+        // The record of the start may come much later.
+        if let Some(open) = self.state.works.get_mut(&work.id) {
+            open.deployment = deployment.leaf;
+        }
         let mut slots = 1;
         if let Some(agent) = self.state.agents.get_mut(&work.agent) {
             agent.run(&work);
@@ -313,6 +324,11 @@ impl Router {
             tasks: self.state.tasks.clone(),
             slot: AttemptSlot::default(),
             leader: None,
+            arbiter: Some(Arc::new(HostArbiter {
+                context: self.context.clone(),
+                deployment: deployment.clone(),
+                flow: work.flow,
+            })),
         };
         // An earlier host may have started this event without leaving a record, and may have
         // crashed because of it.

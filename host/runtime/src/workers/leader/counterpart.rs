@@ -9,6 +9,7 @@ use crate::recorded_spending::{activate_user, count};
 use crate::workers::message::{AttemptMessage, Hold, Reply, Request, Ticket, ToWorker};
 use crate::workers::task::{RecordMessage, TaskMessage, own_call};
 use crate::workers::wire::Outgoing;
+use futures_util::future::OptionFuture;
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::AttemptContext;
 use manes_engine::scheduling::gate::{Gate, LentPlace};
@@ -278,6 +279,27 @@ impl Counterpart {
                 None => self.reply(number, Reply::Held(Hold::Place(name))),
             },
             Request::Cost(target) => self.reply(number, Reply::Cost(self.providers.cost(&target))),
+            Request::NewerGrants => {
+                let newer = OptionFuture::from(
+                    subject
+                        .shared
+                        .arbiter
+                        .as_ref()
+                        .map(|arbiter| arbiter.newer_grants()),
+                );
+                let reply = |grants: Arc<_>| Reply::Grants(serde_json::json!(*grants).to_string());
+                self.reply(number, newer.await.flatten().map_or(Reply::Done, reply));
+            }
+            Request::Once(step, claim) => self.reply_later(number, async move {
+                let stepped = OptionFuture::from(
+                    subject
+                        .shared
+                        .arbiter
+                        .as_ref()
+                        .map(|arbiter| arbiter.once(step, claim)),
+                );
+                (stepped.await.map_or(Reply::Done, Reply::Once), None)
+            }),
             Request::Provide(caller, call) => {
                 let providers = self.providers.clone();
                 self.reply_later(number, async move {

@@ -8,6 +8,7 @@ use crate::workers::task::{RecordMessage, own_call};
 use crate::workers::wire::Outgoing;
 use manes_engine::journal::MemoryChanges;
 use manes_engine::scheduling::lease::Lease;
+use manes_engine::shared::arbiter::{Arbiter, OnceClaim, OnceError, OnceStep};
 use manes_engine::shared::leader::{BudgetChoice, BudgetRequest, Leader};
 use manes_engine::shared::live_text::DraftReader;
 use manes_engine::shared::spending::{CallCharge, CostRange, Reservation};
@@ -15,6 +16,7 @@ use manes_format::ids::Digest;
 use manes_format::record::{Record, RecordKind};
 use manes_ledger::{Appended, BoxFuture, LedgerError, RecordSink};
 use manes_policy::function::FunctionId;
+use manes_policy::grants::Grants;
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -346,6 +348,29 @@ impl Leader for AttemptLink {
             match asked.await.0 {
                 Reply::Cost(cost) => cost,
                 _ => CostRange::NOTHING,
+            }
+        })
+    }
+}
+
+impl Arbiter for AttemptLink {
+    fn newer_grants(&self) -> BoxFuture<'_, Option<Arc<Grants>>> {
+        Box::pin(async {
+            match self.request(Request::NewerGrants).await.0 {
+                // Grants that this host cannot read allow nothing.
+                Reply::Grants(json) => {
+                    Some(Arc::new(serde_json::from_str(&json).unwrap_or_default()))
+                }
+                _ => None,
+            }
+        })
+    }
+
+    fn once(&self, step: OnceStep, claim: OnceClaim) -> BoxFuture<'_, Result<(), OnceError>> {
+        Box::pin(async move {
+            match self.request(Request::Once(step, claim)).await.0 {
+                Reply::Once(stepped) => stepped,
+                other => Err(OnceError::Failed(other.refusal())),
             }
         })
     }
