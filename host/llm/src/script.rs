@@ -22,6 +22,7 @@ use crate::answer;
 use crate::error::EndpointError;
 use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
 use crate::types::{Message, Request, ToolCall, Turn, Usage};
+use manes_manifest::Manifest;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -75,8 +76,10 @@ struct ScriptedError {
 
 impl Script {
     /// Reads a script.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let text = manes_manifest::text_file::read(path)
+    pub(crate) fn read(manifest: &Manifest, file: &Path) -> Result<Self, String> {
+        let path = manifest.resolve(file);
+        let text = manifest
+            .read_file(file)
             .map_err(|error| format!("failed to read the script {}: {error}", path.display()))?;
         let invalid = |error| format!("{}: {error}", path.display());
         let script = toml::from_str(&text).map_err(invalid)?;

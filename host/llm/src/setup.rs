@@ -14,6 +14,7 @@ use manes_engine::scheduling::gate::Gate;
 use manes_engine::shared::live_text::LiveText;
 use manes_format::ids::{Digest, hash};
 use manes_manifest::NativeCapabilities;
+use manes_manifest::SCRIPT;
 use manes_manifest::dotenv;
 use manes_manifest::{
     Manifest, ModelPrice, ModelSection, SecretSection, SecretValue, VariableValue,
@@ -30,8 +31,6 @@ use std::time::Duration;
 
 /// The contract.
 const WIT: &str = include_str!("../../../wit/llm/llm.wit");
-/// The beginning of `uses` for a model that answers from a file.
-const SCRIPT: &str = "script:";
 /// `uses` for the built-in script.
 const BUILT_IN: &str = "script";
 
@@ -353,7 +352,7 @@ async fn source(
         return Ok((ModelSource::BuiltInScript, label, String::new()));
     }
     if let Some(file) = section.uses.strip_prefix(SCRIPT) {
-        let script = Script::read(&manifest.resolve(file.as_ref()))?;
+        let script = Script::read(manifest, file.as_ref())?;
         let content = format!("{script:?}");
         return Ok((
             ModelSource::Script(script),

@@ -19,6 +19,7 @@ mod needs;
 mod openapi;
 mod place;
 mod program;
+mod project;
 mod recorded;
 mod role;
 mod schema;
@@ -46,6 +47,8 @@ pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::OpenApiSection;
 pub use program::MODELS_SETTING;
 pub use program::setting::Kept;
+pub use program::setting::only_loading;
+pub use project::{Project, SCRIPT, TOOLS_FILE};
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
 pub use toolboxes::MCP_FUNCTION;
@@ -207,6 +210,9 @@ pub struct Manifest {
     /// The file from which the manifest was read, if any.
     #[serde(skip)]
     pub file: Option<PathBuf>,
+    /// The deployed project to which this manifest belongs. Its files and components replace those in `folder`.
+    #[serde(skip)]
+    pub stored: Option<Arc<Project>>,
     /// The original text.
     #[serde(skip)]
     text: String,

@@ -10,6 +10,7 @@ use manes_format::program::component_digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
+use manes_policy::grants::DirectoryGrant;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -40,8 +41,10 @@ impl Manifest {
             capability: BTreeMap::new(),
             ..self.clone()
         };
-        let last = deployed.values().max_by_key(|record| record.index);
-        if let Some(last) = last.and_then(DeploymentBody::of) {
+        let last = deployed
+            .values()
+            .filter_map(|record| Some((record.index, DeploymentBody::of(record)?)));
+        if let Some((_, last)) = last.max_by_key(|(index, _)| *index) {
             manifest.results = last.results;
             manifest.cloudevents = last.cloudevents;
         }
@@ -89,6 +92,21 @@ impl Manifest {
 }
 
 impl Manifest {
+    /// Removes the grants of folders that this machine lacks, for a host that takes over a deployed project.
+    pub fn drop_missing_folders(&mut self) {
+        let agents = self
+            .agent
+            .iter_mut()
+            .map(|(name, section)| (name, &mut section.directories));
+        let capabilities = self
+            .capability
+            .iter_mut()
+            .map(|(name, section)| (name, &mut section.directories));
+        for (name, grants) in agents.chain(capabilities) {
+            grants.retain(|grant| is_here(&self.folder, name, grant));
+        }
+    }
+
     /// Replaces the granted folders of the last leader by the ones of this machine. A folder that is
     /// missing here is not granted, so that its agent cannot keep the whole host from starting.
     fn use_own_folders(&self, body: &mut DeploymentBody) {
@@ -98,17 +116,22 @@ impl Manifest {
             if let Some(own) = own.iter().find(|own| own.guest() == grant.guest()) {
                 grant.clone_from(own);
             }
-            let exists = Path::new(grant.host()).is_dir();
-            if !exists {
-                let (guest, host) = (grant.guest(), grant.host());
-                tracing::warn!(
-                    "{name} runs without its folder {guest}, because {host} does not exist on this \
-                     machine; name another one in the manifest, and run `manes apply`"
-                );
-            }
-            exists
+            is_here(&self.folder, name, grant)
         });
     }
+}
+
+/// True if the granted folder exists. Otherwise it logs a warning.
+fn is_here(project: &Path, name: &str, grant: &DirectoryGrant) -> bool {
+    let exists = project.join(grant.host()).exists();
+    if !exists {
+        let (guest, host) = (grant.guest(), grant.host());
+        tracing::warn!(
+            "{name} runs without its folder {guest}, because {host} does not exist on this \
+                     machine; name another one in the manifest, and run `manes apply`"
+        );
+    }
+    exists
 }
 
 /// True if the file has the component with this digest.

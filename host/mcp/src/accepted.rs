@@ -1,14 +1,12 @@
 //! The tools that the operator has accepted, in a file beside the manifest.
 
+use manes_manifest::{Manifest, TOOLS_FILE};
 use manes_system::write_into_project;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-
-/// Name of the file. It belongs into version control, like a lock file.
-const FILE: &str = "manes.tools.json";
 
 /// A tool as its server describes it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,7 +38,7 @@ pub enum ToolChange {
 
 impl AcceptedTools {
     fn path(folder: &Path) -> PathBuf {
-        folder.join(FILE)
+        folder.join(TOOLS_FILE)
     }
 
     /// Reads the file in the manifest's folder. A missing file has no tools.
@@ -57,6 +55,17 @@ impl AcceptedTools {
         }
     }
 
+    /// The tools for a host. Those in a deployed project replace the ones that this machine has accepted.
+    pub(crate) fn of(manifest: &Manifest) -> Result<Self, String> {
+        let mut accepted = Self::read(&manifest.folder)?;
+        if let Some(text) = manifest.stored_file(Path::new(TOOLS_FILE)) {
+            let Self(stored) =
+                serde_json::from_str(text).map_err(|error| format!("{TOOLS_FILE}: {error}"))?;
+            accepted.0.extend(stored);
+        }
+        Ok(accepted)
+    }
+
     /// Accepts the tools of one server.
     ///
     /// # Errors
@@ -66,7 +75,7 @@ impl AcceptedTools {
         accepted.0.insert(server.to_owned(), tools);
         let path = Self::path(folder);
         let text = serde_json::to_string_pretty(&accepted).map_err(|error| error.to_string())?;
-        write_into_project(folder, Path::new(FILE), (text + "\n").as_bytes())
+        write_into_project(folder, Path::new(TOOLS_FILE), (text + "\n").as_bytes())
             .map_err(|error| format!("failed to write {}: {error}", path.display()))
     }
 }

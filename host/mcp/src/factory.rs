@@ -61,7 +61,7 @@ impl McpFactory {
     async fn server(&self, manifest: &Manifest, name: &str) -> Result<Arc<McpCapability>, String> {
         let section = manifest.mcp.get(name).ok_or("the section is missing")?;
         let address = ServerAddress::new(manifest, name, section, self.home.as_deref())?;
-        let accepted = AcceptedTools::read(&manifest.folder)?;
+        let accepted = AcceptedTools::of(manifest)?;
         let known = {
             let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
             open.get(name).cloned()

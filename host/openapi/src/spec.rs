@@ -78,11 +78,14 @@ impl Spec {
     /// The file is missing, or is not OpenAPI 3.
     pub async fn read(manifest: &Manifest, section: &OpenApiSection) -> Result<Self, String> {
         let (file, section) = (manifest.resolve(&section.spec), section.clone());
+        let stored = manifest.stored_file(&section.spec).map(Vec::from);
         let read = move || {
             let unread =
                 |why: &dyn std::fmt::Display| format!("cannot read {}: {why}", file.display());
-            let bytes = std::fs::File::open(&file)
-                .and_then(|file| text_file::read_bytes(file, text_file::BYTES_MAX))
+            let from_disk =
+                || text_file::read_bytes(std::fs::File::open(&file)?, text_file::BYTES_MAX);
+            let bytes = stored
+                .map_or_else(from_disk, Ok)
                 .map_err(|error| unread(&error))?;
             Ok(Self {
                 root: parse(&bytes).map_err(|error| unread(&error))?,

@@ -57,6 +57,18 @@ pub(crate) struct ProgramSetting {
     mcp: BTreeMap<String, Json>,
 }
 
+/// The settings with which the SDK only imports a program. `None` if `config` does not belong to one.
+#[must_use]
+pub fn only_loading(config: &BTreeMap<String, String>) -> Option<BTreeMap<String, String>> {
+    config.get(super::MODELS_SETTING)?;
+    let mut config = config.clone();
+    let text = config.entry(PROGRAM_SETTING.to_owned()).or_default();
+    let mut setting: Map<String, Json> = serde_json::from_str(text).unwrap_or_default();
+    setting.insert("only_load".to_owned(), true.into());
+    *text = Json::from(setting).to_string();
+    Some(config)
+}
+
 impl ProgramSetting {
     /// Checks the keys of the agent `name`. `config` is that key as it was written.
     pub(super) fn new(
