@@ -216,6 +216,9 @@ pub struct DriftReply {
     pub stale: Vec<String>,
     /// Error in the manifest, if it is invalid.
     pub invalid: Option<String>,
+    /// The deployed version that the host runs instead of its files.
+    #[serde(default)]
+    pub version: Option<u64>,
 }
 
 /// Result of applying the manifest.

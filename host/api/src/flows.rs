@@ -231,6 +231,9 @@ pub struct FlowView {
     /// The attempt with which this flow began, if it is a fork.
     #[serde(default)]
     pub fork: Option<ForkView>,
+    /// The version with which the flow began, if the project was deployed with `manes deploy`.
+    #[serde(default)]
+    pub version: Option<u64>,
     /// The scores that people gave.
     #[serde(default)]
     pub scores: Vec<ScoreView>,

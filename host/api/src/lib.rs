@@ -24,6 +24,7 @@ mod runs;
 mod tokens;
 mod usage;
 mod users;
+mod versions;
 
 pub use deployments::{
     AgentView, AgentWithComponent, ApplyReply, BudgetView, CapabilityView, CapabilityWithComponent,
@@ -56,3 +57,4 @@ pub use runs::{ModelList, ModelView, RunEnd, RunEvent, RunRequest, RunResult};
 pub use tokens::{ClientView, Scopes, TokenReply, TokenRequest, TokenView};
 pub use usage::{ThreadView, ThreadsQuery, Usage, UsageQuery, UsageSeries, UsageView};
 pub use users::{ForgetReply, ForgetRequest};
+pub use versions::{DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply};

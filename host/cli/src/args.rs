@@ -142,6 +142,16 @@ pub(crate) enum CliCommand {
             Example: manes load table"
     )]
     Load(LoadArgs),
+    /// Build the project, and make it the version that all hosts run
+    #[command(
+        after_help = "The ledger stores the code, prompts, models and tools of each version. From then on, every \
+            host runs the active version instead of its own files, also after a restart.\n\
+            Example: manes deploy"
+    )]
+    Deploy,
+    /// Return to the version before the last deployment
+    #[command(after_help = "Your files stay as they are.\nExample: manes rollback")]
+    Rollback(RollbackArgs),
     /// Apply the whole manifest to the running host, as it is now
     #[command(
         after_help = "A host reads its manifest when it starts. Use this command after you have \

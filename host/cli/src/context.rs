@@ -2,6 +2,7 @@
 
 use crate::args::Global;
 use crate::exit::{CommandExit, coded, ledger_failure, usage};
+use crate::output::print_note;
 use crate::progress::Progress;
 use crate::standby::{self, StandbyRole};
 use crate::{paths, private, shared};
@@ -22,6 +23,7 @@ use manes_openapi::OpenApiFactory;
 use manes_runtime::host::{Host, HostError, PreparedManifest, ProtectedFolders};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::proving::CopyProver;
+use manes_runtime::versions::{self, Versions};
 use manes_runtime::workers::Worker;
 use manes_server::verification;
 use manes_system::System;
@@ -204,12 +206,21 @@ pub(crate) fn worker(
     Ok(Arc::new(worker))
 }
 
+/// What a new host runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HostProject {
+    /// The active version, if the ledger contains one.
+    Deployed,
+    Files,
+}
+
 /// Opens a host in this process that does not start any attempt yet.
 ///
 /// If another host leads a shared ledger, this waits. The process of `manes up` meanwhile works for that host.
 pub(crate) async fn idle_host(
     global: &Global,
     lasting: Option<LastingParts>,
+    project: HostProject,
 ) -> anyhow::Result<Host> {
     let manifest = manifest(global)?;
     builder::write_own_components(&manifest)?;
@@ -220,7 +231,7 @@ pub(crate) async fn idle_host(
     };
     PreparedManifest::glance(&manifest, &own)
         .map_err(|error| with_manifest_line(&manifest, error))?;
-    Box::pin(start(global, Arc::new(manifest), own, lasting)).await
+    Box::pin(start(global, Arc::new(manifest), own, lasting, project)).await
 }
 
 async fn start(
@@ -228,6 +239,7 @@ async fn start(
     mut manifest: Arc<Manifest>,
     own: ProtectedFolders,
     lasting: Option<LastingParts>,
+    project: HostProject,
 ) -> anyhow::Result<Host> {
     let wasm = lasting
         .as_ref()
@@ -252,23 +264,43 @@ async fn start(
         Some(lasting) => (lasting.shared, lasting.role),
         None => (shared::connect_or_create(global)?, None),
     };
+    let mut taken_over = None;
     let ledger: Arc<dyn Ledger> = if let Some(shared) = shared {
         let history = role.as_ref().map(|role| role.history.clone());
         let history = history.unwrap_or_default();
         let ledger = standby::lead(global, shared, role, history.clone()).await?;
         let ledger = Arc::new(ledger);
-        let records: Arc<dyn Ledger> = ledger.clone();
-        if history.has_seen_leader() {
-            // The agents of the last leader continue, also if the files on this machine differ.
-            let recorded =
-                manifest.with_recorded(&records, |digest| ledger.artifact_file(digest))?;
-            manifest = Arc::new(recorded);
-        }
-        records
+        taken_over = history.has_seen_leader().then(|| ledger.clone());
+        ledger
     } else {
         Arc::new(ledger(global, RollbackPolicy::Refuse).await?)
     };
     drop(opening);
+    if let (Some(version), HostProject::Deployed) = (Versions::read(&ledger)?.active, project) {
+        let stored = versions::project(&ledger, &version.project)
+            .and_then(|stored| manifest.with_project(stored));
+        let mut stored =
+            stored.map_err(|why| usage(format!("cannot run version {}: {why}", version.number)))?;
+        if taken_over.is_some() {
+            stored.drop_missing_folders();
+        }
+        print_note!(
+            "running version {} from the ledger; changed files take effect with `manes deploy`",
+            version.number
+        );
+        manifest = Arc::new(stored);
+    } else if let Some(shared) = taken_over {
+        // The file may have been changed and applied while this host stood by.
+        let own = Manifest::read(&global.manifest).map_or_else(
+            |error| {
+                tracing::warn!("this host leads with the manifest of its start: {error}");
+                manifest
+            },
+            Arc::new,
+        );
+        // The agents of the last leader continue, also if the files on this machine differ.
+        manifest = Arc::new(own.with_recorded(&ledger, |digest| shared.artifact_file(digest))?);
+    }
     let started = Host::start_prepared(
         ledger,
         wasm,

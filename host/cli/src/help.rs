@@ -15,7 +15,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
     ),
     (
         "Running a host",
-        "apply agents dashboard token mcp hosts pause resume load swap unload",
+        "deploy rollback apply agents dashboard token mcp hosts pause resume load swap unload",
     ),
     (
         "Events and flows",

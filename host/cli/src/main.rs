@@ -81,6 +81,8 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Inspect(args) => commands::inspect::inspect(global, args).await,
         CliCommand::Load(args) => commands::load::load(global, args).await,
         CliCommand::Apply => commands::load::apply(global).await,
+        CliCommand::Deploy => commands::deploy::deploy(global).await,
+        CliCommand::Rollback(args) => commands::deploy::roll_back(global, args).await,
         CliCommand::Swap(args) => commands::load::swap(global, args).await,
         CliCommand::Unload(args) => commands::load::unload(global, args).await,
         CliCommand::Tail(args) => commands::log::tail(global, args).await,

@@ -122,6 +122,7 @@ impl ToLeader {
         self.shared.report(HostObstacles {
             all,
             agents: self.worker.refusals(),
+            cannot_lead: self.worker.lacks_something(),
         });
     }
 }

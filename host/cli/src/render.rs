@@ -201,6 +201,10 @@ pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
     ));
     let root = view.events.first();
     out.extend(root.and_then(|root| audience(root.user.as_deref(), root.thread.as_deref())));
+    out.extend(
+        view.version
+            .map(|number| style.dim(&format!("version {number}"))),
+    );
     if let Some(fork) = &view.fork {
         let (flow, call) = (fork.flow.short(), fork.call);
         out.push(style.dim(&format!("fork of {flow} from call {call}")));

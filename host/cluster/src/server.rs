@@ -82,6 +82,9 @@ pub struct HostObstacles {
     pub all: Option<String>,
     /// The reasons for single agents.
     pub agents: BTreeMap<String, String>,
+    /// True if its machine lacks something that it would need as the leader too.
+    #[serde(default)]
+    pub cannot_lead: bool,
 }
 
 /// Whether a host leads the ledger.

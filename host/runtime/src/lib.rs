@@ -34,8 +34,10 @@ pub mod retention;
 pub mod router;
 pub mod schedules;
 mod task_calls;
+mod trial;
 mod undoing;
 mod unfinished;
+pub mod versions;
 pub mod workers;
 
 pub use manes_manifest::{self as manifest, did_you_mean};

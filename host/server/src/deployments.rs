@@ -120,6 +120,7 @@ pub(crate) async fn drift(
         .await?;
     let files = DriftReply {
         file: Some(file),
+        version: host.version().await,
         stale: stale.into_iter().map(|target| target.name).collect(),
         ..DriftReply::default()
     };

@@ -44,6 +44,7 @@ mod tokens;
 mod usage;
 mod users;
 pub mod verification;
+mod versions;
 mod waiting;
 mod watches;
 mod webhooks;

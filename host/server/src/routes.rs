@@ -7,6 +7,7 @@ use crate::openapi::{self, Document, RouteInfo};
 use crate::principal::Access::{self, Decide, Operate, Public, Read, Socket, Token, Topics};
 use crate::runs::{self, ag_ui, mcp, openai};
 use crate::state::{HostState, LedgerFolders, LedgerState};
+use crate::versions;
 use crate::{
     dashboard, deployments, events, flow_stream, flows, host, keys, ledger, letters, memory,
     model_text, principal, quality, records, replay, stream, tokens, usage, users, webhooks,
@@ -204,6 +205,11 @@ fn own_routes() -> Vec<Route<HostState>> {
             .about("The differences between the host and its files: the manifest, the components and their sources."),
         post("/v1/manifest/apply", Socket, deployments::apply)
             .about("Replaces the active manifest by its file, without running `build` commands. If that fails, nothing changes."),
+        post("/v1/artifacts", Socket, versions::upload)
+            .about("Stores a component or a project with the ledger, piece by piece and one at a time."),
+        post("/v1/versions", Socket, versions::deploy)
+            .about("Activates an uploaded project as a new version, for all hosts. If that fails, nothing changes."),
+        post("/v1/versions/rollback", Socket, versions::roll_back).about("Activates an earlier version again."),
     ]
 }
 

@@ -166,3 +166,10 @@ pub(crate) struct ForgetArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
 }
+
+#[derive(Debug, Args)]
+pub(crate) struct RollbackArgs {
+    /// The number of another version, as `manes deploy` and `manes flow` print it
+    #[arg(value_name = "VERSION")]
+    pub(crate) to: Option<u64>,
+}

@@ -13,10 +13,33 @@ pub(crate) enum Changing<'a> {
     /// An agent or a capability.
     Component(&'a str),
     Manifest,
+    Version,
 }
 
 /// Prints the differences, except for the part that is about to change.
 pub(super) fn print(drift: &DriftReply, changing: Changing<'_>) {
+    match (drift.version, changing) {
+        (_, Changing::Version) => return,
+        (Some(version), Changing::Nothing) => {
+            let differences = [
+                &drift.stale,
+                &drift.added,
+                &drift.changed,
+                &drift.removed,
+                &drift.settings,
+            ];
+            if drift.invalid.is_some() || differences.iter().any(|names| !names.is_empty()) {
+                print_note!(
+                    "the host runs version {version}, which differs from the files on its machine; `manes deploy` deploys your files"
+                );
+            }
+            return;
+        }
+        (Some(version), _) => print_note!(
+            "this change ends version {version}: until the next `manes deploy`, each host reads its own files"
+        ),
+        (None, _) => {}
+    }
     let file = drift.file.as_deref().and_then(Path::file_name);
     let file = file.unwrap_or_default().to_string_lossy();
     let file = render::plain(&file);

@@ -11,6 +11,7 @@ mod socket;
 pub(crate) use drift::Changing;
 
 use crate::args::Global;
+use crate::context::HostProject;
 use crate::exit::usage;
 use crate::output::print_note;
 use crate::standby::CannotLead;
@@ -82,7 +83,7 @@ impl HostClient {
             return Ok(running);
         }
         build::refresh(&context::manifest(global)?).await?;
-        let host = match context::idle_host(global, None).await {
+        let host = match context::idle_host(global, None, HostProject::Deployed).await {
             Ok(opened) => Arc::new(opened),
             Err(error) => return Self::of_late_leader(global, error).await,
         };
@@ -106,10 +107,22 @@ impl HostClient {
         Self::idle(global).await
     }
 
+    /// Connects to the running host. Without one, opens an idle host from the files, because the active version may be unable to start.
+    pub(crate) async fn for_versions(global: &Global) -> anyhow::Result<Self> {
+        match Self::running(global, Changing::Version).await? {
+            Some(running) => Ok(running),
+            None => Self::idle_with(global, HostProject::Files).await,
+        }
+    }
+
     /// Opens a host in this process that starts no attempts: it records the request, and the next
     /// host executes it. The caller checked that no host is running.
     pub(crate) async fn idle(global: &Global) -> anyhow::Result<Self> {
-        let host = match context::idle_host(global, None).await {
+        Self::idle_with(global, HostProject::Deployed).await
+    }
+
+    async fn idle_with(global: &Global, project: HostProject) -> anyhow::Result<Self> {
+        let host = match context::idle_host(global, None, project).await {
             Ok(opened) => Arc::new(opened),
             Err(error) => return Self::of_late_leader(global, error).await,
         };

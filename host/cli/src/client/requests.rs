@@ -15,6 +15,7 @@ use manes_api::{
     RecordView, RecordsQuery, RequeueRequest, RotateRequest, ScoreRequest, SubmitReply,
     SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery, UnloadReply,
 };
+use manes_api::{DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply};
 use manes_format::ids::{ActivationId, FlowId, PublicKey};
 use manes_server::Body;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -188,6 +189,21 @@ impl HostClient {
     /// Applies the manifest's file to the host.
     pub(crate) async fn apply(&self) -> anyhow::Result<ApplyReply> {
         self.act("/v1/manifest/apply").await
+    }
+
+    /// Sends a piece of an artifact.
+    pub(crate) async fn upload(&self, piece: &UploadRequest) -> anyhow::Result<UploadReply> {
+        self.post("/v1/artifacts", piece).await
+    }
+
+    /// Activates an uploaded project.
+    pub(crate) async fn deploy(&self, request: DeployRequest) -> anyhow::Result<VersionReply> {
+        self.post("/v1/versions", &request).await
+    }
+
+    /// Activates an earlier version.
+    pub(crate) async fn roll_back(&self, request: RollbackRequest) -> anyhow::Result<VersionReply> {
+        self.post("/v1/versions/rollback", &request).await
     }
 
     /// Replaces the key of the host.

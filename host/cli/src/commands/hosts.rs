@@ -28,6 +28,7 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
                 "attempts": status.attempts,
                 "behind": newest - status.last,
                 "obstacle": status.obstacles.all,
+                "cannot_lead": !status.leads && status.obstacles.cannot_lead,
                 "refusals": status.obstacles.agents.iter().map(|(agent, reason)| json!({ "agent": agent, "reason": reason })).collect::<Vec<_>>(),
             })
         });
@@ -36,7 +37,11 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
     }
     let style = render::Style::stdout();
     let rows = hosts.iter().map(|status| {
-        let role = if status.leads { "leads" } else { "stands by" };
+        let role = match (status.leads, status.obstacles.cannot_lead) {
+            (true, _) => "leads",
+            (false, true) => "stands by, but cannot lead",
+            (false, false) => "stands by",
+        };
         let behind = match newest - status.last {
             0 => "up to date".to_owned(),
             blocks => format!("{} behind", render::count(blocks, "block")),

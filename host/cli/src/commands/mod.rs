@@ -9,6 +9,7 @@ pub(crate) mod completion;
 pub(crate) mod copy;
 pub(crate) mod dashboard;
 pub(crate) mod dead;
+pub(crate) mod deploy;
 pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod flow;

@@ -96,7 +96,11 @@ async fn start(
     process: &mut Process,
     signals: &mut Signals,
 ) -> anyhow::Result<Option<Host>> {
-    let mut starting = pin!(context::idle_host(global, Some(process.parts.clone())));
+    let mut starting = pin!(context::idle_host(
+        global,
+        Some(process.parts.clone()),
+        context::HostProject::Deployed
+    ));
     tokio::select! {
         host = &mut starting => return host.map(Some),
         () = signals.next() => {}

@@ -1,11 +1,15 @@
 //! The component cache of a host. Each component is read, compiled and checked once for each
 //! content.
 
-use super::prepared::{ComponentSource, ComponentWithBytes, PreparedManifest};
+use super::deploying::LoadedComponents;
+use super::folder_grants;
+use super::prepared::{ComponentSource, ComponentWithBytes, PreparedManifest, Role};
 use super::{Host, HostError};
+use crate::manifest::Manifest;
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::program::{self, component_digest};
+use manes_ledger::records::Records as _;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -47,12 +51,83 @@ impl ComponentCache {
 }
 
 impl Host {
-    /// Reads and compiles a component, or takes it from the cache.
+    /// Loads the components with which a host of this manifest begins.
+    pub(super) async fn first_components(
+        &self,
+        manifest: &Manifest,
+    ) -> Result<LoadedComponents, HostError> {
+        let is_stored = |name: &str| {
+            manifest
+                .stored
+                .as_ref()
+                .map(|project| project.components.contains_key(name))
+        };
+        let is_wanted = |name: &str| {
+            is_stored(name).or_else(|| Some(manifest.capability.get(name)?.load)) == Some(true)
+        };
+        self.components(manifest, is_wanted).await
+    }
+
+    /// Loads the components of a manifest, and opens their folders: those of all agents, and those
+    /// of the capabilities that `wanted` selects.
+    pub(super) async fn components(
+        &self,
+        manifest: &Manifest,
+        wanted: impl Fn(&str) -> bool,
+    ) -> Result<LoadedComponents, HostError> {
+        let mut components = LoadedComponents::default();
+        let all: Vec<_> = manifest
+            .components()
+            .filter(|files| files.is_agent || wanted(files.name))
+            .collect();
+        for files in all {
+            let (name, path) = (files.name, manifest.resolve(files.component));
+            let role = if files.is_agent {
+                Role::Agent
+            } else {
+                Role::Capability
+            };
+            let folders = folder_grants::open(manifest, name)?;
+            let stored = manifest
+                .stored
+                .as_ref()
+                .and_then(|project| project.components.get(name));
+            let loaded = self
+                .component(
+                    ComponentSource {
+                        role,
+                        name,
+                        path: &path,
+                    },
+                    stored,
+                )
+                .await?;
+            components.put(role, name, loaded, folders);
+        }
+        Ok(components)
+    }
+
+    /// Reads and compiles a component, or takes it from the cache. With `stored`, it comes from the ledger instead of its file.
     pub(super) async fn component(
         &self,
         source: ComponentSource<'_>,
+        stored: Option<&Digest>,
     ) -> Result<Arc<CompiledComponent>, HostError> {
-        let bytes = source.read()?;
+        let missing = || {
+            HostError::Native(format!(
+                "the ledger does not contain the component of {}",
+                source.name
+            ))
+        };
+        let bytes = match stored {
+            Some(digest) => self
+                .context
+                .ledger
+                .component(digest)?
+                .ok_or_else(missing)?
+                .into(),
+            None => source.read()?,
+        };
         if let Some(loaded) = self.cache.get(&component_digest(&bytes)) {
             source.fits(&loaded)?;
             return Ok(loaded);

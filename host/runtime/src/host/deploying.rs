@@ -3,7 +3,6 @@
 
 use super::dependencies::{DependencyGraph, GrantedComponent, resolve};
 use super::folder_grants;
-use super::prepared::{ComponentSource, Role};
 use super::registry::{
     DeploymentSettings, RecordedDeployment, Registry, ToolParameters, body, values,
 };
@@ -11,6 +10,7 @@ use super::{ApplyOutcome, Host, HostError};
 use crate::assembly::{self, Parts};
 use crate::manifest::Manifest;
 use crate::router::RouterCommand;
+use crate::versions::Version;
 use manes_api::CapabilityView;
 use manes_engine::deploy::{self, ACTIVE, AGENT, Deployment, DeploymentBody, REMOVED, WAITING};
 use manes_engine::interface::Interface;
@@ -50,7 +50,9 @@ pub(super) struct DeploymentPlan {
     native: Vec<Arc<dyn ProviderFactory>>,
     claims: HashMap<Digest, EffectClaims>,
     pub(super) tools: HashMap<Digest, Arc<ToolParameters>>,
-    agents: Vec<Deployment>,
+    pub(super) agents: Vec<Deployment>,
+    /// The versions that begin or end to be active.
+    pub(super) versions: Vec<(Version, bool)>,
     changes: Vec<DeploymentChange>,
 }
 
@@ -65,57 +67,11 @@ impl Host {
     /// Deploys everything that the manifest declares.
     pub(super) async fn deploy_all(&self) -> Result<(), HostError> {
         let manifest = self.manifest();
-        let components = self
-            .components(&manifest, |name| {
-                manifest.capability.get(name).is_some_and(|c| c.load)
-            })
-            .await?;
+        let components = self.first_components(&manifest).await?;
         let mut registry = self.registry.lock().await;
         let plan = self.plan(&registry, manifest, components).await?;
         self.prepare_pinned(&plan.agents).await?;
         self.commit(&mut registry, plan).await
-    }
-
-    /// Loads the components of a manifest, and opens their folders: those of all agents, and those
-    /// of the capabilities that `wanted` selects.
-    pub(super) async fn components(
-        &self,
-        manifest: &Manifest,
-        wanted: impl Fn(&str) -> bool,
-    ) -> Result<LoadedComponents, HostError> {
-        let mut components = LoadedComponents::default();
-        for name in manifest
-            .agent
-            .keys()
-            .chain(manifest.capability.keys().filter(|name| wanted(name)))
-        {
-            components
-                .folders
-                .insert(name.clone(), folder_grants::open(manifest, name)?);
-        }
-        for (name, section) in manifest.capability.iter().filter(|(name, _)| wanted(name)) {
-            let path = manifest.resolve(&section.component);
-            let loaded = self
-                .component(ComponentSource {
-                    role: Role::Capability,
-                    name,
-                    path: &path,
-                })
-                .await?;
-            components.capabilities.insert(name.clone(), loaded);
-        }
-        for (name, section) in &manifest.agent {
-            let path = manifest.resolve(&section.component);
-            let loaded = self
-                .component(ComponentSource {
-                    role: Role::Agent,
-                    name,
-                    path: &path,
-                })
-                .await?;
-            components.agents.insert(name.clone(), loaded);
-        }
-        Ok(components)
     }
 
     /// Lists the capabilities of the manifest.
@@ -231,6 +187,7 @@ impl Host {
             claims: registry.claims.clone(),
             tools: registry.tools.clone(),
             agents: Vec::new(),
+            versions: Vec::new(),
             changes: Vec::new(),
         };
         for name in names {
@@ -481,7 +438,8 @@ impl Host {
         let mut earlier = Some(own_secrets.replace(secrets));
         let mut changes = plan.changes.into_iter().peekable();
         let mut is_first = true;
-        while changes.peek().is_some() {
+        let mut versions = plan.versions.iter().peekable();
+        while changes.peek().is_some() || versions.peek().is_some() {
             let mut records = Vec::new();
             let mut recorded = Vec::new();
             let mut bytes = 0;
@@ -495,6 +453,13 @@ impl Host {
                     record.envelope.len() + record.body.as_ref().map_or(0, |(_, body)| body.len());
                 records.push(record);
                 recorded.push((name, deployment));
+            }
+            if changes.peek().is_none() {
+                records.extend(
+                    versions.by_ref().map(|(version, is_active)| {
+                        version.record(*is_active, &self.context.system)
+                    }),
+                );
             }
             // If the disk is full, the first append fails and nothing is changed. Later appends
             // wait for space instead.
@@ -520,6 +485,13 @@ impl Host {
             registry.recorded.extend(placed);
         }
         self.context.active_grants.set(grants);
+        for (version, is_active) in plan.versions {
+            registry.versions.add(version, is_active);
+        }
+        let is_unversioned = registry.versions.active.is_none();
+        registry.project = is_unversioned
+            .then(|| plan.manifest.project(BTreeMap::new()).ok())
+            .flatten();
         registry.components = plan.components;
         registry.capabilities = plan.capabilities;
         registry.claims = plan.claims;

@@ -125,6 +125,10 @@ fn compare(
     };
     let before = names(ours);
     let now = names(&theirs);
+    let is_edited = |path: &Path| {
+        ours.stored_file(path)
+            .is_some_and(|stored| theirs.read_file(path).is_ok_and(|text| text != stored))
+    };
     let settings = [
         ("results", ours.results != theirs.results),
         ("cloudevents", ours.cloudevents != theirs.cloudevents),
@@ -135,7 +139,10 @@ fn compare(
         ("flow", ours.flow != theirs.flow),
         ("model", ours.model != theirs.model),
         ("mcp", ours.mcp != theirs.mcp),
-        ("openapi", ours.openapi != theirs.openapi),
+        (
+            "openapi",
+            ours.openapi != theirs.openapi || ours.openapi.values().any(|api| is_edited(&api.spec)),
+        ),
         ("documents", ours.documents != theirs.documents),
         ("memory", ours.memory != theirs.memory),
         ("secret", ours.secret != theirs.secret),

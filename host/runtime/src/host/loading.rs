@@ -3,9 +3,10 @@
 //!
 //! Running attempts end with the components they started with. A rejected change changes nothing.
 
-use super::deploying::LoadedComponents;
+use super::deploying::{DeploymentPlan, LoadedComponents};
 use super::folder_grants;
 use super::prepared::{ComponentSource, Role};
+use super::registry::Registry;
 use super::{Host, HostError};
 use crate::did_you_mean;
 use crate::manifest::Manifest;
@@ -13,6 +14,7 @@ use manes_engine::deploy::{self, ACTIVE, WAITING};
 use manes_engine::provider::GrantedFolders;
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -62,11 +64,14 @@ impl Host {
         let path = path.map_or(own, Path::to_path_buf);
         let folders = folder_grants::open(manifest, name)?;
         let loaded = self
-            .component(ComponentSource {
-                role,
-                name,
-                path: &path,
-            })
+            .component(
+                ComponentSource {
+                    role,
+                    name,
+                    path: &path,
+                },
+                None,
+            )
             .await?;
         let mut registry = self.registry.lock().await;
         let mut next = Manifest::clone(&self.manifest());
@@ -95,7 +100,7 @@ impl Host {
             replaced: before.map(|before| before.digest),
             changed: plan.touches(name) || !has_folders,
         };
-        self.commit(&mut registry, plan).await?;
+        self.commit_unversioned(&mut registry, plan).await?;
         if elsewhere {
             registry.loaded_from_other_file.insert(name.to_owned());
         } else {
@@ -140,7 +145,7 @@ impl Host {
                 by: by.join(", "),
             });
         }
-        self.commit(&mut registry, plan).await?;
+        self.commit_unversioned(&mut registry, plan).await?;
         Ok(by)
     }
 
@@ -162,13 +167,32 @@ impl Host {
         let mut registry = self.registry.lock().await;
         let plan = self.plan(&registry, Arc::new(manifest), components).await?;
         let applied = plan.applied();
-        self.commit(&mut registry, plan).await?;
+        self.commit_unversioned(&mut registry, plan).await?;
         registry.loaded_from_other_file.clear();
         Ok(applied)
+    }
+
+    /// Commits a change after which no version describes the host. Later hosts then read their own files again.
+    async fn commit_unversioned(
+        &self,
+        registry: &mut Registry,
+        mut plan: DeploymentPlan,
+    ) -> Result<(), HostError> {
+        plan.versions
+            .extend(registry.versions.active.map(|version| (version, false)));
+        self.commit(registry, plan).await
     }
 }
 
 impl LoadedComponents {
+    pub(super) fn digests(&self) -> BTreeMap<String, Digest> {
+        self.agents
+            .iter()
+            .chain(&self.capabilities)
+            .map(|(name, loaded)| (name.clone(), loaded.digest))
+            .collect()
+    }
+
     /// The folders that are granted to `name`.
     pub(super) fn folders_of(&self, name: &str) -> Arc<GrantedFolders> {
         self.folders.get(name).cloned().unwrap_or_default()
@@ -181,7 +205,7 @@ impl LoadedComponents {
             .or_else(|| self.agents.remove(name))
     }
 
-    fn put(
+    pub(super) fn put(
         &mut self,
         role: Role,
         name: &str,

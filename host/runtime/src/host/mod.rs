@@ -21,7 +21,9 @@ mod run;
 mod submissions;
 mod tokens;
 mod tool_names;
+mod uploads;
 mod users;
+mod versioning;
 
 pub use approvals::ApprovalAnswer;
 pub use drift::ManifestDrift;

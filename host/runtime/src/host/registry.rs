@@ -2,7 +2,8 @@
 
 use super::HostError;
 use super::deploying::LoadedComponents;
-use crate::manifest::{AgentSection, CapabilitySection, Manifest};
+use crate::manifest::{AgentSection, CapabilitySection, Manifest, Project};
+use crate::versions::Versions;
 use manes_engine::deploy::{self, ACTIVE, AGENT, AgentHosts, DeploymentBody};
 use manes_engine::provider::Capabilities;
 use manes_engine::providers::ComponentCapability;
@@ -35,6 +36,9 @@ pub(super) struct Registry {
     pub(super) tools: HashMap<Digest, Arc<ToolParameters>>,
     /// The last deployment record of each name.
     pub(super) recorded: BTreeMap<String, RecordedDeployment>,
+    pub(super) versions: Versions,
+    /// The files as they were when a host without a version read them.
+    pub(super) project: Option<Project>,
 }
 
 /// Content of the last deployment record of a name. The body stays in the ledger, because there may
@@ -55,6 +59,7 @@ impl Registry {
     pub(super) fn read(ledger: &dyn Ledger) -> Result<Self, HostError> {
         let mut registry = Self::default();
         for entry in ledger.read_each(&ledger.positions(&RecordQuery::Deployments)?)? {
+            registry.versions.learn(&entry);
             if let (RecordKind::Deployment, Some(name)) =
                 (entry.envelope.kind(), entry.envelope.agent.clone())
             {

@@ -28,7 +28,7 @@ use manes_engine::sandbox::engine::{EngineError, WasmEngine};
 use manes_engine::scheduling::threads::{AgentThreads, use_agent_priority};
 use manes_engine::shared::live_text::LiveText;
 use manes_engine::shared::spending::SharedSpending;
-use manes_format::ids::{ActivationId, EventKey, FlowId, UserId};
+use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, UserId};
 use manes_ledger::{Ledger, LedgerError};
 use manes_memory::{Memory, MemoryError};
 use manes_policy::topic::{Topic, TopicError};
@@ -275,6 +275,8 @@ pub struct Host {
     /// Locked during a deployment, so that deployments run one after the other.
     pub(super) registry: Mutex<Registry>,
     pub(super) cache: ComponentCache,
+    /// The artifact that a client is sending. It is also locked while a version is activated.
+    pub(super) upload: Mutex<(Digest, Vec<u8>)>,
     pub(super) digests: FileDigests,
     pub(super) behaviors: Arc<Behaviors>,
     pub(super) tokens: Tokens,
@@ -383,6 +385,7 @@ impl Host {
             registry: Mutex::new(registry),
             cache: ComponentCache::new(prepared),
             tokens: Tokens::default(),
+            upload: Mutex::default(),
             submissions: Arc::default(),
             decisions: Mutex::default(),
             arrivals: Arc::default(),

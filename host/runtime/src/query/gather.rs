@@ -3,6 +3,7 @@
 use super::open_work::OpenWork;
 use super::subscriptions::Subscriptions;
 use crate::attempt_record::{AttemptRecord, OpenQuestion, ParkedCall};
+use crate::versions::{Version, Versions};
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::record::{AnswerStatus, RecordKind};
 use manes_ledger::records::Records;
@@ -27,6 +28,8 @@ pub struct FlowRecord {
     pub open: bool,
     /// True if an agent's last attempt for an event failed.
     pub failed: bool,
+    /// The version of the project under which its first attempt began.
+    pub version: Option<u64>,
 }
 
 /// A flow or an activation that was found by the beginning of its id.
@@ -166,6 +169,11 @@ struct FlowBuilder {
     record: FlowRecord,
     left: OpenWork,
     deployments: HashMap<Digest, Entry>,
+    versions: Versions,
+    /// The active deployment of each agent.
+    active: HashMap<Option<String>, Digest>,
+    /// The last version of each replaced deployment. The start of an attempt can reach the ledger after the next version.
+    replaced: HashMap<Digest, Option<Version>>,
     /// Index of each event in the record, by leaf hash.
     events: HashMap<Digest, usize>,
     /// Events without subscribers.
@@ -177,6 +185,10 @@ struct FlowBuilder {
 impl FlowBuilder {
     fn deployment(&mut self, entry: Entry) {
         self.left.apply(&entry);
+        let replaced = self.active.insert(entry.envelope.agent.clone(), entry.leaf);
+        self.replaced
+            .extend(replaced.map(|leaf| (leaf, self.versions.active)));
+        self.versions.learn(&entry);
         self.deployments.insert(entry.leaf, entry);
     }
 
@@ -243,6 +255,15 @@ impl FlowBuilder {
                     .deployment
                     .and_then(|leaf| self.deployments.get(&leaf))
                     .cloned();
+                if record.attempts.is_empty() {
+                    let replaced = entry
+                        .envelope
+                        .deployment
+                        .and_then(|leaf| self.replaced.get(&leaf));
+                    record.version = replaced
+                        .unwrap_or(&self.versions.active)
+                        .map(|version| version.number);
+                }
                 record.attempts.push(AttemptRecord {
                     start: entry,
                     calls: Vec::new(),

@@ -213,6 +213,7 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
         workflow: record.attempts.first().and_then(workflow),
         fork: record.notes.iter().rev().find_map(fork),
         scores: scores(record),
+        version: record.version,
         events,
         activations,
     }

@@ -1,7 +1,7 @@
 //! The deployments that a worker creates for the leader.
 //!
 //! Code, grants and settings come from the records in this host's own copy of the ledger. Models, servers and credentials come from
-//! its own manifest, and must have the versions that the leader has.
+//! the deployed project or else from its own manifest, and must have the versions that the leader has.
 
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
@@ -99,7 +99,7 @@ struct Plan<'a> {
 }
 
 impl Plan<'_> {
-    /// This host's manifest, as its file is now.
+    /// The manifest of the active version, or else this host's file as it is now.
     fn manifest(&mut self) -> Result<&Manifest, String> {
         Ok(match &mut self.manifest {
             Some(manifest) => manifest,
@@ -110,10 +110,14 @@ impl Plan<'_> {
                     .as_ref()
                     .ok_or("this host has no manifest")?;
                 // The whole error quotes the file, and other machines see this text.
-                none.insert(
-                    Manifest::read_with_addresses(file)
-                        .map_err(|_| format!("{} is missing or invalid", file.display()))?,
-                )
+                let read = match self.factory.recorded.project()? {
+                    Some(project) => Manifest::at_place_of(file)
+                        .with_project(project)
+                        .map_err(|_| "the deployed manifest is invalid on this machine".to_owned()),
+                    None => Manifest::read_with_addresses(file)
+                        .map_err(|_| format!("{} is missing or invalid", file.display())),
+                };
+                none.insert(read?)
             }
         })
     }

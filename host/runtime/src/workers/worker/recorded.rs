@@ -1,5 +1,7 @@
 //! The active agents and capabilities, according to this host's copy of the ledger.
 
+use crate::manifest::Project;
+use crate::versions::{self, Versions};
 use bytes::Bytes;
 use manes_engine::deploy::{DeploymentBody, REMOVED};
 use manes_engine::sandbox::component::CompiledComponent;
@@ -30,6 +32,9 @@ struct Known {
     /// The records that later ones have replaced.
     replaced: HashSet<Digest>,
     components: HashMap<Digest, Code>,
+    versions: Versions,
+    /// The project of the active version.
+    project: Option<Result<Arc<Project>, String>>,
 }
 
 #[derive(Debug, Clone)]
@@ -41,6 +46,7 @@ enum Code {
 impl Known {
     fn add(&mut self, record: &Entry) {
         self.next = record.index + 1;
+        self.versions.learn(record);
         let (RecordKind::Deployment, Some(name)) = (record.envelope.kind(), &record.envelope.agent)
         else {
             return;
@@ -82,8 +88,17 @@ impl RecordedDeployments {
             };
             known.components.extend(code.map(|code| (digest, code)));
         }
+        known.project = known
+            .versions
+            .active
+            .map(|version| versions::project(copy, &version.project));
         self.0.send_replace(known);
         Ok(())
+    }
+
+    /// The project of the active version, if there is one.
+    pub(super) fn project(&self) -> Result<Option<Arc<Project>>, String> {
+        self.0.borrow().project.clone().transpose()
     }
 
     /// The leaf hash of the active deployment with this name.

@@ -1,0 +1,183 @@
+//! Deploys a whole project as a version, and returns to earlier ones. The version and its agents become active in one append.
+
+use super::deploying::{DeploymentPlan, LoadedComponents};
+use super::registry::Registry;
+use super::{Host, HostError};
+use crate::manifest::{Manifest, Project};
+use crate::trial::{self, Trial};
+use crate::versions::{self, Version};
+use manes_api::VersionReply;
+use manes_format::ids::Digest;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+impl Host {
+    /// The number of the version that the host runs. `None` if it runs its own files.
+    pub async fn version(&self) -> Option<u64> {
+        Some(self.registry.lock().await.versions.active?.number)
+    }
+
+    /// Activates an uploaded project as a new version.
+    ///
+    /// # Errors
+    /// The project cannot run on this host, or one of its programs fails at its import. Nothing has changed.
+    pub async fn deploy(&self, project: Digest) -> Result<VersionReply, HostError> {
+        let _one = self.upload.lock().await;
+        // Compiling and importing take seconds, in which the registry stays free.
+        let (manifest, components) = self.load_project(&project).await?;
+        let tried = self
+            .plan(
+                &*self.registry.lock().await,
+                manifest.clone(),
+                components.clone(),
+            )
+            .await?;
+        let untried = self.try_programs(&tried).await?;
+        let mut registry = self.registry.lock().await;
+        let mut plan = self.plan(&registry, manifest, components).await?;
+        let mut versions = registry.versions.clone();
+        let running = self
+            .running_project(&registry)
+            .map(|running| running.encode());
+        if let Some(running) = running.filter(|running| Digest::of(running) != project) {
+            // What ran so far becomes a version too, so that the first deployment can be rolled back.
+            self.context.ledger.put_artifact(&running)?;
+            let version = versions.next(Digest::of(&running));
+            versions.add(version, true);
+            plan.versions.push((version, true));
+        }
+        let same = versions.last.filter(|last| last.project == project);
+        let version = same.unwrap_or_else(|| versions.next(project));
+        let reply = self
+            .activate(&mut registry, plan, version, versions.last)
+            .await?;
+        Ok(VersionReply { untried, ..reply })
+    }
+
+    /// Returns to the version `to`, or to the one before the active version.
+    ///
+    /// # Errors
+    /// There is no such version, or it cannot run any more. Nothing has changed.
+    pub async fn roll_back(&self, to: Option<u64>) -> Result<VersionReply, HostError> {
+        let _one = self.upload.lock().await;
+        let versions = self.registry.lock().await.versions.clone();
+        let before = versions
+            .active
+            .map_or_else(|| Some(versions.last?.number), |active| active.previous);
+        let Some(&version) = to.or(before).and_then(|number| versions.all.get(&number)) else {
+            return Err(HostError::Native(match (versions.all.len(), to) {
+                (0, _) => {
+                    "there is no version to return to; `manes deploy` creates versions".to_owned()
+                }
+                (_, None) => "no version ran before the active one".to_owned(),
+                (highest, Some(to)) => {
+                    format!("version {to} does not exist; the highest is {highest}")
+                }
+            }));
+        };
+        let (manifest, components) = self.load_project(&version.project).await?;
+        let mut registry = self.registry.lock().await;
+        let plan = self.plan(&registry, manifest, components).await?;
+        self.activate(&mut registry, plan, version, versions.last)
+            .await
+    }
+
+    fn project(&self, digest: &Digest) -> Result<Arc<Project>, HostError> {
+        versions::project(&self.context.ledger, digest).map_err(HostError::Native)
+    }
+
+    async fn load_project(
+        &self,
+        digest: &Digest,
+    ) -> Result<(Arc<Manifest>, LoadedComponents), HostError> {
+        let manifest = self
+            .manifest()
+            .with_project(self.project(digest)?)
+            .map_err(HostError::Native)?;
+        let components = self.first_components(&manifest).await?;
+        Ok((Arc::new(manifest), components))
+    }
+
+    /// The project that a host without a version runs. `None` if no text describes it, as after loading a single section.
+    fn running_project(&self, registry: &Registry) -> Option<Arc<Project>> {
+        let read = registry
+            .project
+            .clone()
+            .filter(|_| registry.versions.active.is_none())?;
+        let project = Arc::new(Project {
+            components: registry.components.digests(),
+            ..read
+        });
+        let active = self.manifest();
+        let written = active.with_project(project.clone()).ok()?;
+        let agents = |manifest: &Manifest| -> Vec<_> {
+            manifest
+                .agent
+                .iter()
+                .map(|(name, agent)| {
+                    (
+                        name.clone(),
+                        agent.config.clone(),
+                        manifest.agent_grants(agent),
+                    )
+                })
+                .collect()
+        };
+        (agents(&written) == agents(&active)).then_some(project)
+    }
+
+    /// Returns the programs whose import could not be tried to its end.
+    async fn try_programs(&self, plan: &DeploymentPlan) -> Result<Vec<String>, HostError> {
+        let mut untried = Vec::new();
+        for agent in plan
+            .agents
+            .iter()
+            .filter(|agent| plan.waits_for(&agent.name).is_empty())
+        {
+            let (sender, tried) = oneshot::channel();
+            let importing = trial::import(agent.clone(), self.context.system.clone());
+            self.context
+                .threads
+                .spawn(agent.load(), async { drop(sender.send(importing.await)) });
+            match tried.await.map_err(|_| HostError::Stopped)? {
+                Trial::Passed => {}
+                Trial::Stopped => untried.push(agent.name.clone()),
+                Trial::Failed(why) => {
+                    return Err(HostError::Native(format!(
+                        "nothing was deployed, because {} fails at its import: {why}",
+                        agent.name
+                    )));
+                }
+            }
+        }
+        Ok(untried)
+    }
+
+    async fn activate(
+        &self,
+        registry: &mut Registry,
+        mut plan: DeploymentPlan,
+        version: Version,
+        before: Option<Version>,
+    ) -> Result<VersionReply, HostError> {
+        let changes = match before {
+            Some(before) => self
+                .project(&version.project)?
+                .changes(&*self.project(&before.project)?),
+            None => Vec::new(),
+        };
+        let changed = registry.versions.active != Some(version);
+        plan.versions.extend(changed.then_some((version, true)));
+        let waiting = plan.applied().waiting;
+        self.commit(registry, plan).await?;
+        registry.loaded_from_other_file.clear();
+        Ok(VersionReply {
+            version: version.number,
+            previous: version.previous,
+            changed,
+            changes,
+            waiting,
+            untried: Vec::new(),
+        })
+    }
+}
