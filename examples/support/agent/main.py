@@ -21,6 +21,9 @@ def answer(question: str, event: Event) -> Draft:
     conversation = models.Conversation(instructions, tools=tools.available())
     known = memory.get("thread/turns") if event.thread else None
     turns: list[list[str]] = known.value if known else []
+    # The host describes the turns that have failed since then, with the refunds that they have made.
+    failed = [message["content"] for message in json.loads(event.extensions.get("manesunfinished", "[]"))]
+    turns += [failed[place : place + 2] for place in range(0, len(failed), 2)]
     for asked, answered in turns:
         conversation.messages += [models.User(asked), models.Turn(answered)]
     # Without a thread, a chat client sends the earlier messages along.
