@@ -201,7 +201,10 @@ fn follow(path: &Path, links_until: usize, through: &mut Vec<FolderId>) -> Resul
     let mut at = enter(CWD, OsStr::new("/"))?;
     let mut links = 0;
     while let Some((name, may_be_link)) = names.pop() {
-        through.push(id(&at)?);
+        // Nothing in a folder can change where `..` leads.
+        if name != ".." {
+            through.push(id(&at)?);
+        }
         let error = match enter(&at, &name) {
             Ok(next) => {
                 at = next;
@@ -274,6 +277,7 @@ mod tests {
             FolderLocation::of(&path("work")),
         );
 
+        assert!(!FolderLocation::of(&path("work/../far")).is_below(&work));
         let followed = open(&path("work/link"), &path("project")).unwrap();
         assert!(
             followed.place.is_same_folder(&far)
