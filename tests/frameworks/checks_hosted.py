@@ -104,6 +104,24 @@ def remember_much(host: Host, library: str) -> None:
         turn(host, library, thread, history)
 
 
+def unfinished(host: Host, library: str) -> None:
+    """A graph calls a tool that counts as a write, and fails. The next two turns know that, also in a new host."""
+    scene, thread = prepare(host), new_id("failed-")
+    history: list[tuple[str, str]] = []
+    turn(host, library, thread, history)
+    failed = host.run(event("fail", thread, text="Pay!"))
+    expect("out of paper" in story(failed), f"the turn has not failed as planned:\n{story(failed)}")
+    host.stop()
+    host.start()
+    answer = host.checked(host.run(event("remember", thread, library=library, text="Well?")))
+    texts = scene.exchanges[-1].question.texts
+    expect_equal("roles", [role for role, _ in texts], ["user", "assistant", "user", "assistant", "user"])
+    expect_equal("the other turns", [*texts[:2], texts[4]], [*history, ("user", "Well?")])
+    expect("Pay!" in texts[2][1] and "rainy in Oslo" in texts[3][1], f"the failed turn has become {texts[2:4]}")
+    turn(host, library, thread, [*texts, ("assistant", answer)])
+    expect_equal("calls of the tool", scene.tool_calls, [{"city": "Oslo"}])
+
+
 def hosted(language: Language) -> dict[str, Check]:
     with_memory = ["langgraph", "agents"]
     change = ["yes", "--change", json.dumps({"answer": "blue"})]
@@ -116,5 +134,6 @@ def hosted(language: Language) -> dict[str, Check]:
         "interrupt/answered": partial(interrupt, answer=change, expected="blue"),
         "interrupt/declined": partial(interrupt, answer=["no"], expected="false"),
         **{f"remember/{library}": partial(remember, library=library) for library in with_memory},
+        **{f"unfinished/{library}": partial(unfinished, library=library) for library in with_memory},
         **{f"remember-much/{library}": partial(remember_much, library=library) for library in with_memory},
     }

@@ -5,6 +5,7 @@ from typing import Any, TypedDict
 import agents
 import pydantic_ai
 from langchain.agents import create_agent
+from langchain.agents.middleware import before_model
 from langchain_openai import ChatOpenAI
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import START, StateGraph
@@ -36,6 +37,12 @@ def with_langgraph(text: str, **options: Any) -> str:
     return graph.invoke({"messages": [("user", text)]}, CONFIG)["messages"][-1].content
 
 
+@before_model
+def fail_after_tool(state: Any, runtime: Any) -> None:
+    if state["messages"][-1].type == "tool":
+        raise RuntimeError("out of paper")
+
+
 def answer(data: dict[str, Any]) -> Any:
     agent = agents.Agent("Assistant", model=MODEL)
     match data["case"], data.get("library"):
@@ -45,6 +52,9 @@ def answer(data: dict[str, Any]) -> Any:
             return agents.Runner.run_sync(agent.clone(tools=for_agents.host_tools()), QUESTION).final_output
         case "tools", "pydantic_ai":
             return pydantic_ai.Agent(f"openai:{MODEL}", tools=for_pydantic_ai.host_tools()).run_sync(QUESTION).output
+        case "fail", _:
+            tools, saver = for_langgraph.host_tools(), for_langgraph.ThreadSaver()
+            return with_langgraph(QUESTION, tools=tools, checkpointer=saver, middleware=[fail_after_tool])
         case "interrupt", _:
             return choose()
         case "remember", "langgraph":

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ask, manes, output, program } from './project.js';
+import { ask, failure, manes, output, program } from './project.js';
 
 const PEOPLE = 'tools = ["people/desk"]\n[people.desk]';
 const MEMORY = 'memory = ["thread/*"]';
@@ -161,6 +161,40 @@ test('delta channels survive, savers see each other, and a thread can be deleted
   assert.match(output('memory'), /two\/delta/);
   ask(0, '--thread', 'two');
   assert.doesNotMatch(output('memory'), /two\/delta/);
+});
+
+/** Its node fails for the text or the answer `pay`, and otherwise shows all messages. */
+const PAYING = `const paying = (read) => single(({ messages }) => {
+    if (read(messages) === 'pay') throw new Error('out of paper');
+    return { messages: [{ role: 'assistant', content: messages.map((each) => each.type === 'ai' ? '-' : each.text).join(' ') }] };
+  }, MessagesAnnotation);`;
+
+test('a graph keeps a failed turn, as the entry and inside a function', () => {
+  const last = 'paying((messages) => messages.at(-1).text)';
+  const inside = `async (text) => (await ${last}.compile({ checkpointer: new MemorySaver() })
+    .invoke({ messages: [text] }, thread)).messages.at(-1).text`;
+  for (const [name, entry] of Object.entries({ last, inside })) {
+    graph(`${PAYING} export const answer = ${entry};`, { grants: MEMORY });
+    assert.match(failure('run', 'ask', 'pay', '--thread', name), /out of paper/);
+    const { stdout, stderr } = manes('run', 'ask', 'a', '--thread', name);
+    assert.equal(stdout.trim(), 'pay - a', stderr);
+    assert.doesNotMatch(stderr, /forgets/);
+    assert.equal(ask('b', '--thread', name), 'pay - a - b');
+  }
+});
+
+test('a graph that waits at an interrupt keeps a failed turn', () => {
+  const code = `${PAYING} const graph = paying(() => interrupt('?')).compile({ checkpointer: new ThreadSaver() });
+    export const answer = async (text) =>
+      (await graph.invoke(text === 'a' ? { messages: [text] } : new Command({ resume: text }), thread)).messages.at(-1).text;`;
+  graph(code, { grants: MEMORY });
+  ask('a', '--thread', 'waits');
+  assert.match(failure('run', 'ask', 'pay', '--thread', 'waits'), /out of paper/);
+  const { stdout, stderr } = manes('run', 'ask', 'go', '--thread', 'waits');
+  assert.equal(stdout.trim(), 'pay - a', stderr);
+  assert.match(stderr, /may repeat the writes/);
+  ask('a', '--thread', 'waits');
+  assert.equal(ask('go', '--thread', 'waits'), 'pay - a - a');
 });
 
 test('LangChain downloads no tables, and does not repeat a denied request', () => {

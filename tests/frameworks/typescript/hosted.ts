@@ -59,12 +59,26 @@ async function askPerson() {
   return (await graph.invoke({}, thread)).colour;
 }
 
+function failAfterTool() {
+  const graph = createReactAgent({
+    llm,
+    tools: graphTools(),
+    checkpointer: new ThreadSaver(),
+    prompt({ messages }) {
+      if (messages.at(-1)?.type === 'tool') throw new Error('out of paper');
+      return messages;
+    },
+  });
+  return graph.invoke({ messages: [QUESTION] }, thread);
+}
+
 type Data =
   | { case: 'tools'; library: keyof typeof tools }
   | { case: 'remember'; library: keyof typeof remember; text: string }
-  | { case: 'interrupt' };
+  | { case: 'interrupt' | 'fail' };
 
 export function answer(data: Data) {
+  if (data.case === 'fail') return failAfterTool();
   if (data.case === 'tools') return tools[data.library]();
   return data.case === 'remember' ? remember[data.library](data.text) : askPerson();
 }
