@@ -11,8 +11,12 @@ use crate::prompt::Prompt;
 impl Dialect {
     /// What to remember of a variant that was answered, if `known` was refused. The server may have refused only one
     /// schema or one picture, or a limit that did not fit beside a long prompt. Later requests begin with them again.
-    pub(crate) const fn lasting(self, known: Self) -> Self {
+    /// A request with an effort of its own says nothing about others, because many models refuse settings only while they think.
+    pub(crate) const fn lasting(self, known: Self, has_own_effort: bool) -> Self {
+        let usual = if has_own_effort { known } else { self };
         Self {
+            takes_sampling: usual.takes_sampling,
+            takes_forced_tools: usual.takes_forced_tools,
             schemas: known.schemas,
             sees_pictures: known.sees_pictures,
             takes_thinking: known.takes_thinking,
@@ -92,6 +96,7 @@ impl Dialect {
             next.always_thinks = true;
         } else if is_refusal
             && prompt.is_relayed
+            && !says(&["range"])
             && ["temperature", "top_p", "top_k"]
                 .iter()
                 .any(|name| reason.contains(name))

@@ -56,7 +56,8 @@ pub(crate) struct Credentials {
 #[derive(Debug)]
 struct Connection {
     http: reqwest::Client,
-    has_proxy: bool,
+    /// The setting that names the proxy, if requests go through one.
+    proxy_setting: Option<&'static str>,
     base: Url,
     credentials: Renewable<Credentials>,
     extra_body: Map<String, Json>,
@@ -114,12 +115,21 @@ impl Endpoint {
         } else {
             Format::Chat
         };
+        let proxy_setting = match credentials.get().proxy {
+            Some(_) => Some("`proxy`"),
+            None => base
+                .as_str()
+                .parse()
+                .ok()
+                .and_then(|address| manes_tls::company().proxy_for(&address))
+                .map(|_| "MANES_PROXY"),
+        };
         Ok(Self {
             dialect: Mutex::new(dialect),
             second: is_openai.then(|| (format, Mutex::new(Dialect { format, ..dialect }))),
             connection: Connection {
                 http,
-                has_proxy: credentials.get().proxy.is_some(),
+                proxy_setting,
                 base,
                 credentials,
                 extra_body: section.extra_body.clone(),
@@ -183,11 +193,15 @@ impl Endpoint {
                 }
                 Ok(answer) => {
                     if dialect.takes_sampling != known.takes_sampling {
-                        tracing::warn!(target: "manes::manifest", "{} refuses temperature, top_p and top_k, so translated requests leave them out", self.service.model);
+                        tracing::warn!(target: "manes::manifest", "{} refuses temperature, top_p or top_k in a translated request, so the host leaves them out", self.service.model);
                     }
                     if dialect != known {
+                        let has_own_effort = request
+                            .relayed
+                            .as_ref()
+                            .is_some_and(|relayed| relayed.effort.is_some());
                         *remembered.lock().unwrap_or_else(PoisonError::into_inner) =
-                            dialect.lasting(known);
+                            dialect.lasting(known, has_own_effort);
                     }
                     return Ok(answer);
                 }
@@ -375,7 +389,7 @@ impl Connection {
     }
 
     fn failure(&self, error: &reqwest::Error) -> EndpointError {
-        EndpointError::from_transport(error, &self.shown_address(), self.has_proxy)
+        EndpointError::from_transport(error, &self.shown_address(), self.proxy_setting)
     }
 }
 

@@ -169,7 +169,11 @@ impl EndpointError {
     }
 
     /// A request that has failed below HTTP. `address` has no credentials.
-    pub(crate) fn from_transport(error: &reqwest::Error, address: &str, has_proxy: bool) -> Self {
+    pub(crate) fn from_transport(
+        error: &reqwest::Error,
+        address: &str,
+        proxy_setting: Option<&str>,
+    ) -> Self {
         if !error.is_connect() {
             return Self::interrupted("the connection was lost");
         }
@@ -182,13 +186,20 @@ impl EndpointError {
             "corrupt message",
             "proxy authorization",
         ];
-        let (keys, running) = match has_proxy {
-            true => ("`proxy` and `url`", "are the `proxy` and the server"),
-            false => ("`url`", "is the server"),
+        let (keys, running) = match proxy_setting {
+            Some(proxy) => (
+                format!("{proxy} and `url`"),
+                format!("are the {proxy} and the server"),
+            ),
+            None => ("`url`".to_owned(), "is the server".to_owned()),
+        };
+        let authority = match cause.contains("UnknownIssuer") {
+            true => ", or name your company's certificate authority in MANES_CA",
+            false => "",
         };
         match is_wrong.iter().any(|words| cause.contains(words)) {
             true => Self::refused(format!(
-                "cannot connect to {address}: {cause}; check {keys}"
+                "cannot connect to {address}: {cause}; check {keys}{authority}"
             )),
             false => Self::unavailable(format!(
                 "cannot connect to {address}; {running} running? ({cause})"
@@ -201,7 +212,7 @@ impl EndpointError {
         let advice = match self.status {
             _ if self.may_pass => return self.reason.clone(),
             Some(401 | 403) => "the credential of the model; with a `url`, only its `key` is sent",
-            Some(407) => "`proxy` in the section of the model",
+            Some(407) => "`proxy` in the section of the model, or MANES_PROXY",
             Some(402 | 429) => "the account at the provider",
             Some(300..=399 | 404 | 405) => "`uses` and `url` in the section of the model",
             _ => return self.reason.clone(),

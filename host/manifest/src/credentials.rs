@@ -6,6 +6,8 @@ use manes_engine::provider::renewable::{Reading, Renewable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+const NO_SECTION: &str = "the manifest has no section";
+
 impl Manifest {
     /// Reads a value that depends on credentials, and lets it follow their rotation. The manifest that `read` gets contains only the
     /// folder and the secrets.
@@ -16,23 +18,35 @@ impl Manifest {
         &self,
         read: impl Fn(&Self) -> Result<T, String> + Send + Sync + 'static,
     ) -> Result<Renewable<T>, String> {
-        let all = Self {
+        let mut all = Self {
             secret: self.secret.clone(),
             folder: self.folder.clone(),
             ..Self::default()
         };
-        let mut files = all.clone();
+        let first = read(&all)?;
         // A pipe gives its content only once, and would block a second reading.
-        files.secret.retain(|_, secret| {
-            secret.command.is_empty()
-                && secret
-                    .file
-                    .as_ref()
-                    .is_none_or(|file| self.resolve(file).is_file())
-        });
-        Ok(Renewable::new(read(&all)?, move |reading| match reading {
+        let is_pipe = |file| {
+            self.resolve(file)
+                .metadata()
+                .is_ok_and(|found| !found.is_file())
+        };
+        let piped = self
+            .secret
+            .iter()
+            .filter(|(_, secret)| secret.file.as_deref().is_some_and(is_pipe));
+        for (name, _) in piped {
+            all.secret.remove(name);
+        }
+        let mut files = all.clone();
+        files.secret.retain(|_, secret| secret.command.is_empty());
+        // The first reading has found every section, so only those of pipes can be missing.
+        let warn = |why: &String| match why.contains(NO_SECTION) {
+            true => tracing::warn!("a credential from a pipe cannot be read again"),
+            false => tracing::warn!("{why}"),
+        };
+        Ok(Renewable::new(first, move |reading| match reading {
             Reading::Files => read(&files).ok(),
-            Reading::All => read(&all).inspect_err(|why| tracing::warn!("{why}")).ok(),
+            Reading::All => read(&all).inspect_err(warn).ok(),
         }))
     }
 
@@ -71,7 +85,7 @@ impl Manifest {
             let section = self
                 .secret
                 .get(name)
-                .ok_or_else(|| format!("the manifest has no section [secret.{name}]"))?;
+                .ok_or_else(|| format!("{NO_SECTION} [secret.{name}]"))?;
             let reference = SecretReference(name.clone());
             let value = Arc::new(match is_test {
                 true => Renewable::fixed(name.clone()),
@@ -96,9 +110,7 @@ impl Manifest {
     pub fn secret(&self, reference: &SecretReference) -> Result<SecretValue, String> {
         let name = &reference.0;
         let section = self.secret.get(name).ok_or_else(|| {
-            format!(
-                "the manifest has no section [secret.{name}]; add it with `env`, `file` or `command`"
-            )
+            format!("{NO_SECTION} [secret.{name}]; add it with `env`, `file` or `command`")
         })?;
         let value = section.read(&self.folder);
         value.map_err(|why| format!("cannot read the secret {name}: {why}"))

@@ -80,7 +80,11 @@ impl Proxy {
         let proxy = reqwest::Proxy::all(&address).ok().filter(|_| is_valid);
         let proxy =
             proxy.ok_or("MANES_PROXY is not an address such as http://proxy.example.com:3128")?;
-        let except = format!("{NEVER_PROXIED},{except}");
+        // The libraries apply `*` only to names.
+        let except = match except.split(',').any(|host| host.trim() == "*") {
+            true => "*,0.0.0.0/0,::/0".to_owned(),
+            false => format!("{NEVER_PROXIED},{except}"),
+        };
         Ok(Self {
             for_clients: proxy.no_proxy(reqwest::NoProxy::from_string(&except)),
             matcher: Matcher::builder().all(&address).no(&except).build(),
