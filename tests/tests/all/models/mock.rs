@@ -264,7 +264,7 @@ fn read_body(
         stream.read_line(&mut line)?;
         has_chunks = length > 0;
     }
-    String::from_utf8(body).map_err(std::io::Error::other)
+    Ok(String::from_utf8_lossy(&body).into_owned())
 }
 
 fn serve(

@@ -7,15 +7,21 @@
 mod answers;
 mod approvals;
 mod budgets;
+mod company;
+mod concessions;
 mod desk;
 mod failures;
 mod forks;
 mod mcp;
+mod mcp_errors;
 mod mcp_server;
 pub(crate) mod mock;
+mod outside;
+mod prices;
 mod requests;
 pub(crate) mod results;
 pub(crate) mod retries;
+mod rotation;
 mod secrets;
 mod server;
 
