@@ -7,6 +7,7 @@ use bytes::Bytes;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, FlowId, LedgerId, PublicKey, unhex};
 use manes_format::record::{Envelope, Record};
+use std::borrow::Cow;
 use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
@@ -361,7 +362,7 @@ pub struct ErasedBodies {
     pub bytes: u64,
 }
 
-/// Visits the entries at `positions`, which must be in ascending order. Entries that are close to
+/// Visits the entries at `positions`, in the order of the ledger. Entries that are close to
 /// each other are read together.
 ///
 /// # Errors
@@ -371,7 +372,11 @@ pub fn read_each(
     positions: &[u64],
     mut visit: impl FnMut(Entry),
 ) -> Result<(), LedgerError> {
-    let mut rest = positions;
+    let mut sorted = Cow::Borrowed(positions);
+    if !sorted.is_sorted() {
+        sorted.to_mut().sort_unstable();
+    }
+    let mut rest = &*sorted;
     while let Some(&first) = rest.first() {
         let near = rest.partition_point(|position| *position < first.saturating_add(READ_SPAN));
         let last = rest.get(near.saturating_sub(1)).copied().unwrap_or(first);

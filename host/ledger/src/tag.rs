@@ -1,6 +1,6 @@
 //! The tags under which the index lists records about users, threads, erasures and hosts.
 
-use manes_format::ids::{ThreadId, UserId};
+use manes_format::ids::{FlowId, ThreadId, UserId};
 use manes_format::record::{Envelope, RecordKind};
 
 /// A list of records.
@@ -10,6 +10,8 @@ pub enum Tag {
     Flows(UserId),
     /// The root events of a thread.
     Thread(ThreadId),
+    /// The fork records whose origin is this flow.
+    Forks(FlowId),
     /// The records of a user's attempts that count for budgets.
     Spending(UserId),
     /// The records about a user that neither a root event nor an attempt has led to.
@@ -32,6 +34,7 @@ impl Tag {
         let (mut key, list) = match self {
             Self::Flows(user) => (user.0, 0),
             Self::Thread(thread) => (thread.0, 0),
+            Self::Forks(flow) => (flow.0, 1),
             Self::Spending(user) => (user.0, 1),
             Self::User(user) => (user.0, 2),
             Self::Forgetting => ([0; 16], 0),
@@ -57,6 +60,7 @@ impl Tag {
             (RecordKind::Forget | RecordKind::Forgotten, _) => {
                 [user(Self::User), Some(Self::Forgetting)]
             }
+            (RecordKind::Fork, _) => [envelope.origin.map(Self::Forks), None],
             (RecordKind::Erasure, _) => [Some(Self::Erasures), None],
             (RecordKind::Lead, _) => [Some(Self::Leads), None],
             (RecordKind::Key, _) => [Some(Self::Keys), None],

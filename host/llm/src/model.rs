@@ -94,6 +94,8 @@ pub(crate) struct ModelCall<'a> {
     pub(crate) takes_parts: bool,
     /// The requests that have failed.
     pub(crate) failed: Vec<FailedTry>,
+    /// True if the call may have failed because of its messages, and not because of a server or an account.
+    pub(crate) is_content_refused: bool,
     /// The cost of all requests.
     pub(crate) cost: CallCost,
 }
@@ -210,8 +212,14 @@ impl ModelSet {
                 .await
             {
                 Ok(reply) => return Ok(reply),
-                Err(NoReply::Unusable(error)) => return Err(error),
+                Err(NoReply::Unusable(error)) => {
+                    call.is_content_refused = !matches!(error, ChatError::Budget(_));
+                    return Err(error);
+                }
                 Err(NoReply::Failed(error)) => {
+                    let is_about_account = error.is_about_credential()
+                        || matches!(error.status, Some(402 | 404 | 429));
+                    call.is_content_refused |= !error.may_pass && !is_about_account;
                     may_pass |= error.may_pass;
                     reasons.push(format!("{}: {}", model.label, error.with_advice()));
                 }

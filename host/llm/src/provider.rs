@@ -10,6 +10,7 @@ use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
 };
+use manes_engine::recorded::ends::CONTENT_REFUSED;
 use manes_engine::recorded::kept::TURN_STATES;
 use manes_engine::scheduling::gate::{Gate, GatePass};
 use manes_engine::shared::live_text::{DraftSource, LiveText};
@@ -259,6 +260,7 @@ impl ModelInstance {
             allowance: call.allowance,
             takes_parts: !asks,
             failed: Vec::new(),
+            is_content_refused: false,
             cost: CallCost::NOTHING,
         };
         let reply = self.models.complete(&request, &mut tries).await;
@@ -285,6 +287,9 @@ impl ModelInstance {
                     note(TURN_STATES, json!({ name: reply.turn.state }));
                 }
             }
+        }
+        if tries.is_content_refused && reply.is_err() {
+            note(CONTENT_REFUSED, true.into());
         }
         if !tries.failed.is_empty() {
             note("failed", json!(tries.failed));

@@ -1,6 +1,8 @@
 //! A project as one value: its manifest, the files that describe its models and tools, and its components. `manes deploy` stores it
 //! with the ledger, so that every host runs the same project. Credentials and granted folders stay on each machine.
 
+mod storable;
+
 use crate::{Manifest, text_file};
 use manes_format::ids::Digest;
 use serde::{Deserialize, Serialize};
@@ -85,7 +87,7 @@ impl Manifest {
     /// The project of this manifest with these components.
     ///
     /// # Errors
-    /// One of its files cannot be read.
+    /// One of its files cannot be read, or the manifest seems to contain a credential.
     pub fn project(&self, components: BTreeMap<String, Digest>) -> Result<Project, String> {
         let specs = self.openapi.values().map(|api| api.spec.as_path());
         let scripts = self
@@ -99,7 +101,7 @@ impl Manifest {
         };
         let paths = specs.chain(scripts.chain(tools).map(Path::new));
         Ok(Project {
-            manifest: self.text.clone(),
+            manifest: storable::storable(&self.text)?,
             files: paths.map(read).collect::<Result<_, _>>()?,
             components,
         })

@@ -368,9 +368,14 @@ impl Connector {
         }
     }
 
-    /// Removes the first and the current credentials from a message.
+    /// Removes the current and the earlier credentials from a message.
     pub(crate) fn cleaned(&self, message: &str) -> String {
-        self.current.get().cleaned(&self.address.cleaned(message))
+        self.current
+            .used()
+            .iter()
+            .fold(self.address.cleaned(message), |message, used| {
+                used.cleaned(&message)
+            })
     }
 
     async fn connection(&self) -> Result<Arc<Connection>, String> {

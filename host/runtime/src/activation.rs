@@ -166,8 +166,12 @@ impl AttemptTask {
             None => None,
         };
         let fork = ForkRecords::read(ledger, &event)?;
-        let unfinished = match (&begun, &fork) {
-            (Some(begun), _) => unfinished::in_start(&begun.start),
+        // All attempts get the same messages, because a later one has to follow the records of the first.
+        let unfinished = match (work.first_start, &fork) {
+            (Some(start), _) => ledger
+                .read(start, 1)?
+                .first()
+                .and_then(unfinished::in_start),
             (None, Some(fork)) => fork.attempt.first().and_then(unfinished::in_start),
             (None, None) => unfinished::describe(ledger, &order.failed_turns)?,
         };

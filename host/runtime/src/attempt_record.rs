@@ -6,9 +6,11 @@ use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::RootEvent;
 use manes_engine::recorded::bodies::EndBody;
 use manes_engine::recorded::calls::{self, MissingRecord};
+use manes_engine::recorded::writes::{self, Write};
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, EventKey, FlowId};
 use manes_format::record::EndStatus;
+use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_manifest::workflow_in;
@@ -218,6 +220,33 @@ pub(crate) fn records_of(
         }
     })?;
     Ok(own)
+}
+
+/// The writes that the agent of an activation had made for the same event before it was requeued.
+pub(crate) fn writes_before_requeue(
+    records: &impl Records,
+    own: &[Entry],
+) -> Result<Vec<Write>, LedgerError> {
+    let start = own
+        .iter()
+        .map(|record| &record.envelope)
+        .find(|record| record.kind() == RecordKind::Start);
+    let Some((agent, event, flow, generations)) = start.and_then(|start| {
+        Some((
+            start.agent.as_ref()?,
+            start.event?,
+            start.flow?,
+            start.generation?,
+        ))
+    }) else {
+        return Ok(Vec::new());
+    };
+    let mut made = Vec::new();
+    for generation in 0..generations {
+        let earlier = ActivationId::new(&records.id(), agent, &event, generation);
+        made.extend(writes::of(&records_of(records, flow, earlier)?).unwrap_or_default());
+    }
+    Ok(made)
 }
 
 /// The attempts of tasks, with those of the tasks that they have started.

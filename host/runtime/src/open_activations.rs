@@ -99,6 +99,8 @@ pub struct OpenActivation {
     pub phase: ActivationPhase,
     /// Position of the start record of the open attempt.
     pub start: Option<u64>,
+    /// Position of the start record of its first attempt.
+    pub first_start: Option<u64>,
     /// Leaf hash of the deployment under which the open attempt started.
     pub deployment: Digest,
     /// Number of times that the open attempt was resumed or begun again since it last made progress, because its host
@@ -139,6 +141,7 @@ impl OpenActivation {
             attempt: 1,
             phase: ActivationPhase::Ready,
             start: None,
+            first_start: None,
             deployment: Digest::default(),
             calls: Vec::new(),
             writes: Vec::new(),
@@ -191,7 +194,7 @@ impl OpenActivation {
         if effect == Effect::Write || function().is_some_and(|function| starts_tasks(&function)) {
             self.writes.push(entry.index);
         }
-        self.has_written |= effect == Effect::Write
+        self.has_written |= self.writes.last() == Some(&entry.index)
             && function().is_some_and(|function| function.unversioned() != MODELS);
         let has_returned = envelope.status == Some(CallStatus::Returned.number());
         if has_returned && envelope.parent.is_none() {

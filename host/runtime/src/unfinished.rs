@@ -4,12 +4,12 @@
 //! records, as messages for a model. The description is an input of the next attempt, and the body of its start record.
 
 use manes_engine::content::event::{Event, UNFINISHED};
+use manes_engine::recorded::ends::was_content_refused;
 use manes_engine::recorded::writes::{self, Write};
 use manes_format::cbor::Item;
 use manes_format::ids::ActivationId;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
-use manes_policy::classifier::MODELS;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use std::fmt::Write as _;
@@ -66,7 +66,7 @@ struct Turn {
     /// `None` if the records are unreadable.
     writes: Option<Vec<Write>>,
     was_cancelled: bool,
-    /// True if it has failed at its first request to a model, and not because of an outage.
+    /// True if a model has refused its content before it wrote anything.
     was_refused: bool,
 }
 
@@ -85,32 +85,15 @@ impl Turn {
         positions.extend(durable..=turn.end);
         let mut records = ledger.read_each(&positions)?;
         records.retain(|record| record.envelope.activation == Some(turn.activation));
-        let of_kind = |kind| {
-            records
-                .iter()
-                .map(|record| &record.envelope)
-                .filter(move |envelope| envelope.kind() == kind)
-        };
-        let status = of_kind(RecordKind::End)
-            .next_back()
-            .and_then(|end| EndStatus::from_number(end.status?));
-        let requests = of_kind(RecordKind::Outcome).filter(|call| {
-            call.target.is_some()
-                && call
-                    .function
-                    .as_deref()
-                    .is_some_and(|name| name.starts_with(MODELS))
-        });
-        let is_unanswered = requests.map(|request| request.tokens).max() == Some(None);
-        let is_own_failure = matches!(
-            status,
-            Some(EndStatus::Rejected | EndStatus::Trapped | EndStatus::Exited)
-        );
+        let end = records
+            .iter()
+            .rfind(|record| record.envelope.kind() == RecordKind::End);
+        let status = end.and_then(|end| EndStatus::from_number(end.envelope.status?));
         Ok(Some(Self {
             message: event.content.data.to_text(),
             writes: writes::of(&records).ok(),
             was_cancelled: status == Some(EndStatus::Cancelled),
-            was_refused: is_unanswered && is_own_failure && !turn.has_written,
+            was_refused: !turn.has_written && records.iter().any(was_content_refused),
         }))
     }
 

@@ -7,6 +7,8 @@ use tokio::time::Instant;
 
 /// The least time between two readings of the same kind.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The number of values that stay hidden in messages.
+const USED_MAX: usize = 16;
 
 /// The sources that a reading may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,6 +24,8 @@ pub struct Renewable<T> {
     read: Arc<dyn Fn(Reading) -> Option<T> + Send + Sync>,
     /// The value, and the time at which its files were read.
     known: Mutex<(Arc<T>, Instant)>,
+    /// The last values, the current one first. A server may still know an earlier one, and repeat it in an answer.
+    used: Mutex<Vec<Arc<T>>>,
     /// The end of the last renewal. Requests that are refused together share one renewal.
     renewed: tokio::sync::Mutex<Option<Instant>>,
 }
@@ -31,6 +35,7 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
     pub fn new(value: T, read: impl Fn(Reading) -> Option<T> + Send + Sync + 'static) -> Self {
         Self {
             read: Arc::new(read),
+            used: Mutex::default(),
             known: Mutex::new((Arc::new(value), Instant::now())),
             renewed: tokio::sync::Mutex::default(),
         }
@@ -54,7 +59,20 @@ impl<T: PartialEq + Send + Sync + 'static> Renewable<T> {
                 Instant::now(),
             );
         }
+        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        if used.first() != Some(&known.0) {
+            used.insert(0, known.0.clone());
+            used.truncate(USED_MAX);
+        }
         known.0.clone()
+    }
+
+    /// The values that requests have recently got.
+    pub fn used(&self) -> Vec<Arc<T>> {
+        self.used
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Reads the value again, because a server has `refused` it. Returns the new value if it differs.

@@ -98,7 +98,13 @@ impl SendableSecrets {
             let is_allowed = secret.to.iter().any(|to| to.matches(&facts));
             let credential = secret.value.get();
             if secret.to.iter().any(|to| to.names_host(&facts)) {
-                values.push(Bytes::from(String::clone(&credential)));
+                values.extend(
+                    secret
+                        .value
+                        .used()
+                        .iter()
+                        .map(|used| Bytes::from(String::clone(used))),
+                );
             }
             let reference = format!("{REFERENCE}{name}");
             let headers = request.headers_mut().iter_mut();

@@ -12,6 +12,8 @@ use serde_json::{Value as Json, json};
 pub const HAS_WRITTEN: &str = "has_written";
 /// The note of a write that a server has received and has answered with an error. The tool may have failed after its commit.
 pub const MAY_HAVE_WRITTEN: &str = "may_have_written";
+/// The note of a request to a model that may have failed because of its messages.
+pub const CONTENT_REFUSED: &str = "content_refused";
 /// The note of a call that a budget has refused.
 const OVER_BUDGET: &str = "over_budget";
 
@@ -89,4 +91,12 @@ pub fn was_over_budget(outcome: &Entry) -> bool {
     // Up to version 0.3, the records contained only the text of a refusal.
     let old = notes.get(REFUSED).and_then(|why| why.as_text());
     notes.get(OVER_BUDGET).is_some() || old.is_some_and(|why| why.starts_with("the budget \""))
+}
+
+/// True if a model may have refused the messages of the call.
+#[must_use]
+pub fn was_content_refused(outcome: &Entry) -> bool {
+    CallBody::of(outcome)
+        .and_then(|body| body.notes)
+        .is_some_and(|notes| notes.get(CONTENT_REFUSED).is_some())
 }

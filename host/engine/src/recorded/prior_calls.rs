@@ -17,7 +17,7 @@ use super::ends::is_safe;
 use crate::interface::Interface;
 use manes_format::ids::{ActivationId, Digest, hash};
 use manes_format::value::{Handle, Origin, Value};
-use manes_policy::classifier::{CallClassifier, CallFacts, Effect, TASKS};
+use manes_policy::classifier::{CallClassifier, CallFacts, Effect, MODELS, TASKS};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome, encode_args};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::Grants;
@@ -88,10 +88,14 @@ fn digest(
         let handle = leaf.as_handle().and_then(recorded);
         Some(handle.map_or_else(|| classifier.replace_handles(leaf), Value::Handle))
     };
-    let args: Vec<Value> = args
+    let mut args: Vec<Value> = args
         .iter()
         .filter_map(|arg| arg.with_leaves(&leaf))
         .collect();
+    if let (MODELS, [Value::Record(request)]) = (function.unversioned(), &mut *args) {
+        // The answer that has led to an effect counts, even if an operator has chosen another model since.
+        request.retain(|(field, _)| field != "model");
+    }
     Digest(hash(
         "call",
         &[function.to_string().as_bytes(), &encode_args(&args)],

@@ -1,8 +1,9 @@
 //! Lists what an activation has changed outside, for people and for models. It needs no component, so it reads values without their types.
 
-use super::bodies::CallBody;
+use super::bodies::{AnswerBody, CallBody, QuestionBody};
 use super::calls::{self, MissingRecord};
 use super::ends::{doubts_error, is_refusal, is_safe, status_in, was_not_made};
+use super::prior_calls::starts_tasks;
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, RecordKind};
@@ -16,7 +17,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 pub const CONFIRMED: &str =
     "A person has confirmed that this call took effect. Its own result was lost.";
 
-/// A write that has taken effect, or may have. Writes to files are not listed, because they can be repeated.
+/// A write that has taken effect, or may have. A task counts, because its agent may have written. Writes to files are not listed, because they can be repeated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Write {
     /// The tool, the request or the function.
@@ -35,6 +36,7 @@ pub struct Write {
 pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
     let mut attempts: BTreeMap<Option<u64>, Vec<Entry>> = BTreeMap::new();
     let mut confirmed = HashSet::new();
+    let (mut asked, mut changed) = (HashMap::new(), HashMap::new());
     for entry in records {
         let envelope = &entry.envelope;
         match envelope.kind() {
@@ -48,6 +50,16 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
                     .find(|intent| Some(intent.leaf) == envelope.cause);
                 confirmed.extend(intent.and_then(|intent| CallBody::of(intent)?.key));
             }
+            RecordKind::Question => asked.extend(
+                QuestionBody::decode(envelope, entry.body.as_deref())
+                    .map(|question| (Some(entry.leaf), question.key)),
+            ),
+            RecordKind::Answer => changed.extend(
+                asked
+                    .get(&envelope.cause)
+                    .copied()
+                    .zip(AnswerBody::decode(entry.body.as_deref()).arguments),
+            ),
             _ => {}
         }
     }
@@ -56,6 +68,20 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
         let mut request = WasiRequest::default();
         for call in calls::whole(records)? {
             request.learn(&call);
+            if starts_tasks(&call.function) && matches!(call.outcome, RecordedOutcome::Returned(_))
+            {
+                let key = Digest::of(&call.args);
+                writes.retain(|(known, _)| *known != key);
+                writes.push((
+                    key,
+                    Write {
+                        target: "a task of another agent".to_owned(),
+                        arguments: text(arguments(&call).first()),
+                        result: None,
+                        is_certain: false,
+                    },
+                ));
+            }
             let is_doubted = || {
                 records
                     .iter()
@@ -65,6 +91,9 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
             if let (Some(key), Effect::Write) = (call.key, call.effect)
                 && let Some(mut write) = describe(&call, &request, is_doubted)
             {
+                if let Some(arguments) = changed.get(&key) {
+                    write.arguments.clone_from(arguments);
+                }
                 if confirmed.contains(&key) {
                     (write.result, write.is_certain) = (Some(CONFIRMED.to_owned()), true);
                 }

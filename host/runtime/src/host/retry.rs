@@ -1,7 +1,7 @@
 //! Continues a dead letter from its records, in its own flow.
 
 use super::{Host, HostError, SubmissionReceipt};
-use crate::attempt_record::AttemptRecord;
+use crate::attempt_record::{AttemptRecord, records_of, writes_before_requeue};
 use crate::router::RouterCommand;
 use crate::{query, undoing};
 use manes_format::ids::ActivationId;
@@ -35,6 +35,20 @@ impl Host {
         let (start, event) = last.ok_or_else(|| refused("its attempts are not in the ledger"))?;
         if let Some(why) = obstacle(event, &attempts) {
             return Err(refused(why));
+        }
+        let forks = ledger.read_each(&ledger.positions(&RecordQuery::Tagged(Tag::Forks(flow)))?)?;
+        if forks
+            .iter()
+            .any(|fork| fork.envelope.activation == Some(activation))
+        {
+            return Err(refused(
+                "a fork has continued it, and may have made its writes; `manes dismiss` gives it up",
+            ));
+        }
+        if !writes_before_requeue(ledger, &records_of(ledger, flow, activation)?)?.is_empty() {
+            return Err(refused(
+                "it was requeued after it had written, so it would repeat these writes; `manes requeue` does that",
+            ));
         }
         // No turn may enter the thread between the check and the record.
         let _no_arrivals = self.arrivals.write().await;

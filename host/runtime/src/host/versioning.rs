@@ -2,7 +2,7 @@
 
 use super::deploying::{DeploymentPlan, LoadedComponents};
 use super::registry::Registry;
-use super::{Host, HostError};
+use super::{ApplyOutcome, Host, HostError};
 use crate::manifest::{Manifest, Project};
 use crate::trial::{self, Trial};
 use crate::versions::{self, Version};
@@ -168,8 +168,17 @@ impl Host {
         };
         let changed = registry.versions.active != Some(version);
         plan.versions.extend(changed.then_some((version, true)));
-        let waiting = plan.applied().waiting;
+        let ApplyOutcome {
+            waiting, removed, ..
+        } = plan.applied();
         self.commit(registry, plan).await?;
+        // The attempts of a removed agent may do nothing more.
+        self.context.active_grants.set(
+            removed
+                .into_iter()
+                .map(|name| (name, Arc::default()))
+                .collect(),
+        );
         registry.loaded_from_other_file.clear();
         Ok(VersionReply {
             version: version.number,

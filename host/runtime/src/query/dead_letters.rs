@@ -2,7 +2,7 @@
 
 use super::questions;
 use super::view::beginning;
-use crate::attempt_record::records_of;
+use crate::attempt_record::{records_of, writes_before_requeue};
 use manes_api::{DeadLetter, WriteView};
 use manes_engine::content::event::Event;
 use manes_engine::recorded::bodies::EndBody;
@@ -185,8 +185,9 @@ fn details(
         .filter(|(_, letter)| letter.question.is_none())
     {
         // The bodies of an open letter are erased only together with the letter.
-        let made =
-            writes::of(&records_of(records, letter.flow, letter.activation)?).unwrap_or_default();
+        let own = records_of(records, letter.flow, letter.activation)?;
+        let mut made = writes_before_requeue(records, &own)?;
+        made.extend(writes::of(&own).unwrap_or_default());
         letter
             .writes
             .extend(made.into_iter().map(|write| WriteView {

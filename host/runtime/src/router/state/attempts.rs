@@ -34,6 +34,7 @@ impl RouterState {
             work.phase = ActivationPhase::Running;
             work.attempt = envelope.attempt.unwrap_or(1);
             work.start = Some(entry.index);
+            work.first_start = work.first_start.or(work.start);
             work.deployment = envelope.deployment.unwrap_or_default();
         }
         if let Some(agent) = self.agents.get_mut(name) {

@@ -28,6 +28,7 @@ impl RouterState {
             let envelope = &record.envelope;
             match envelope.kind() {
                 RecordKind::Intent | RecordKind::Outcome => work.add_call(record),
+                RecordKind::Start => work.first_start = work.first_start.or(Some(record.index)),
                 RecordKind::End => {
                     work.calls.push(record.index);
                     work.next_attempt();

@@ -14,7 +14,12 @@ impl RouterState {
             return;
         };
         if !has_failed || !agent.remembers_threads {
-            agent.failed_turns.remove(&thread);
+            // A later message may have been cancelled while it waited for this one.
+            let mut later = agent.failed_turns.remove(&thread).unwrap_or_default();
+            later.retain(|turn| turn.event > work.index);
+            agent
+                .failed_turns
+                .extend((!later.is_empty()).then_some((thread, later)));
             return;
         }
         let turns = agent.failed_turns.entry(thread).or_default();
@@ -30,9 +35,10 @@ impl RouterState {
             end: position,
             has_written: work.has_written,
         });
+        turns.sort_by_key(|turn| turn.event);
     }
 
-    /// The failed turns that `work` has to know. An event that is retried or requeued is not its own predecessor.
+    /// The failed turns before the event of `work`.
     #[must_use]
     pub fn failed_turns(&self, work: &OpenActivation) -> Vec<FailedTurn> {
         let turns = work
@@ -41,7 +47,7 @@ impl RouterState {
         turns
             .into_iter()
             .flatten()
-            .filter(|turn| turn.event != work.index)
+            .filter(|turn| turn.event < work.index)
             .copied()
             .collect()
     }
