@@ -7,6 +7,7 @@
 mod api;
 mod architecture;
 mod attempts;
+mod bad_week;
 mod call_path;
 mod capabilities;
 mod cli;
@@ -30,6 +31,7 @@ mod native_capability;
 mod packages;
 mod programs;
 mod quality;
+mod recovery;
 mod replay;
 mod resume;
 mod roles;

@@ -272,6 +272,8 @@ fn every_shape_is_as_it_is_documented() {
     shown("manes unload", 0, manes(&["unload", "greeter"]));
     shown("manes apply", 0, manes(&["apply"]));
     shown("manes forget", 0, manes(&["forget", "ada"]));
+    shown("manes deploy", 0, manes(&["deploy"]));
+    shown("manes retry", 3, manes(&["retry", &dead]));
     let requeued = manes(&["requeue", &dead, "--json"]).exits(3).json();
     sections["manes run"].assert_documents("manes requeue", &requeued);
     host.terminate();

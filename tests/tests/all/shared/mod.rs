@@ -14,6 +14,7 @@ mod hosts;
 mod peers;
 mod restore;
 pub(crate) mod server;
+mod versions;
 
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up};
