@@ -55,6 +55,11 @@ def _mount(program: dict[str, Any]) -> None:
     turn.own_state.update(program["own_state"])
     withheld.paths.update(program["withheld"])
     withheld.variables.update(program["dotenv"])
+    if plan := program.get("own"):
+        # It needs the interface of tools, which other programs may lack.
+        from manes._program.own import setup
+
+        setup.install(plan, program["texts"])
     first, *others = program["roots"]
     sys.path[:] = [first, *sys.path, *others]
     # As in a new process, an own `queue.py` or `agents/` comes before a library with this name.

@@ -7,11 +7,12 @@ Every use that would need its value fails.
 import functools
 import inspect
 import sys
+import traceback
 from abc import ABCMeta
 from types import FrameType
 from typing import Any, NoReturn, Union
 
-from manes._program import activation
+from manes._program import activation, advice
 
 #: Modules that print and compare the types in annotations.
 _DESCRIBING = frozenset(
@@ -26,6 +27,10 @@ _NEED_A_VALUE = [
     *_OPERATORS,
     *(f"r{name}" for name in _OPERATORS),
 ]
+#: The classes of exceptions, by their package and name. A package offers them in several modules.
+_errors: dict[tuple[str, str], type] = {}
+#: The packages that have placeholders.
+_packages: set[str] = set()
 
 
 class NotInSandbox(ImportError):
@@ -46,7 +51,7 @@ def _refuse(path: str, why: str) -> NoReturn:
     )
     message = (
         f"{path} does not work in the sandbox, because {why}. "
-        f"{first} without it, or move the code that calls it into a tool of an MCP server"
+        f"{first} without it, or {advice.to_move(traceback.walk_stack(sys._getframe()))}"
     )
     # A tool may catch the error and go on. An import that fails is reported if it is ever used.
     if activation.event and not _is_in_library_import(sys._getframe(1)):
@@ -135,9 +140,11 @@ for _name in _NEED_A_VALUE:
 def of(path: str, why: str) -> Any:
     """Returns the placeholder for a dotted name. ``why`` continues the sentence "…, because"."""
     module, _, name = path.rpartition(".")
+    _packages.add(path.partition(".")[0])
     if name.endswith(("Error", "Exception", "Warning")):
         base = Warning if name.endswith("Warning") else Exception
-        return type(name, (base,), {"__module__": module})
+        made = type(name, (base,), {"__module__": module})
+        return _errors.setdefault((module.partition(".")[0], name), made)
     fields = {
         "_path": path,
         "_why": why,
@@ -147,6 +154,13 @@ def of(path: str, why: str) -> Any:
         "__get_pydantic_core_schema__": classmethod(_schema),
     }
     return _Kind(name, (), fields)
+
+
+def error_class(module: str, name: str) -> type | None:
+    """Returns the class with which the program catches an exception of a module that cannot load."""
+    package = module.partition(".")[0]
+    is_error = name.endswith(("Error", "Exception")) and package in _packages
+    return of(f"{package}.{name}", "") if is_error else None
 
 
 def why(value: object) -> str | None:

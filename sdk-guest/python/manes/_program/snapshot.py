@@ -9,6 +9,7 @@ import traceback
 from pathlib import Path
 from typing import Any
 
+from manes import _started
 from manes._program import (
     absent,
     databases,
@@ -42,6 +43,8 @@ def prepare(folder: Path) -> dict[str, object]:
     from manes._program import clients, exports, graphs, rehearsal
 
     clients.install()
+    if _started.tool_calls:
+        __import__("manes._program.own.setup")
     hooks.after_import("langgraph.pregel._utils", graphs.cache_disassembly)
     failed = {target: why for target in plan["imports"] if (why := _import(target))}
     is_broken = bool(failed.keys() & plan["required"])

@@ -8,8 +8,8 @@ from manes._program import exchange
 from manes._program.hooks import replace
 
 
-def adapt(httpx: Any) -> None:
-    """Makes the default transports call the host."""
+def handlers(httpx: Any) -> tuple[Any, Any]:
+    """Returns the methods of the two transports that call the host."""
     body = type("Body", (_Body, httpx.SyncByteStream, httpx.AsyncByteStream), {})
 
     def response(answer: exchange.Answer) -> Any:
@@ -23,6 +23,12 @@ def adapt(httpx: Any) -> None:
         with _raising(httpx, httpx.ConnectError):
             return response(await exchange.send_async(_request(request, await request.aread())))
 
+    return handle, handle_async
+
+
+def adapt(httpx: Any) -> None:
+    """Makes the default transports call the host."""
+    handle, handle_async = handlers(httpx)
     replace(httpx.HTTPTransport, __init__=_without_pool, handle_request=handle)
     replace(httpx.AsyncHTTPTransport, __init__=_without_pool, handle_async_request=handle_async)
     # The methods of the base classes need no pool.

@@ -27,11 +27,12 @@ _Load = Callable[..., dict[bytes, int]]
 
 def install() -> None:
     """Patches the library when it is imported."""
-    after_import("tiktoken", _adapt)
+    after_import("tiktoken", adapt)
 
 
-def _adapt(tiktoken: Any) -> None:
-    load, folder = import_module("tiktoken.load"), Path(tiktoken.__file__).with_name("tables")
+def adapt(tiktoken: Any, folder: Path | None = None) -> None:
+    """Makes the library use the tables in a folder."""
+    load, folder = import_module("tiktoken.load"), folder or Path(tiktoken.__file__).with_name("tables")
     names = ("load_tiktoken_bpe", "data_gym_to_mergeable_bpe_ranks")
     patch(load, **{name: functools.partial(_load, folder, getattr(load, name)) for name in names})
     # The search for the encodings is then in the snapshot.
@@ -50,7 +51,7 @@ def _load(folder: Path, original: _Load, *arguments: str, **options: Any) -> dic
 
 def _ranks(table: bytes, count: int | None) -> dict[bytes, int]:
     content = io.BytesIO(table)
-    lengths = content.read(int.from_bytes(content.read(4)))[:count]
+    lengths = content.read(int.from_bytes(content.read(4), "big"))[:count]
     ranks = dict(zip(map(content.read, lengths), itertools.count()))
     ranks.pop(b"", None)
     return ranks

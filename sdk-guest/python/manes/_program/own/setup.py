@@ -1,0 +1,37 @@
+"""Puts the plan of the build into effect. Edited files call ``function`` and ``variable``."""
+
+import functools
+import sys
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from manes._program import activation, hooks
+from manes._program.own import edits, for_langchain, functions, objects, rules
+
+variable = objects.variable
+
+_functions: list[dict[str, Any]] = []
+
+
+def install(plan: dict[str, Any], texts: Mapping[str, str]) -> None:
+    """Prepares the import of the program's files."""
+    _functions[:] = plan["functions"]
+    rules.names[:] = plan["rules"]
+    rules.seen.update(plan["known"])
+    edits.install(sys.modules[__name__], texts, plan["edits"])
+    hooks.after_import("langchain_core.tools", for_langchain.adapt)
+    activation.at_end.append(_warn_of_idle_rules)
+
+
+def function(key: int) -> Callable[[Any], Any]:
+    """Returns the decorator for a function of the plan."""
+    return functools.partial(functions.wrap, _functions[key])
+
+
+def _warn_of_idle_rules() -> None:
+    for rule in rules.names:
+        if not any(rules.cover([rule], name) for name in rules.seen):
+            known = ", ".join(sorted(rules.seen)) or "none"
+            activation.warn_once(
+                f"the rule for own/{rule} has matched no tool of the program; its tools are: {known}"
+            )
