@@ -27,7 +27,7 @@ _DATA = re.compile(
 )
 
 
-def pack(sources: Sources) -> tuple[str, list[Path]]:
+def pack(sources: Sources, own: object = None) -> tuple[str, list[Path]]:
     """Returns what ``manes._program.exports`` loads, and the files that this text depends on."""
     private.check_modules(sources)
     verdicts = data_files(sources)
@@ -36,7 +36,7 @@ def pack(sources: Sources) -> tuple[str, list[Path]]:
     files = [*sorted(sources.outlines), *verdicts.get(PACKED, [])]
     named = [file for judged in verdicts.values() for file in judged]
     rules = {rule for file in named for rule in _ignore_files(file)}
-    return _text(sources, files), [*files, *sorted(rules)]
+    return _text(sources, files, own), [*files, *sorted(rules)]
 
 
 def listed(sources: Sources, files: list[Path]) -> str:
@@ -45,7 +45,7 @@ def listed(sources: Sources, files: list[Path]) -> str:
     return ", ".join(names[:10]) + (f" and {len(names) - 10} more" if len(names) > 10 else "")
 
 
-def _text(sources: Sources, files: list[Path]) -> str:
+def _text(sources: Sources, files: list[Path], own: object) -> str:
     def inside(path: Path) -> str:
         return "/" + "/".join(path.relative_to(sources.project).parts)
 
@@ -69,7 +69,7 @@ def _text(sources: Sources, files: list[Path]) -> str:
         ),
         "dotenv": os.environ.get("MANES_DOTENV_NAMES", "").split(),
     }
-    result = json.dumps(program, ensure_ascii=False)
+    result = json.dumps(program | ({"own": own} if own else {}), ensure_ascii=False)
     if len(result.encode()) > TEXT_BYTES_MAX:
         raise Problem(
             "the program's own files have more than 4 MiB; install a part of them as a package"

@@ -1,6 +1,7 @@
 """The commands of ``manes_build.py`` for existing programs."""
 
 import io
+import json
 import os
 import re
 import sys
@@ -8,8 +9,9 @@ from pathlib import Path
 
 import manes_build
 
-from manes_program import bundle, entries, libraries, obstacles, survey
+from manes_program import bundle, entries, libraries, obstacles, private, survey
 from manes_program.component import Component
+from manes_program.own import advice, plan
 from manes_program.packages import Installed
 from manes_program.sources import Sources
 
@@ -33,6 +35,8 @@ def interfaces(project: Path, source: str) -> list[str]:
     if "mcp" in installed.modules:
         # An MCP client gets the tools of the host.
         modules.add("manes.tools")
+    if any(plan.wanted()):
+        modules.add("manes.tools")
     used = {known[module] for module in modules}
     started = {
         call for name, call in manes_build.STARTED.items() if name in (*used, known["manes.http"])
@@ -46,11 +50,18 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
         sys.stdout.reconfigure(line_buffering=True)
     installed, sources = _read(project, source, function)
     sources.check_function()
-    text, inputs = bundle.pack(sources)
+    private.check_modules(sources)
+    own, modules = plan.Plan(sources), sorted(sources.outlines)
+    for_host = own.for_host(installed)
+    if for_host["process"]:
+        sources = Sources(sources.project, source, function, installed, own.edits)
+    text, inputs = bundle.pack(sources, own.for_guest())
+    inputs += [file for file in modules if file not in inputs]
     inputs += [file for package in installed.packages.values() for file in package.linked.values()]
     component = Component(project, installed, libraries.imports(sources, installed), wit, out)
     if not component.is_current():
-        component.build()
+        component.build(lambda wanted: advice.for_import(sources, wanted))
+    out.with_suffix(".own").write_text(json.dumps(for_host), "utf-8")
     out.with_suffix(".program").write_text(text, "utf-8")
     out.with_suffix(".inputs").write_bytes(b"".join(bytes(file) + b"\n" for file in inputs))
 

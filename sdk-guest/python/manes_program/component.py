@@ -4,7 +4,7 @@ import hashlib
 import json
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -48,8 +48,8 @@ class Component:
             and all(self._covers(record, each) for each in self._imports)
         )
 
-    def build(self) -> None:
-        """Builds the component."""
+    def build(self, advise: Callable[[Import], str]) -> None:
+        """Builds the component. ``advise`` says what to do about an import that cannot work."""
         self._record.unlink(missing_ok=True)
         undeclared: set[str] = set()
         while True:
@@ -73,18 +73,18 @@ class Component:
                 break
             for mark in marks:
                 mark.touch()
-        for note in [*self._placeholders(report["placeholders"]), *report["notes"]]:
+        for note in [*self._placeholders(report["placeholders"], advise), *report["notes"]]:
             print(f"warning: {note}")
         shutil.rmtree(self._work / "lib")
         self._record.write_text(
             json.dumps({**report, "key": self._key(undeclared), "undeclared": sorted(undeclared)})
         )
 
-    def _placeholders(self, found: dict[str, str]) -> Iterator[str]:
+    def _placeholders(self, found: dict[str, str], advise: Callable[[Import], str]) -> Iterator[str]:
         for each in self._imports:
             if each.place and (target := next(filter(found.__contains__, each.targets), None)):
                 name = target.replace(":", ".")
-                yield f"{each.place}: {name} will fail if it is used, because {found[target]}"
+                yield f"{each.place}: {name} will fail if it is used, because {found[target]}. {advise(each)}"
 
     def _left_out(self) -> set[str]:
         """Returns the packages that cannot load, so that they take no room in the snapshot."""

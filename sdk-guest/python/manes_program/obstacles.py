@@ -3,17 +3,18 @@
 import ast
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import PurePosixPath
 
 import manes_extensions
 
 from manes_program import Problem, bundle, libraries, native, private
 from manes_program.outline import Need
+from manes_program.own import advice
 from manes_program.packages import Installed
 from manes_program.sources import Sources, walk
 from manes_program.syntax import required
 
-_MOVE = "If the agent needs it, move that code into a tool of an MCP server"
 #: The host refuses a folder that contains the ledger.
 _WHOLE_PROJECT = ', which also shows it .env, and needs `ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml'
 #: Modules that load, and whose purpose the sandbox does not serve.
@@ -63,16 +64,16 @@ def _unusable(sources: Sources, installed: Installed) -> list[str]:
     found: dict[str, str] = {}
     for each in sources.imports:
         for top in (top for top in reasons if libraries.uses([each], top) and each.need):
-            message = (
-                f"{each.place}: {top} will fail if it is used, because {reasons[top]}. {_MOVE}"
-            )
+            move = advice.for_import(sources, each)
+            message = f"{each.place}: {top} will fail if it is used, because {reasons[top]}. {move}"
             found.setdefault(top, message)
         for target in each.targets:
             for pattern, package in _NEED_NATIVE.items():
                 if re.fullmatch(pattern, target):
                     why = f"the package {package} needs machine code"
                     name = target.partition(":")[2]
-                    found[name] = f"{each.place}: {name} will fail if it is used, because {why}. {_MOVE}"
+                    move = advice.for_import(sources, replace(each, names=(name,)))
+                    found[name] = f"{each.place}: {name} will fail if it is used, because {why}. {move}"
     return list(found.values())
 
 

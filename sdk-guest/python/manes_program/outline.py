@@ -7,6 +7,8 @@ import warnings
 from dataclasses import dataclass
 from enum import IntEnum
 
+from manes._program.own.edits import Edits, apply
+
 from manes_program import Problem, paths
 
 _CATCHING = {"ImportError", "ModuleNotFoundError", "Exception", "BaseException"}
@@ -41,7 +43,7 @@ class Import:
 class Outline(ast.NodeVisitor):
     """The imports, string literals, attribute names and global names of a file."""
 
-    def __init__(self, name: str, content: bytes, is_script: bool) -> None:
+    def __init__(self, name: str, content: bytes, is_script: bool, edits: Edits | None = None) -> None:
         self.imports: list[Import] = []
         self.texts: set[str] = set()
         self.attributes: set[str] = set()
@@ -53,7 +55,7 @@ class Outline(ast.NodeVisitor):
         if not is_script:
             self._never.add("__name__ == '__main__'")
         self.tree = tree = parse(name, content)
-        self.visit(tree)
+        self.visit(apply(tree, edits) if edits else tree)
         self.paths = paths.used_in(tree)
         symbols = symtable.symtable(ast.unparse(tree), name, "exec").get_symbols()
         self.globals = {

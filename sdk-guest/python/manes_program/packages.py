@@ -38,7 +38,7 @@ class Package:
     """An installed distribution."""
 
     def __init__(self, info: Path, project: Path) -> None:
-        self._info = info
+        self.info = info
         name, _, self.version = info.stem.partition("-")
         self.name = _normal(name)
         record = (info / "RECORD").read_text("utf-8")
@@ -51,14 +51,17 @@ class Package:
         self.own: dict[str, Path] = {}
         #: The files of one that lie elsewhere, by their names in ``files``.
         self.linked: dict[str, Path] = {}
+        self.linked_tops: list[Path] = []
         if (origin := info / "direct_url.json").is_file() and '"editable"' in origin.read_text():
             self._link(project)
 
     def _link(self, project: Path) -> None:
-        for name, top in editable.modules(self._info.parent, self.files).items():
+        for name, top in editable.modules(self.info.parent, self.files).items():
             if top.is_relative_to(project):
                 self.own[name] = top
-            elif top.is_file():
+                continue
+            self.linked_tops.append(top)
+            if top.is_file():
                 self.linked[f"{name}.py"] = top
             else:
                 for file in sorted(filter(Path.is_file, top.rglob("*"))):
@@ -79,7 +82,7 @@ class Package:
         found = []
         # A port in Python needs no other package.
         is_ported = self.name in manes_extensions.PORTS
-        for line in [] if is_ported else PathDistribution(self._info).requires or []:
+        for line in [] if is_ported else PathDistribution(self.info).requires or []:
             wanted = re.match(r"([\w.-]+)\s*(?:\[(.*?)\])?", line)
             extras = re.findall(r"extra\s*==\s*[\"'](.+?)[\"']", line) or [""]
             if wanted and extra in map(_normal, extras):
@@ -90,7 +93,7 @@ class Package:
     def copy(self, target: Path) -> None:
         """Copies the files that a component can use."""
         for file in self.files:
-            source = self.linked.get(file) or self._info.parent / file
+            source = self.linked.get(file) or self.info.parent / file
             if not _NATIVE.search(file) and not _UNUSED.search(file) and source.is_file():
                 (target / file).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(source, target / file)

@@ -2,9 +2,11 @@
 
 import os
 import sys
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
+
+from manes._program.own.edits import Edits
 
 from manes_program import Problem
 from manes_program.outline import Import, Need, Outline
@@ -16,7 +18,17 @@ _FOREIGN = {"__pycache__", "node_modules", "target", "venv"}
 class Sources:
     """Follows the imports of a source file."""
 
-    def __init__(self, project: Path, source: str, function: str, installed: Installed) -> None:
+    def __init__(
+        self,
+        project: Path,
+        source: str,
+        function: str,
+        installed: Installed,
+        edits: Mapping[Path, Edits] | None = None,
+    ) -> None:
+        self._edits = edits or {}
+        #: The root below which each file was found.
+        self._bases: dict[Path, Path] = {}
         self.project = project
         self.source = project / source
         self.function = function
@@ -53,10 +65,29 @@ class Sources:
                 'the name of a graph or an agent, or "__main__" to run the file as a script'
             )
 
+    def module_of(self, file: Path) -> str:
+        """Returns the name under which the program first imports one of its files."""
+        return ".".join(file.relative_to(self._bases[file]).with_suffix("").parts).removesuffix(".__init__")
+
+    def file_of(self, module: str, importer: Path) -> Path | None:
+        """Returns the file of a module, if it is one of the program's."""
+        root = self._root(module, importer)
+        file = _file(root.joinpath(*module.split("."))) if root else None
+        return file if file in self.outlines else None
+
+    def loaded_by(self, module: str, importer: Path) -> Iterator[Path]:
+        """Yields the program's files among a module and the packages on its way."""
+        dots, parts = "." * _level(module), module.lstrip(".").split(".")
+        names = (dots + ".".join(parts[:count]) for count in range(len(parts) + 1))
+        yield from filter(None, (self.file_of(name, importer) for name in names if name))
+
     def _top(self) -> Path:
         """Returns the folder above the packages that the source file is a part of."""
         top = self.source.parent
-        dots = max((_level(each.module) for each in self._outline(self.source).imports), default=0)
+        outline = self._outline(self.source)
+        if self.source in self._edits:
+            outline = Outline(self.source.name, self.source.read_bytes(), self.function == "__main__")
+        dots = max((_level(each.module) for each in outline.imports), default=0)
         while top != self.project and (dots > 0 or (top / "__init__.py").is_file()):
             top, dots = top.parent, dots - 1
         if dots > 0:
@@ -70,7 +101,7 @@ class Sources:
         if file not in self.outlines:
             is_script = file == self.source and self.function == "__main__"
             name = file.relative_to(self.project).as_posix()
-            self.outlines[file] = Outline(name, file.read_bytes(), is_script)
+            self.outlines[file] = Outline(name, file.read_bytes(), is_script, self._edits.get(file))
         return self.outlines[file]
 
     def _visit(self, file: Path, need: Need) -> None:
@@ -99,6 +130,7 @@ class Sources:
             return
         for path in _paths(root, parts, wanted.names):
             if file := _file(path):
+                self._bases.setdefault(file, self._bases[importer] if _level(wanted.module) else root)
                 self._visit(file, wanted.need)
 
     def _root(self, module: str, importer: Path) -> Path | None:

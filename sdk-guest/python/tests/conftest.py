@@ -9,6 +9,7 @@ from uuid import uuid4 as real_uuid4
 import pytest
 from manes import Agent, _host, testing
 from manes._program import activation, entry, settings, unfinished
+from own_project import OwnProject
 
 
 @pytest.fixture
@@ -58,3 +59,8 @@ def run(tmp_path, monkeypatch):
     sys.modules.pop("program", None)
     _host.settings.pop("manes.program", None)
     settings._all.cache_clear()
+
+
+@pytest.fixture
+def own(tmp_path, monkeypatch):
+    return OwnProject(tmp_path, monkeypatch)
