@@ -3,7 +3,8 @@
 //   node .manes/sdk/js/build/program.js SOURCE FUNCTION OUT.wasm TOOLCHAIN FOLDER
 //
 // The component OUT.wasm has the engine and the libraries, and stays as it is while they do. The user's
-// own code goes to OUT.program, and OUT.inputs lists the files on which that depends.
+// own code goes to OUT.program, and OUT.inputs lists the files on which that depends. OUT.own describes its
+// tools, for the rules in MANES_OWN_RULES and the modules in MANES_OUTSIDE.
 // TOOLCHAIN and FOLDER are the same as for `index.js`. With the FUNCTION `<mcp>`, the source is an MCP
 // server, and the component is a toolbox.
 //
@@ -18,6 +19,7 @@ import { bundleOwnCode, withoutComments } from './program/own.js';
 import { majorVersionOf } from './program/packages.js';
 import { checkModule } from './program/secrets.js';
 import { openToolchain } from './program/toolchain.js';
+import { ownToolsOf } from './tools/index.js';
 
 const PROGRAM_MIB_MAX = 4;
 
@@ -26,14 +28,21 @@ const tools = openToolchain(resolve(toolchain), name === '<mcp>');
 
 try {
   const main = realpathSync(source);
-  const { libraries, modules, ...own } = await bundleOwnCode(tools, main, name);
-  for (const path of modules) checkModule(path, main);
+  const ownTools = await ownToolsOf(tools, main);
+  const { libraries, modules, ...own } = await bundleOwnCode(tools, main, name, ownTools);
+  if (ownTools.forGuest.advice) console.log(ownTools.forGuest.advice);
+  for (const path of [...modules, ...ownTools.modules]) checkModule(path, main);
   const installed = tools.isServer ? packageAround(main) : undefined;
   const readers = tools.isServer
     ? /^(node:)?(fs|module)\b/
     : /^(node:)?fs\b|^fs-extra|document_loaders\/fs\//;
   const readsFiles = libraries.some((library) => readers.test(library.name));
-  const code = readsFiles ? await withoutComments(tools, modules) : {};
+  const code = readsFiles
+    ? await withoutComments(
+        tools,
+        modules.filter((path) => !ownTools.standIns.has(path)),
+      )
+    : {};
   const { files, leftOut, others, inputs } = installed
     ? packageFiles(installed, code)
     : dataFiles(main, code);
@@ -44,6 +53,7 @@ try {
     source: relative('', main),
     name,
     ...own,
+    own: ownTools.forGuest,
     files,
     withheld: { ...others, ...leftOut },
     dotenv: process.env.MANES_DOTENV_NAMES?.split('\n').filter(Boolean) ?? [],
@@ -62,7 +72,10 @@ try {
   if (installed) checkInstalled(modules);
   await buildComponent(tools, libraries, folder, out, installed ? checkInstalled : undefined);
   writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
-  const lines = new Set([...modules, ...inputs].map((path) => `${resolve(path)}\n`));
+  writeFileSync(out.replace(/(\.wasm)?$/, '.own'), JSON.stringify(ownTools.forHost));
+  const lines = new Set(
+    [...modules, ...ownTools.modules, ...inputs].map((path) => `${resolve(path)}\n`),
+  );
   writeFileSync(out.replace(/(\.wasm)?$/, '.inputs'), [...lines].join(''));
 } catch (/** @type {any} */ error) {
   const errors = error.errors?.map((/** @type {object} */ found) => ({ ...found, pluginName: '' }));

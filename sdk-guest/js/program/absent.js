@@ -2,10 +2,23 @@
 
 import { warnOnce } from './activation.js';
 import { atEnd } from './ending.js';
+import { outsideLine, worksOutside } from './own/advice.js';
 import { isBuilding } from './snapshot.js';
+import { isServer, program } from './source.js';
 
-/** @param {string} message Returns the error. A framework may show it only to the model, so success ends with a warning. */
-export function absence(message) {
+/** @param {string} problem The build does not see what a package imports, so the stack then shows the user's file. */
+function withAdvice(problem) {
+  if (isBuilding() || isServer() || !worksOutside(problem)) return problem;
+  const stack = String(new Error().stack);
+  const files = program.sources.filter(
+    (path) => path !== program.source && stack.includes(`(${path}:`),
+  );
+  return `${problem}. ${program.own.advice ?? outsideLine(files, program.source)}`;
+}
+
+/** @param {string} problem Returns the error. A framework may show it only to the model, so success ends with a warning. */
+export function absence(problem) {
+  const message = withAdvice(problem);
   if (!isBuilding()) atEnd(() => warnOnce(`the program has caught this error: ${message}`));
   return Object.assign(new Error(message), { code: 'ENOSYS' });
 }

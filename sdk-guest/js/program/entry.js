@@ -28,10 +28,10 @@ export async function entryOf(root) {
   return program.parameter === 'none' ? entry() : entry({ configurable: runContext() });
 }
 
-/** Fails if the program could not start. It calls neither the entry nor its factory. */
-export async function tryLoading() {
+/** @type {(own: object) => Promise<void>} Fails if the program could not start. It calls neither the entry nor its factory. */
+export async function tryLoading(own) {
   if (isScript()) return void compiled();
-  const entry = await entryOf((await evaluate()).entry);
+  const entry = await entryOf((await evaluate(own)).entry);
   if (typeof entry === 'function' || (settings().route && entry?.fetch)) return;
   const isGraph = entry?.addNode ?? entry?.handleManesEvent ?? entry?.graph?.handleManesEvent;
   if (!isGraph && !agentOf(entry)) throw unknown(entry);

@@ -1,22 +1,14 @@
 // `process.env`: the granted variables, on top of those that libraries need in the sandbox.
 
 import { warnOnce } from './activation.js';
+import { DEFAULTS, KEYS, PREFERRED } from './defaults.js';
 import { getEnvironment } from './host.js';
-import { KEYS, PLACEHOLDER, PREFERRED } from './keys.js';
 import { references } from './references.js';
 import { isBuilding, noteUse } from './snapshot.js';
 import { HOME, isServer, program } from './source.js';
 
 /** @type {Record<string | symbol, string | undefined>} */
-const variables = {
-  NODE_ENV: 'production',
-  ...Object.fromEntries(KEYS.map((key) => [key, PLACEHOLDER])),
-  DOTENV_CONFIG_QUIET: 'true',
-  LANGCHAIN_TRACING_V2: 'false',
-  LANGSMITH_TRACING: 'false',
-  OPENAI_AGENTS_DISABLE_TRACING: '1',
-  OTEL_SDK_DISABLED: 'true',
-};
+const variables = { ...DEFAULTS };
 
 /** A library may read these in the build: they are for debugging, or the host decides in their place. */
 const WITHOUT_EFFECT =

@@ -13,6 +13,8 @@ import { runJobs } from './jobs.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
+import * as own from './own/index.js';
+import { warnOfIdleRules } from './own/tools.js';
 import { unhandled } from './promise.js';
 import { reportRejections } from './rejections.js';
 import { draftOf } from './result.js';
@@ -61,13 +63,17 @@ function handle(libraries, event) {
     const prints = isScript() || settings().args !== undefined;
     if (prints) beginScript(event);
     if (settings().only_load) {
-      run(loadLate(libraries).then(tryLoading), false);
+      run(
+        loadLate(libraries).then(() => tryLoading(own)),
+        false,
+      );
       return [];
     }
     const result = run(start(libraries, event, prints), prints);
     for (const lastStep of lastSteps) lastStep();
     if (prints) reviewScript(event, result, scriptExports, hasStored());
     warnOfLostTurns();
+    warnOfIdleRules();
     return [sent(draftOf(`${event.topic}.done`, result))];
   } catch (error) {
     if (error instanceof Error && !isFailure(error)) log.debug(String(error.stack));
@@ -85,7 +91,7 @@ function handle(libraries, event) {
  */
 async function start(libraries, event, prints) {
   await loadLate(libraries);
-  const { entry: root } = await evaluate();
+  const { entry: root } = await evaluate(own);
   if (isScript()) return void (scriptExports = root);
   const entry = await entryOf(root);
   if (!prints) return answer(entry, event);

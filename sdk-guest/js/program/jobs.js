@@ -56,3 +56,14 @@ export function runJobs() {
 export function stopJobs() {
   isStopped = true;
 }
+
+/** @type {<Result>(work: () => Result) => Result} Keeps the waiting jobs from running during the work. */
+export function withOwnJobs(work) {
+  const waiting = jobs;
+  jobs = [];
+  try {
+    return work();
+  } finally {
+    jobs = [...waiting, ...jobs];
+  }
+}

@@ -1,22 +1,10 @@
 // Placeholders for the keys of providers. Clients refuse to start without a key.
 
+import { PLACEHOLDER } from './defaults.js';
 import { getEnvironment } from './host.js';
 
 /** @typedef {import('./web/messages.js').Request} Request */
 
-export const PLACEHOLDER = 'manes-adds-the-key';
-const PROVIDERS =
-  'ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GOOGLE GOOGLE_GENERATIVE_AI GROQ MISTRAL OPENAI OPENROUTER TOGETHER XAI';
-/** The variables that have the placeholder. */
-export const KEYS = [
-  ...PROVIDERS.split(' ').map((name) => `${name}_API_KEY`),
-  'AWS_BEARER_TOKEN_BEDROCK',
-];
-/** Clients prefer the first variable, so its placeholder would hide a credential in the second. */
-export const PREFERRED = [
-  ['GOOGLE_API_KEY', 'GEMINI_API_KEY'],
-  ['AWS_BEARER_TOKEN_BEDROCK', 'AWS_ACCESS_KEY_ID'],
-];
 const CREDENTIAL_HEADERS = ['api-key', 'authorization', 'x-api-key', 'x-goog-api-key'];
 
 /** @type {string[] | undefined} */

@@ -2,6 +2,7 @@
 
 import { expireClock, now } from './clock.js';
 import { cancel, next } from './host.js';
+import { runJobs, withOwnJobs } from './jobs.js';
 import { timers } from './timers.js';
 
 /**
@@ -68,6 +69,24 @@ export function step() {
   first.fire();
   return true;
 }
+
+/**
+ * Returns the result of async work while the rest of the program stands still. The work must not fail, and may
+ * wait only for its own calls: asking for their results blocks.
+ *
+ * @param {() => Promise<object>} work
+ */
+export const runAlone = (work) =>
+  withOwnJobs(() => {
+    const others = new Set(watched.keys());
+    let result = /** @type {object | undefined} */ (undefined);
+    work().then((value) => (result = value));
+    for (runJobs(); !result; runJobs()) {
+      if (!report([...watched.keys()].find((id) => !others.has(id)) ?? null))
+        throw new Error('a request from outside waits for something other than the host');
+    }
+    return result;
+  });
 
 /** @type {(ms: number | null) => number | null} */
 function wait(ms) {

@@ -14,6 +14,7 @@ import { loaded } from './libraries.js';
  * @property {Record<string, string>} files The data files by their paths in the project.
  * @property {Record<string, string>} withheld Why it lacks files and folders that its code names.
  * @property {string[]} dotenv The names of the variables in the project's `.env`.
+ * @property {{ rules: string[], functions: string[], outside: string[], advice?: string }} own The names in its `own/` rules, the plain functions with a rule, those outside, and what else could be there.
  * @property {boolean} [usesMemory] Whether it keeps its state itself, so that nothing is lent to it.
  * @property {boolean} [hasParts] Whether the messages of its chat client consist of parts.
  */
@@ -32,6 +33,7 @@ export const program = {
   files: {},
   withheld: {},
   dotenv: [],
+  own: { rules: [], functions: [], outside: [] },
 };
 
 export const isScript = () => program.name === '__main__';
@@ -97,14 +99,19 @@ export function compiled() {
   return (0, eval)(program.code);
 }
 
-/** Runs the top level of the user's modules. `entry` of the result is what the manifest names, or the exports of a script. */
-export async function evaluate() {
+/**
+ * Runs the top level of the user's modules. `entry` of the result is what the manifest names, or the exports of a script.
+ *
+ * @param {object} [own] The module `own/index.js`, which a server does not have.
+ */
+export async function evaluate(own) {
   const link = {
     awaited,
     linkNames,
     loaded,
     meta,
     note,
+    own,
     placeholder,
     entry: /** @type {any} */ (undefined),
   };

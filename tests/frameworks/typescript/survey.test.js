@@ -166,7 +166,8 @@ test('a survey follows imports, and reports all obstacles at once', () => {
     asks: true,
     mcp: { files: { command: ['npx', 'files'] }, bank: { url: 'https://bank.test/mcp' } },
   });
-  assert.equal(obstacles.length, 2);
+  assert.equal(obstacles.length, 3);
+  assert.match(obstacles[2], /outside = \{ names = \["tools.js"\] \}$/);
   assert.match(obstacles[0], /^tools\.js:1: pg cannot work.*sockets/);
   assert.match(obstacles[1], /^tools\.js:2: .*npm install missing-mcp-client$/);
   assert.throws(() => look({ 'a.ts': '\nconst = 1;' }, 'entries', 'a.ts'), /a\.ts:2/);

@@ -1,19 +1,21 @@
 // Bundles the user's own modules, and finds the libraries that they import. In the bundle, `__manes` is
 // the object that `program/source.js` passes to it.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { relative } from 'node:path';
+import { withRules } from '../tools/rules.js';
 import { isNeeded, throwing } from './absent.js';
 import { findBuiltin } from './builtins.js';
 import { withLines } from './lines.js';
 import { FAILS_ON_USE, findModule, isLibrary, PLAIN } from './packages.js';
 import { firstParameter } from './parameter.js';
-import { BUNDLING, LOWERING } from './toolchain.js';
+import { BUNDLING, filesOf, LOWERING } from './toolchain.js';
 import { withNotedVariables } from './variables.js';
 
 /** @typedef {import('./toolchain.js').Library} Library */
 /** @typedef {import('./toolchain.js').Toolchain} Toolchain */
+/** @typedef {import('../tools/index.js').OwnTools} OwnTools */
 
 const quote = JSON.stringify;
 
@@ -21,8 +23,9 @@ const quote = JSON.stringify;
  * @param {Toolchain} tools
  * @param {string} main The absolute path of the source.
  * @param {string} name The manifest's `function`.
+ * @param {OwnTools} ownTools
  */
-export async function bundleOwnCode(tools, main, name) {
+export async function bundleOwnCode(tools, main, name, ownTools) {
   /** @type {Map<string, Library>} */
   const libraries = new Map();
   const { entry, ending } = await accessTo(tools, main, name.replace(/[.(].*/, ''));
@@ -41,21 +44,17 @@ export async function bundleOwnCode(tools, main, name) {
       'process.env.NODE_ENV': 'process.env.NODE_ENV',
     },
     sourcemap: 'inline',
-    plugins: [linkLibraries(libraries, tools), ownFiles(tools, main, ending)],
+    plugins: [linkLibraries(libraries, tools), ownFiles(tools, main, ending, ownTools)],
   });
   const { code, map } = await tools.esbuild.transform(outputFiles[0].text, {
     ...LOWERING,
     sourcemap: true,
   });
   const sorted = [...libraries.values()].sort((one, other) => (one.key < other.key ? -1 : 1));
-  // The bundler appends the attributes and the query of an import to its path. Links to libraries are no files.
-  const modules = Object.keys(metafile.inputs)
-    .map((input) => (existsSync(input) ? input : input.replace(/( with \{.*|[?#][^/]*)$/, '')))
-    .filter(existsSync);
   return {
     ...withLines(code, JSON.parse(map)),
     libraries: sorted,
-    modules,
+    modules: filesOf(metafile),
     parameter: firstParameter(outputFiles[0].text, name),
   };
 }
@@ -125,13 +124,16 @@ async function accessTo({ esbuild, isServer }, main, name) {
   );
 }
 
-/** @type {(tools: Toolchain, main: string, ending: string) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
-const ownFiles = (tools, main, ending) => ({
+/** @type {(tools: Toolchain, main: string, ending: string, ownTools: OwnTools) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
+const ownFiles = (tools, main, ending, { standIns, forGuest }) => ({
   name: 'manes',
   setup(build) {
     build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
+      const standIn = standIns.get(relative('', path));
+      if (standIn) return { contents: standIn };
       let text = readFileSync(path, 'utf8').replace(/^#!.*/, '');
       if (!tools.isServer) text = withNotedVariables(tools, relative('', path), text);
+      if (forGuest.rules.length > 0) text = withRules(tools, path, text, forGuest.functions);
       // The additions share the first line, so that all lines keep their numbers.
       let start = '';
       if (/import\.meta|__dirname|__filename|require\.main/.test(text)) {

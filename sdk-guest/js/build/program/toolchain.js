@@ -1,5 +1,6 @@
 // The tools, and the settings that the libraries and the user's code share.
 
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -34,6 +35,17 @@ export function openToolchain(folder, isServer = false) {
     componentize: (options) => require('componentize-qjs').componentize(options),
   };
 }
+
+/**
+ * Returns the files in a bundle. The bundler appends the attributes and the query of an import to its path, and links
+ * to libraries are no files.
+ *
+ * @param {{ inputs: object }} metafile
+ */
+export const filesOf = (metafile) =>
+  Object.keys(metafile.inputs)
+    .map((input) => (existsSync(input) ? input : input.replace(/( with \{.*|[?#][^/]*)$/, '')))
+    .filter(existsSync);
 
 /** The first pass. Packages have their code for runtimes with `fetch` and without sockets under these conditions. */
 export const BUNDLING = {

@@ -3,6 +3,7 @@
 import { isBuiltin } from 'node:module';
 import { FAILS_ON_USE, packageOf } from '../program/packages.js';
 import { checkModule } from '../program/secrets.js';
+import { adviceFor } from '../tools/advice.js';
 import { takesRequest } from './inputs.js';
 import { kindOf, productOf } from './kinds.js';
 import { loadedBy } from './modules.js';
@@ -152,5 +153,9 @@ function obstaclesOf(modules) {
     }
     messages.push(error);
   }
-  return distinct([...messages, ...[...places].map(([problem, place]) => `${place}: ${problem}`)]);
+  return distinct([
+    ...messages,
+    ...[...places].map(([problem, place]) => `${place}: ${problem}`),
+    adviceFor(modules[0]),
+  ]);
 }

@@ -41,7 +41,7 @@ export class ServerProcess {
     };
     process.argv = ['node', `${ROOT}/${program.source}`, ...JSON.parse(config('manes.args', '[]'))];
     loadLate(this.#libraries)
-      .then(evaluate)
+      .then(() => evaluate())
       .catch((error) => this.#crash(error));
   }
 

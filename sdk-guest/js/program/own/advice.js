@@ -1,0 +1,15 @@
+// The advice for code that cannot work in the sandbox. The build uses it too.
+
+/** @type {(problem: string) => boolean} It knows the reasons in `build/program/packages.js`. */
+export const worksOutside = (problem) =>
+  /it (opens sockets\. Use|has native code|starts processes)|cannot run \S+\.(node|wasm)/.test(
+    problem,
+  );
+
+/** @type {(paths: string[], source: string) => string} Without paths, the code is in the agent's own file. */
+export function outsideLine(paths, source) {
+  const move =
+    paths.length > 0 ? '' : `move it from ${source} into the functions of another file, and `;
+  const names = paths.map((path) => JSON.stringify(path)).join(', ') || '"FILE"';
+  return `To run such code outside the sandbox, ${move}add this line to the agent's section: outside = { names = [${names}] }`;
+}

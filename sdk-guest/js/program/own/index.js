@@ -1,0 +1,20 @@
+// `__manes.own`: what the code from `build/tools` calls.
+
+import { dataFields } from '../../outside/values.js';
+import { exchange, resultOf } from './exchange.js';
+
+export { errorClass } from './exceptions.js';
+export { outsideFunction, outsideValue } from './imports.js';
+export { noticeOption, noticeTool, noticeTools } from './tools.js';
+
+/**
+ * Runs the body of a plain function if its rules allow it. They do not see arguments that are no data, such as a client.
+ *
+ * @param {string} name
+ * @param {Record<string, unknown>} given
+ * @param {(allowed: object) => unknown} body
+ */
+export function guarded(name, given, body) {
+  const reply = exchange(name, dataFields(given));
+  return resultOf(reply, () => body({ ...given, ...reply.changes }));
+}
