@@ -231,12 +231,15 @@ compare-teams *ARGS: build guests
     done
     python3 tests/compare/teams/run.py "$@"
 
-# Run the long tests: a 100 MB file, more seeds, more killed hosts.
-soak: build fixtures setup-languages
+# Run the long tests: a 100 MB file, more seeds, more killed hosts, bad weeks.
+soak: build fixtures setup-languages setup-clients
     MANES_SOAK=1 cargo test --release {{workspace}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
     MANES_SOAK=1 cargo test --release {{workspace}} --test sim
     python3 tests/languages/load.py --home target/languages
     python3 tests/cluster/chaos.py target/release/manes
+    for hosts in 1 3; do for rule in "" --rule; do \
+        target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --hosts $hosts $rule || exit 1; \
+    done; done
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.
 # Fuzz the parsers of untrusted input, SECONDS per target: `./justw fuzz 600`.
