@@ -5,7 +5,6 @@ import inspect
 import json
 import sys
 from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any
 
 from manes._program.own import crossing, typed
@@ -28,7 +27,8 @@ class Function:
         copies = json.loads(channel.request("injected")) if uses else {}
         for name in uses:
             hints = typed.hints(self._class).values() if name == "self" else [self.hints.get(name)]
-            values[name] = crossing.decode(copies[name], typed.classes(hints))
+            classes = typed.classes(hints)
+            values[name] = crossing.decode(_loosened(copies[name], classes), classes)
         if "self" in self._about["injected"]:
             given = values["self"] or {}
             known = {key: given[key] for key in uses.get("self", ()) if key in given}
@@ -42,6 +42,17 @@ class Function:
         return getattr(sys.modules[self._about["module"]], self._about["class"])
 
 
+def _loosened(data: Any, classes: crossing.Classes) -> Any:
+    """Injected state often lacks annotations. An object of an unknown class keeps only its fields."""
+    if isinstance(data, list):
+        return [_loosened(each, classes) for each in data]
+    if not isinstance(data, dict):
+        return data
+    if data.get("$") == "object" and classes(data["class"]) is None:
+        data = {"$": "namespace", "v": data["v"][0]}
+    return {key: _loosened(each, classes) for key, each in data.items()}
+
+
 def signature_of(code: Callable[..., Any]) -> inspect.Signature:
     """Returns the signature. Functions in machine code may have none."""
     try:
@@ -52,9 +63,11 @@ def signature_of(code: Callable[..., Any]) -> inspect.Signature:
 
 def states(values: dict[str, Any]) -> dict[str, Any]:
     """Returns copies of the arguments, which show later whether the function has changed them."""
-    return {name: typed.plain(_content(name, value)) for name, value in values.items()}
+    return {name: _state(name, value) for name, value in values.items()}
 
 
-def _content(name: str, value: Any) -> Any:
-    is_open = name == "self" or isinstance(value, SimpleNamespace)
-    return getattr(value, "__dict__", value) if is_open else value
+def _state(name: str, value: Any) -> Any:
+    try:
+        return crossing.encode(getattr(value, "__dict__", value) if name == "self" else value)
+    except crossing.CannotCross as error:
+        return str(error)

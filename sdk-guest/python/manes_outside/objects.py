@@ -38,11 +38,11 @@ class Catalog:
         if inspect.isroutine(value):
             return self._function(name, value)
         present = {key: getattr(value, key) for key in members if hasattr(value, key)}
-        has_methods = crossing.fields_of(value) is not None and any(map(callable, present.values()))
-        if not changes and not has_methods and _is_data(value):
+        if not changes and not _has_methods(value) and _is_data(value):
             return {"kind": "data", "value": value}
         found = {key: self.describe(f"{name}_{key}", present[key], [], changes) for key in present}
-        return {"kind": "object", "variable": name, "members": found}
+        can_be_false = value is None or hasattr(value, "__len__") or hasattr(value, "__bool__")
+        return {"kind": "object", "variable": name, "members": found, "can_be_false": can_be_false}
 
     def _tool(self, tool: Any) -> dict[str, Any]:
         name, schema = rules.name_of(tool.name), tool.tool_call_schema
@@ -96,3 +96,11 @@ def _is_data(value: object) -> bool:
     except crossing.CannotCross:
         return False
     return True
+
+
+def _has_methods(value: object) -> bool:
+    """Returns whether a dataclass or a model has methods of its own, which may change it."""
+    public = (
+        each for name, each in vars(type(value)).items() if not name.startswith(("_", "model_"))
+    )
+    return crossing.fields_of(value) is not None and any(map(inspect.isfunction, public))

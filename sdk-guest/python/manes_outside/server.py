@@ -50,6 +50,10 @@ class Server:
             self._descriptions[name] = catalog.describe(
                 name, value, about["members"], about["changes"]
             )
+            # Equal numbers and texts may be one object.
+            is_scalar = value is None or isinstance(value, int | float | str | tuple)
+            if self._descriptions[name]["kind"] != "data" and not is_scalar:
+                crossing.variables[name] = value
         return catalog
 
     def _answer(self, message: dict[str, Any]) -> dict[str, Any]:

@@ -157,3 +157,63 @@ def test_toolkits_and_retrievers_of_langchain(own):
     """
     ran = own.build(text, ["a", "finder", "search"], ["agent.py:kit", "agent.py:finder"]).run()
     assert (ran.result, ran.log) == (["xout", "denied: no rule", "xout"], [])
+
+
+FRAMEWORKS = {
+    "pydantic_ai": """
+        from pydantic_ai import Agent, RunContext
+        agent = Agent("test")
+        @agent.tool
+        async def f(ctx: RunContext[User], n: int) -> str: return f"{ctx.deps.name} {n}"
+        def answer(): return agent.run_sync("", deps=User("ann")).output
+    """,
+    "agents": """
+        from agents import RunContextWrapper, function_tool
+        from agents.tool_context import ToolContext
+        @function_tool
+        def f(ctx: RunContextWrapper[User], n: int) -> str: return f"{ctx.context.name} {n}"
+        tools = [f]
+        def answer():
+            context = ToolContext(User("ann"), tool_name="f", tool_call_id="1", tool_arguments="")
+            return asyncio.run(tools[0].on_invoke_tool(context, '{"n": 0}'))
+    """,
+    "langgraph": """
+        from langchain_core.messages import AIMessage, ToolMessage
+        from langchain_core.runnables import RunnableConfig
+        from langgraph.graph import MessagesState, StateGraph
+        from langgraph.prebuilt import ToolNode, ToolRuntime
+        from langgraph.types import Command
+        def f(n: int, runtime: ToolRuntime, config: RunnableConfig):
+            "F."
+            text = runtime.state["messages"][0].content + config["configurable"]["x"] + runtime.context.name
+            return Command(update={"messages": [ToolMessage(f"{text} {n}", tool_call_id=runtime.tool_call_id)]})
+        graph = StateGraph(MessagesState).add_node("t", ToolNode([f])).set_entry_point("t").compile()
+        def answer():
+            state = {"messages": [AIMessage("a", tool_calls=[{"name": "f", "args": {"n": 0}, "id": "1"}])]}
+            return graph.invoke(state, {"x": "n"}, context=User("n"))["messages"][-1].content
+    """,
+}
+
+
+@pytest.mark.parametrize("outside", [[], F])
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_a_framework_injects_its_context_and_its_model_learns_of_a_change(own, framework, outside):
+    pytest.importorskip(framework)
+    user = """
+        import dataclasses
+        @dataclasses.dataclass
+        class User: name: str
+    """
+    ran = own.build(user + FRAMEWORKS[framework], outside=outside).run(f={"n": 7})
+    assert "ann 7" in ran.result and "A person has changed" in ran.result
+    assert ran.judged == [["f", {"n": 0}]]
+
+
+def test_a_named_object_crosses_as_its_name_which_data_cannot_imitate(own):
+    text = """
+        import sqlite3
+        db = sqlite3.connect(":memory:")
+        def f(x): return type(x).__name__
+        def answer(): return db and [f(db), f({"$": "variable", "v": "db"})]
+    """
+    assert own.build(text, outside=[*F, "agent.py:db"]).run().result == ["Connection", "dict"]

@@ -70,7 +70,7 @@ class Named:
         if self._graph.is_imported((file, name)) or any(map(is_main_guard, nodes)):
             raise Problem(
                 f"`outside` names {entry}, but the top level of this file does not define `{name}`; "
-                "name the file that defines it, write FUNCTION.VARIABLE, or move it out of `__main__`"
+                "name the file that defines it, or write FUNCTION.VARIABLE or __main__.VARIABLE"
             )
         if not all(isinstance(node, statements.Definition) for node in nodes):
             self.variables.setdefault((file, name), set()).update(filter(None, [member]))

@@ -16,6 +16,8 @@ from uuid import UUID
 #: Returns the class for ``MODULE:NAME``, or None. The receiver decides which classes it offers.
 Classes = Callable[[str], Any]
 
+#: The objects that `outside` names, or their stand-ins. Each crosses as its name.
+variables: dict[str, object] = {}
 #: The types that are written as texts, each with its parser. A subclass comes before its base.
 TEXTS: dict[type, Callable[[str], Any]] = {
     datetime.datetime: datetime.datetime.fromisoformat,
@@ -33,6 +35,7 @@ _MAKERS: dict[str, Callable[[Any], Any]] = {
     "counter": collections.Counter,
     "namespace": lambda fields: SimpleNamespace(**fields),
     "timedelta": lambda parts: datetime.timedelta(*parts),
+    "variable": variables.__getitem__,
 }
 
 
@@ -66,6 +69,9 @@ def encode(value: Any) -> Any:
 
 def _encode(value: Any) -> Any:
     kind = type(value)
+    for name, variable in variables.items():
+        if value is variable:
+            return _tagged("variable", name)
     if isinstance(value, Enum):
         return _tagged("enum", value.value, kind)
     if kind.__module__ == "numpy" and getattr(value, "shape", None) == ():

@@ -49,8 +49,8 @@ def statements(tree: ast.Module) -> list[ast.stmt]:
 
 
 def lift(tree: ast.Module, lifts: list[Lift]) -> None:
-    """Moves statements from functions to the top level."""
-    kinds = (ast.FunctionDef, ast.AsyncFunctionDef)
+    """Moves statements from functions and from the ``__main__`` block to the top level."""
+    kinds = (ast.FunctionDef, ast.AsyncFunctionDef, ast.If)
     functions = {node.lineno: node for node in tree.body if isinstance(node, kinds)}
     for line, index, stays in lifts:
         body = functions[line].body

@@ -5,12 +5,16 @@ import importlib
 import inspect
 from typing import Any
 
-from manes._program.own import calls, rules, typed
+from manes._program.own import calls, crossing, rules, typed
 
 
 def variable(name: str) -> Any:
     """Returns the stand-in."""
-    return _create(calls.outcome(name, calls.ask(f"{name}:describe", {})))
+    about = calls.outcome(name, calls.ask(f"{name}:describe", {}))
+    made = _create(about)
+    if about["kind"] != "data":
+        crossing.variables[name] = made
+    return made
 
 
 def _create(about: dict[str, Any]) -> Any:
@@ -30,7 +34,7 @@ def _create(about: dict[str, Any]) -> Any:
             return _function(about)
         case "object":
             members = {name: _create(each) for name, each in about["members"].items()}
-            return _Object(about["variable"], members)
+            return (_Value if about["can_be_false"] else _Object)(about["variable"], members)
     return about["value"]
 
 
@@ -105,4 +109,10 @@ class _Object:
     def _refuse(self, *_: object) -> Any:
         raise calls.cannot_cross(self._explain("read or change it"))
 
-    __setattr__ = __getitem__ = __setitem__ = __len__ = __str__ = __bool__ = _refuse
+    __setattr__ = __getitem__ = __setitem__ = __str__ = _refuse
+
+
+class _Value(_Object):
+    """It stands for something that may be empty or zero."""
+
+    __len__ = __bool__ = _Object._refuse
