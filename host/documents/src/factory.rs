@@ -6,13 +6,11 @@ use crate::tool::{SearchTool, TOOL, warning};
 use anyhow::{Context as _, Result, ensure};
 use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
-use manes_engine::providers::toolbox;
+use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_engine::shared::spending::CostRange;
 use manes_format::value::Value;
 use manes_llm::EmbedderFactory;
 use manes_manifest::{DocumentsSection, EmbeddingModels as _, Manifest, NativeCapabilities};
-use manes_policy::classifier::Effect;
-use manes_policy::grants::EffectClaims;
 use manes_policy::wildcard::matches_text;
 use manes_search::Meaning;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,30 +77,20 @@ impl DocumentsFactory {
         }
         let meaning = model.map(|model| Arc::new(Meaning::new(model)));
         let priced = meaning.clone();
-        let own = name.to_owned();
-        let capability =
-            NativeCapability::new(name, toolbox()?.into(), move |guest, interfaces| {
-                SearchTool {
-                    name: own.clone(),
-                    index: index.clone(),
-                    meaning: meaning.clone(),
-                    guest: guest.clone(),
-                    interfaces,
-                }
-            });
-        Ok(capability
+        let tool = SearchTool {
+            name: name.to_owned(),
+            index,
+            meaning,
+        };
+        Ok(tool_server(name, tool)?
             .with_version(&serde_json::to_string(section)?)
-            .with_effects(EffectClaims::new([(
-                &*format!("toolbox.{TOOL}"),
-                Effect::Read,
-            )]))
+            .with_effects(reading_tools([TOOL]))
             .with_cost(move |args| {
                 let arguments = args.last().and_then(Value::as_str).unwrap_or_default();
                 priced
                     .as_ref()
                     .map_or(CostRange::NOTHING, |meaning| meaning.cost(arguments))
-            })
-            .with_own_deadline())
+            }))
     }
 }
 

@@ -3,10 +3,9 @@
 use crate::folder::Omission;
 use crate::index::{Passage, SharedIndex, is_damage};
 use anyhow::Result;
-use manes_engine::provider::{
-    BoxFuture, GuestContext, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
+use manes_engine::providers::tool_source::{
+    Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
 };
-use manes_format::value::Value;
 use manes_search::{Account, Meaning};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
@@ -53,13 +52,11 @@ pub(crate) struct SearchTool {
     pub(crate) name: String,
     pub(crate) index: SharedIndex,
     pub(crate) meaning: Option<Arc<Meaning>>,
-    pub(crate) guest: GuestContext,
-    pub(crate) interfaces: NativeInterfaces,
 }
 
 impl SearchTool {
     /// The call path has checked the arguments against the schema.
-    async fn search(&self, arguments: &str, account: &mut Account<'_>) -> Result<Json> {
+    async fn search(&self, arguments: &str, account: &mut Account<'_>) -> Result<ToolOutput> {
         let arguments: Json = serde_json::from_str(arguments)?;
         let query = arguments
             .get("query")
@@ -86,30 +83,34 @@ impl SearchTool {
             .await?;
         Ok(output(&passages, &warnings))
     }
+}
 
-    async fn answer(&self, call: ProviderCall<'_>) -> ProviderAnswer {
-        let [_, Value::String(arguments), _] = call.args.as_slice() else {
-            let tool = json!({ "name": TOOL, "description": description(&self.name), "parameters": parameters().to_string() });
-            return self.interfaces.answer(call.function, &json!([tool])).into();
-        };
-        let mut account = Account::new(&self.guest, call.allowance);
-        let mut result = self.search(arguments, &mut account).await;
+impl ToolSource for SearchTool {
+    type State = ();
+
+    fn list(&self) -> Vec<Tool> {
+        vec![Tool {
+            name: TOOL.to_owned(),
+            description: description(&self.name),
+            parameters: parameters(),
+        }]
+    }
+
+    async fn call(&self, call: ToolCall<'_>, (): &()) -> ToolAnswer {
+        let mut account = Account::new(call.guest, call.allowance);
+        let mut result = self.search(call.arguments, &mut account).await;
         if result.as_ref().is_err_and(is_damage) {
-            result = self.search(arguments, &mut account).await;
+            result = self.search(call.arguments, &mut account).await;
         }
-        let result = match result {
-            Ok(output) => json!({ "ok": output }),
-            Err(why) => json!({ "err": { "unavailable": format!("{why:#}") } }),
-        };
-        ProviderAnswer {
-            outcome: self.interfaces.answer(call.function, &result),
-            notes: None,
+        let result = result.map_err(|why| ToolError::Unavailable(format!("{why:#}")));
+        ToolAnswer {
             cost: Some(account.cost),
+            ..result.into()
         }
     }
 }
 
-fn output(passages: &[Passage], warnings: &[String]) -> Json {
+fn output(passages: &[Passage], warnings: &[String]) -> ToolOutput {
     let quoted = passages.iter().map(
         |Passage {
              file,
@@ -124,15 +125,8 @@ fn output(passages: &[Passage], warnings: &[String]) -> Json {
         .is_empty()
         .then(|| "No passage matches. Try other words.".to_owned());
     let text = Vec::from_iter(quoted.chain(none).chain(warnings.iter().cloned())).join("\n\n");
-    json!({ "text": text, "data": json!({ "passages": passages, "warnings": warnings }).to_string() })
-}
-
-impl Provider for SearchTool {
-    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
-        Box::pin(self.answer(call))
-    }
-
-    fn share(&self) -> Option<Box<dyn Provider>> {
-        Some(Box::new(self.clone()))
+    ToolOutput {
+        text,
+        data: Some(json!({ "passages": passages, "warnings": warnings }).to_string()),
     }
 }

@@ -1,87 +1,23 @@
-//! An MCP server as a capability that exports `manes:tools/toolbox`.
+//! An MCP server as a source of tools.
 
-use crate::accepted::ServerTools;
+use crate::accepted::{AcceptedTool, ServerTools};
 use crate::connection::{CallError, Connector};
 use crate::result::ToolResult;
-use manes_engine::content::pictures::{PICTURES, Picture};
-use manes_engine::interface::Interface;
-use manes_engine::provider::{
-    BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
-    ProviderFailure, ProviderIdentity,
+use manes_engine::content::pictures::PICTURES;
+use manes_engine::providers::tool_source::{
+    Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
 };
 use manes_engine::recorded::ends::MAY_HAVE_WRITTEN;
-use manes_engine::scheduling::gate::{Gate, GatePass};
-use manes_format::ids::Digest;
-use manes_format::value::Value;
-use manes_policy::classifier::Effect;
-use manes_policy::grants::EffectClaims;
+use manes_engine::scheduling::gate::GatePass;
 use rmcp::model::CallToolResult;
-use serde_json::{Map, Value as Json, json};
-use std::collections::BTreeMap;
-use std::future::ready;
+use serde_json::{Map, json};
 use std::sync::Arc;
 
 /// One server.
 #[derive(Debug)]
-pub(crate) struct McpCapability {
+pub(crate) struct McpTools {
     pub(crate) connector: Arc<Connector>,
-    pub(crate) interfaces: Arc<BTreeMap<String, Interface>>,
-    pub(crate) effects: EffectClaims,
-    pub(crate) version: Digest,
     pub(crate) accepted: Arc<ServerTools>,
-}
-
-impl ProviderFactory for McpCapability {
-    fn name(&self) -> &str {
-        &self.connector.address.name
-    }
-
-    fn interfaces(&self) -> &BTreeMap<String, Interface> {
-        &self.interfaces
-    }
-
-    fn effects(&self) -> &EffectClaims {
-        &self.effects
-    }
-
-    fn identity(&self) -> ProviderIdentity {
-        ProviderIdentity {
-            version: self.version,
-            component: None,
-        }
-    }
-
-    fn instantiate<'a>(
-        &'a self,
-        guest: &'a GuestContext,
-        _agent_call: u64,
-    ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
-        let instance: Box<dyn Provider> = Box::new(McpInstance {
-            connector: self.connector.clone(),
-            interfaces: self.interfaces.clone(),
-            accepted: self.accepted.clone(),
-            bytes_max: usize::try_from(guest.journal.subject().call_kib << 10)
-                .unwrap_or(usize::MAX),
-        });
-        Box::pin(ready(Ok(instance)))
-    }
-
-    fn has_own_deadline(&self, _args: &[Value]) -> bool {
-        true
-    }
-
-    fn gate(&self, _args: &[Value]) -> Option<Gate> {
-        Some(self.connector.gate.clone())
-    }
-}
-
-#[derive(Debug, Clone)]
-struct McpInstance {
-    connector: Arc<Connector>,
-    interfaces: Arc<BTreeMap<String, Interface>>,
-    accepted: Arc<ServerTools>,
-    /// The largest outcome that the agent takes.
-    bytes_max: usize,
 }
 
 /// Waits for the next turn after a rate limit. Returns false for other errors, and if the limit lasts too long.
@@ -92,71 +28,69 @@ async fn outwait(pass: &mut Option<GatePass>, error: &CallError) -> bool {
     }
 }
 
-impl McpInstance {
-    async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
-        let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
-        let function = self
-            .interfaces
-            .get(&call.function.interface)
-            .and_then(|interface| interface.functions.get(&call.function.name));
-        let result = function.and_then(|function| function.signature.result.as_ref());
-        let result = result.ok_or_else(|| trap("the function does not exist"))?;
+impl ToolSource for McpTools {
+    type State = ();
+
+    fn list(&self) -> Vec<Tool> {
+        let tool = |(
+            name,
+            AcceptedTool {
+                description,
+                parameters,
+            },
+        )| Tool {
+            name,
+            description,
+            parameters,
+        };
+        ServerTools::clone(&self.accepted)
+            .into_iter()
+            .map(tool)
+            .collect()
+    }
+
+    async fn call(&self, call: ToolCall<'_>, (): &()) -> ToolAnswer {
+        let called = self
+            .call_tool(call.tool, call.arguments, call.key, call.pass)
+            .await;
+        let has_failed = match &called {
+            Ok(result) => result.is_error == Some(true),
+            Err(error) => matches!(error, CallError::Failed(_)),
+        };
         let mut notes = Map::new();
-        let json = match call.args.as_slice() {
-            [] => self.list(),
-            [
-                Value::String(tool),
-                Value::String(arguments),
-                Value::String(key),
-            ] => {
-                let called = self.call_tool(tool, arguments, key, call.pass).await;
-                let is_write = call.effect == Effect::Write;
-                let has_failed = match &called {
-                    Ok(result) => result.is_error == Some(true),
-                    Err(error) => matches!(error, CallError::Failed(_)),
-                };
-                if is_write && has_failed {
-                    notes.insert(MAY_HAVE_WRITTEN.to_owned(), true.into());
-                }
-                match called {
-                    Ok(result) => {
-                        let (output, pictures) = self.output(result);
-                        notes.extend(
-                            (!pictures.is_empty()).then(|| (PICTURES.to_owned(), json!(pictures))),
-                        );
-                        output
-                    }
-                    // The error of a repeated write says nothing about the first one.
-                    Err(error)
-                        if is_write
-                            && (call.is_repeated || matches!(error, CallError::Unanswered(_))) =>
-                    {
-                        return Err(ProviderFailure::Unknown(error.into_text()));
-                    }
-                    Err(error) => json!({ "err": { "unavailable": error.into_text() } }),
+        notes.extend(
+            (call.is_write && has_failed).then(|| (MAY_HAVE_WRITTEN.to_owned(), true.into())),
+        );
+        let bytes_max =
+            usize::try_from(call.guest.journal.subject().call_kib << 10).unwrap_or(usize::MAX);
+        let cleaned = |text: String| self.connector.cleaned(&text);
+        let result = match called.map(|result| ToolResult::new(result, bytes_max)) {
+            Ok(ToolResult {
+                text,
+                data,
+                pictures,
+            }) => {
+                notes
+                    .extend((!pictures.is_empty()).then(|| (PICTURES.to_owned(), json!(pictures))));
+                match has_failed {
+                    true => Err(ToolError::Failed(cleaned(text))),
+                    false => Ok(ToolOutput {
+                        text: cleaned(text),
+                        data: data.map(cleaned),
+                    }),
                 }
             }
-            _ => return Err(trap("the arguments have other types")),
+            Err(CallError::Unanswered(why)) => Err(ToolError::Unanswered(why)),
+            Err(error) => Err(ToolError::Unavailable(error.into_text())),
         };
-        let value = Value::from_json(result, &json);
-        let outcome = value.map(Some).map_err(|error| trap(&error.to_string()));
-        Ok(ProviderAnswer {
-            notes: (!notes.is_empty()).then(|| notes.into()),
-            ..outcome.into()
-        })
+        ToolAnswer {
+            notes,
+            ..result.into()
+        }
     }
+}
 
-    fn list(&self) -> Json {
-        let tool = |(name, tool): (&String, &crate::accepted::AcceptedTool)| {
-            json!({
-                "name": name,
-                "description": tool.description,
-                "parameters": tool.parameters.to_string(),
-            })
-        };
-        self.accepted.iter().map(tool).collect()
-    }
-
+impl McpTools {
     async fn call_tool(
         &self,
         tool: &str,
@@ -188,34 +122,5 @@ impl McpInstance {
             }
         };
         called.inspect(|_| pass.iter().for_each(GatePass::answered))
-    }
-
-    /// The result of a tool as `result<output, error>`, without the credentials of the server, and its pictures.
-    fn output(&self, result: CallToolResult) -> (Json, Vec<Picture>) {
-        let is_error = result.is_error == Some(true);
-        let ToolResult {
-            text,
-            data,
-            pictures,
-        } = ToolResult::new(result, self.bytes_max);
-        let cleaned = |text: String| self.connector.cleaned(&text);
-        let output = match is_error {
-            true => json!({ "err": { "failed": cleaned(text) } }),
-            false => json!({ "ok": { "text": cleaned(text), "data": data.map(cleaned) } }),
-        };
-        (output, pictures)
-    }
-}
-
-impl Provider for McpInstance {
-    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
-        Box::pin(async move {
-            let answer = self.answer(call).await;
-            answer.unwrap_or_else(|failure| Err(failure).into())
-        })
-    }
-
-    fn share(&self) -> Option<Box<dyn Provider>> {
-        Some(Box::new(self.clone()))
     }
 }

@@ -1,17 +1,15 @@
 //! Creates a capability for each `[mcp.NAME]` of a manifest.
 
 use crate::accepted::{AcceptedTools, ServerTools, ToolChange, changes};
-use crate::capability::McpCapability;
+use crate::capability::McpTools;
 use crate::connection::{Connector, ServerAddress};
 use crate::login::Login;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
-use manes_engine::providers::{TOOLBOX, toolbox};
+use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_format::ids::{Digest, hash};
 use manes_manifest::Manifest;
 use manes_manifest::NativeCapabilities;
-use manes_policy::classifier::Effect;
-use manes_policy::function::unversioned;
-use manes_policy::grants::{EffectClaims, Grants};
+use manes_policy::grants::Grants;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,7 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Keeps the connections to MCP servers, as long as their sections in the manifest stay the same.
 #[derive(Debug, Default)]
 pub struct McpFactory {
-    open: Mutex<BTreeMap<String, Arc<McpCapability>>>,
+    open: Mutex<BTreeMap<String, Arc<Connector>>>,
     home: Option<PathBuf>,
 }
 
@@ -58,7 +56,11 @@ impl McpFactory {
             .map_err(|error| format!("cannot log in at {name}: {error}"))
     }
 
-    async fn server(&self, manifest: &Manifest, name: &str) -> Result<Arc<McpCapability>, String> {
+    async fn server(
+        &self,
+        manifest: &Manifest,
+        name: &str,
+    ) -> Result<Arc<dyn ProviderFactory>, String> {
         let section = manifest.mcp.get(name).ok_or("the section is missing")?;
         let address = ServerAddress::new(manifest, name, section, self.home.as_deref())?;
         let accepted = AcceptedTools::of(manifest)?;
@@ -66,11 +68,8 @@ impl McpFactory {
             let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
             open.get(name).cloned()
         };
-        let known = known.filter(|known| known.connector.address == address.get());
-        let connector = match &known {
-            Some(known) => known.connector.clone(),
-            None => Arc::new(Connector::new(address)),
-        };
+        let known = known.filter(|known| known.address == address.get());
+        let connector = known.unwrap_or_else(|| Arc::new(Connector::new(address)));
         let accepted = match accepted.0.get(name) {
             Some(accepted) => Arc::new(accepted.clone()),
             None => {
@@ -81,27 +80,19 @@ impl McpFactory {
                 tools
             }
         };
-        if let Some(known) = known.filter(|known| known.accepted == accepted) {
-            return Ok(known);
-        }
-        let toolbox_name = unversioned(TOOLBOX);
-        let reads: Vec<String> = section
-            .reads
-            .iter()
-            .map(|tool| format!("{toolbox_name}.{tool}"))
-            .collect();
-        let effects = EffectClaims::new(reads.iter().map(|tool| (tool.as_str(), Effect::Read)));
         let identity = serde_json::to_vec(&(section, &*accepted)).unwrap_or_default();
-        let capability = Arc::new(McpCapability {
-            connector,
-            interfaces: Arc::new(toolbox().map_err(|error| error.to_string())?),
-            effects: effects.with_idempotent(section.repeats.clone()),
-            version: Digest(hash("mcp", &[name.as_bytes(), &identity])),
+        let tools = McpTools {
+            connector: connector.clone(),
             accepted,
-        });
+        };
+        let capability = tool_server(name, tools)
+            .map_err(|error| error.to_string())?
+            .with_digest(Digest(hash("mcp", &[name.as_bytes(), &identity])))
+            .with_effects(reading_tools(&section.reads).with_idempotent(section.repeats.clone()))
+            .with_gate(connector.gate.clone());
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        open.insert(name.to_owned(), capability.clone());
-        Ok(capability)
+        open.insert(name.to_owned(), connector);
+        Ok(Arc::new(capability))
     }
 
     /// Compares the tools of a server with the accepted ones. Returns the current tools and the differences.
@@ -136,7 +127,7 @@ impl McpFactory {
     /// Ends all servers that this process has started.
     pub async fn close(&self) {
         let open = std::mem::take(&mut *self.open.lock().unwrap_or_else(PoisonError::into_inner));
-        let closing = open.values().map(|server| server.connector.close());
+        let closing = open.values().map(|server| server.close());
         futures_util::future::join_all(closing).await;
     }
 }

@@ -7,12 +7,13 @@ use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use manes_engine::provider::renewable::Renewable;
+use manes_engine::providers::tool_source::ToolOutput;
 use manes_engine::scheduling::gate::GatePass;
 use manes_manifest::OpenApiSection;
 use manes_manifest::{Manifest, SecretValue};
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{Request, Response, StatusCode, Url};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use std::time::Duration;
 
 /// The part of an error's body that the model reads.
@@ -171,7 +172,7 @@ impl Client {
     }
 
     /// Performs a call, and returns the `output` of the tool.
-    pub(crate) async fn call(&self, mut call: Call<'_>) -> Result<Json, CallError> {
+    pub(crate) async fn call(&self, mut call: Call<'_>) -> Result<ToolOutput, CallError> {
         let (mut credentials, mut may_renew) = (self.credentials.get(), true);
         let response = loop {
             let request = self
@@ -216,7 +217,10 @@ impl Client {
                 read => read?,
             };
             let is_json = serde_json::from_str::<Json>(&text).is_ok();
-            return Ok(json!({ "text": text, "data": is_json.then_some(&text) }));
+            return Ok(ToolOutput {
+                data: is_json.then(|| text.clone()),
+                text,
+            });
         }
         let body = self
             .text(

@@ -4,20 +4,17 @@ use crate::client::{Call, CallError, Client};
 use crate::operation::Operation;
 use crate::schema::fields_below;
 use crate::spec::Spec;
-use manes_engine::provider::{
-    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
-    ProviderFactory, ProviderFailure,
+use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::providers::tool_source::{
+    Tool, ToolAnswer, ToolCall, ToolError, ToolSource, reading_tools, tool_server,
 };
-use manes_engine::providers::toolbox;
 use manes_engine::scheduling::gate::Gate;
-use manes_format::value::Value;
 use manes_manifest::did_you_mean::suggest;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, NativeCapabilities, OpenApiSection};
 use manes_policy::budget::Budget;
-use manes_policy::classifier::Effect;
-use manes_policy::grants::{EffectClaims, Rule};
+use manes_policy::grants::Rule;
 use manes_policy::wildcard::matches_text;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -35,8 +32,6 @@ pub struct OpenApiFactory(Mutex<BTreeMap<String, (OpenApiSection, Gate)>>);
 struct Api {
     client: Client,
     operations: BTreeMap<String, Operation>,
-    /// The answer of `list-tools`.
-    tools: Json,
 }
 
 impl OpenApiFactory {
@@ -73,30 +68,13 @@ impl OpenApiFactory {
         let reads = operations.iter().filter(|(name, operation)| {
             operation.method.is_safe() || section.reads.iter().any(|read| matches_text(read, name))
         });
-        let claims =
-            reads.map(|(name, _)| EffectClaims::new([(&*format!("toolbox.{name}"), Effect::Read)]));
-        let effects = claims.fold(EffectClaims::default(), EffectClaims::and);
-        let tool = |(name, operation): (&String, &Operation)| json!({ "name": name, "description": operation.description, "parameters": operation.schema.to_string() });
-        let api = Arc::new(Api {
-            client: Client::new(manifest, &spec)?,
-            tools: operations.iter().map(tool).collect(),
-            operations,
-        });
-        let interfaces = NativeInterfaces::from(toolbox().map_err(|error| error.to_string())?);
-        let capability = NativeCapability::new(name, interfaces, move |guest, interfaces| {
-            // An outcome has the answer twice, as text and as data.
-            let bytes = ((guest.journal.subject().call_kib << 10) / 3).min(ANSWER_BYTES_MAX);
-            ApiInstance {
-                api: api.clone(),
-                interfaces,
-                bytes_max: bytes.try_into().unwrap_or_default(),
-            }
-        });
-        Ok(capability
+        let effects = reading_tools(reads.map(|(name, _)| name));
+        let client = Client::new(manifest, &spec)?;
+        Ok(tool_server(name, Api { client, operations })
+            .map_err(|error| error.to_string())?
             .with_version(&format!("{} {}", spec.digest, json!(section)))
             .with_effects(effects.with_idempotent(section.repeats.clone()))
-            .with_gate(self.gate(name, section))
-            .with_own_deadline())
+            .with_gate(self.gate(name, section)))
     }
 }
 
@@ -179,63 +157,45 @@ impl NativeCapabilities for OpenApiFactory {
     }
 }
 
-#[derive(Debug, Clone)]
-struct ApiInstance {
-    api: Arc<Api>,
-    interfaces: NativeInterfaces,
-    bytes_max: usize,
-}
+impl ToolSource for Api {
+    type State = ();
 
-impl ApiInstance {
-    async fn answer(&self, call: ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
-        let [
-            Value::String(tool),
-            Value::String(arguments),
-            Value::String(key),
-        ] = call.args.as_slice()
-        else {
-            return self.interfaces.answer(call.function, &self.api.tools);
+    fn list(&self) -> Vec<Tool> {
+        let tool = |(name, operation): (&String, &Operation)| Tool {
+            name: name.clone(),
+            description: operation.description.clone(),
+            parameters: operation.schema.clone(),
         };
-        let is_write = call.effect == Effect::Write;
-        let called =
-            self.api.client.call(Call {
-                operation: self.api.operations.get(tool).ok_or_else(|| {
-                    ProviderFailure::Trap(format!("there is no operation {tool}"))
-                })?,
-                arguments: serde_json::from_str(arguments).unwrap_or_default(),
-                key: is_write.then_some(key),
-                pass: call.pass,
-                bytes_max: self.bytes_max,
-            });
-        let result = match called.await {
-            Ok(output) => json!({ "ok": output }),
-            Err(CallError::Invalid(why)) => json!({ "err": { "invalid": why } }),
+        self.operations.iter().map(tool).collect()
+    }
+
+    async fn call(&self, call: ToolCall<'_>, (): &()) -> ToolAnswer {
+        let Some(operation) = self.operations.get(call.tool) else {
+            return Err(ToolError::Unavailable(format!(
+                "there is no operation {}",
+                call.tool
+            )))
+            .into();
+        };
+        // An outcome has the answer twice, as text and as data.
+        let bytes_max = ((call.guest.journal.subject().call_kib << 10) / 3).min(ANSWER_BYTES_MAX);
+        let called = self.client.call(Call {
+            operation,
+            arguments: serde_json::from_str(call.arguments).unwrap_or_default(),
+            key: call.is_write.then_some(call.key),
+            pass: call.pass,
+            bytes_max: bytes_max.try_into().unwrap_or_default(),
+        });
+        let result = called.await.map_err(|error| match error {
+            CallError::Invalid(why) => ToolError::Invalid(why),
             // The first request may have taken effect, or may still be under way. After an error, the model would send a new one.
-            Err(CallError::Conflict(why) | CallError::Unavailable(why))
-                if is_write && call.is_repeated =>
-            {
-                return Err(ProviderFailure::Unknown(why));
+            CallError::Conflict(why) if call.is_write && call.is_repeated => {
+                ToolError::Unanswered(why)
             }
-            Err(CallError::Failed(why) | CallError::Conflict(why)) => {
-                json!({ "err": { "failed": why } })
-            }
-            Err(CallError::Unanswered(why)) if is_write => {
-                return Err(ProviderFailure::Unknown(why));
-            }
-            Err(CallError::Unanswered(why) | CallError::Unavailable(why)) => {
-                json!({ "err": { "unavailable": why } })
-            }
-        };
-        self.interfaces.answer(call.function, &result)
-    }
-}
-
-impl Provider for ApiInstance {
-    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
-        ProviderAnswer::free(self.answer(call))
-    }
-
-    fn share(&self) -> Option<Box<dyn Provider>> {
-        Some(Box::new(self.clone()))
+            CallError::Failed(why) | CallError::Conflict(why) => ToolError::Failed(why),
+            CallError::Unanswered(why) => ToolError::Unanswered(why),
+            CallError::Unavailable(why) => ToolError::Unavailable(why),
+        });
+        result.into()
     }
 }

@@ -5,15 +5,11 @@
 
 use crate::manifest::{Manifest, NativeCapabilities};
 use manes_engine::interface::WitError;
-use manes_engine::provider::{
-    BoxFuture, NativeCapability, NativeInterfaces, Provider, ProviderAnswer, ProviderCall,
-    ProviderFactory, ProviderFailure,
+use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
+use manes_engine::providers::tool_source::{
+    Tool, ToolAnswer, ToolCall, ToolOutput, ToolSource, reading_tools, tool_server,
 };
-use manes_engine::providers::toolbox;
-use manes_format::value::Value;
-use manes_policy::classifier::Effect;
-use manes_policy::grants::EffectClaims;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::future::ready;
 use std::sync::Arc;
@@ -39,54 +35,33 @@ impl NativeCapabilities for PeopleFactory {
 
 fn capability(manifest: &Manifest) -> Result<NativeCapability, WitError> {
     let groups: Vec<String> = manifest.people.keys().cloned().collect();
-    let claims = groups
-        .iter()
-        .map(|group| (format!("toolbox.{group}"), Effect::Read));
-    let claims: Vec<(String, Effect)> = claims.collect();
-    let interfaces = NativeInterfaces::from(toolbox()?);
-    let effects = claims.iter().map(|(name, effect)| (name.as_str(), *effect));
-    let version = groups.join(" ");
-    let instance = PeopleInstance {
-        interfaces: interfaces.clone(),
-        groups: groups.into(),
-    };
-    Ok(
-        NativeCapability::new(NAME, interfaces, move |_, _| instance.clone())
-            .with_version(&version)
-            .with_effects(EffectClaims::new(effects)),
-    )
+    Ok(tool_server(NAME, Groups(groups.clone()))?
+        .with_version(&groups.join(" "))
+        .with_effects(reading_tools(groups)))
 }
 
-#[derive(Debug, Clone)]
-struct PeopleInstance {
-    interfaces: NativeInterfaces,
-    groups: Arc<[String]>,
-}
+#[derive(Debug)]
+struct Groups(Vec<String>);
 
-impl PeopleInstance {
-    fn answer(&self, call: &ProviderCall<'_>) -> Result<Option<Value>, ProviderFailure> {
-        let trap = |why: &str| ProviderFailure::Trap(why.to_owned());
-        let json = match call.args.as_slice() {
-            [] => self.groups.iter().map(tool).collect(),
-            [_, Value::String(arguments), _] => {
-                json!({ "ok": { "text": format!("approved: {arguments}"), "data": arguments } })
-            }
-            _ => return Err(trap("the arguments have other types")),
+impl ToolSource for Groups {
+    type State = ();
+
+    fn list(&self) -> Vec<Tool> {
+        let tool = |group: &String| Tool {
+            name: group.clone(),
+            description: format!(
+                "Asks the people of {group} for their approval, and waits for their answer. They see the arguments."
+            ),
+            parameters: json!({ "type": "object" }),
         };
-        self.interfaces.answer(call.function, &json)
+        self.0.iter().map(tool).collect()
     }
-}
 
-fn tool(group: &String) -> Json {
-    let description = format!(
-        "Asks the people of {group} for their approval, and waits for their answer. They see the arguments."
-    );
-    let parameters = json!({ "type": "object" }).to_string();
-    json!({ "name": group, "description": description, "parameters": parameters })
-}
-
-impl Provider for PeopleInstance {
-    fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
-        ProviderAnswer::free(ready(self.answer(&call)))
+    async fn call(&self, call: ToolCall<'_>, (): &()) -> ToolAnswer {
+        Ok(ToolOutput {
+            text: format!("approved: {}", call.arguments),
+            data: Some(call.arguments.to_owned()),
+        })
+        .into()
     }
 }

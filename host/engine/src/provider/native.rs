@@ -6,6 +6,7 @@ use super::{
 use crate::interface::Interface;
 use crate::scheduling::gate::Gate;
 use crate::shared::spending::CostRange;
+use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
@@ -45,6 +46,7 @@ impl NativeInterfaces {
     }
 }
 
+type GateOf = dyn Fn(&[Value]) -> Option<Gate> + Send + Sync;
 type Cost = dyn Fn(&[Value]) -> CostRange + Send + Sync;
 type Create = dyn Fn(&GuestContext) -> Box<dyn Provider> + Send + Sync;
 
@@ -55,7 +57,7 @@ pub struct NativeCapability {
     interfaces: NativeInterfaces,
     effects: EffectClaims,
     has_own_deadline: bool,
-    gate: Option<Gate>,
+    gate: Box<GateOf>,
     cost: Box<Cost>,
     /// The names of a function and of the model that helps it.
     model: Option<(&'static str, String)>,
@@ -77,7 +79,7 @@ impl NativeCapability {
             interfaces,
             effects: EffectClaims::default(),
             has_own_deadline: false,
-            gate: None,
+            gate: Box::new(|_| None),
             cost: Box::new(|_| CostRange::NOTHING),
             model: None,
             is_only_on_leader: false,
@@ -89,6 +91,13 @@ impl NativeCapability {
     #[must_use]
     pub fn with_version(mut self, version: &str) -> Self {
         self.identity = ProviderIdentity::native(&self.name, version);
+        self
+    }
+
+    /// Sets the version as a digest.
+    #[must_use]
+    pub const fn with_digest(mut self, version: Digest) -> Self {
+        self.identity.version = version;
         self
     }
 
@@ -132,8 +141,17 @@ impl NativeCapability {
 
     /// Its calls go to an endpoint with this gate.
     #[must_use]
-    pub fn with_gate(mut self, gate: Gate) -> Self {
-        self.gate = Some(gate);
+    pub fn with_gate(self, gate: Gate) -> Self {
+        self.with_gate_of(move |_| Some(gate.clone()))
+    }
+
+    /// Chooses the gate of each call by its arguments.
+    #[must_use]
+    pub fn with_gate_of(
+        mut self,
+        gate: impl Fn(&[Value]) -> Option<Gate> + Send + Sync + 'static,
+    ) -> Self {
+        self.gate = Box::new(gate);
         self
     }
 }
@@ -184,8 +202,8 @@ impl ProviderFactory for NativeCapability {
         (function.name == *helped).then_some(model)
     }
 
-    fn gate(&self, _args: &[Value]) -> Option<Gate> {
-        self.gate.clone()
+    fn gate(&self, args: &[Value]) -> Option<Gate> {
+        (self.gate)(args)
     }
 
     fn is_only_on_leader(&self) -> bool {

@@ -12,6 +12,7 @@ mod request;
 pub mod script;
 pub(crate) mod sealed;
 mod stub;
+pub mod tool_source;
 mod tools;
 mod wasi;
 
