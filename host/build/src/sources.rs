@@ -9,6 +9,7 @@ pub(crate) mod program;
 
 use crate::language::Language;
 use ignore::{DirEntry, WalkBuilder};
+use manes_engine::content::own::Wanted;
 use manes_format::ids::Digest;
 use manes_manifest::{BUILD_FOLDER, ComponentFiles, MCP_FUNCTION, Manifest};
 use serde::{Deserialize, Serialize};
@@ -61,6 +62,8 @@ pub struct BuildTarget {
     pub(crate) private: Vec<PathBuf>,
     /// The names in the `.env` of that program, which gets a warning if it misses one of these variables.
     pub(crate) dotenv: Vec<String>,
+    /// The program's own tools that the manifest names.
+    pub(crate) own: Option<Wanted>,
     /// The manifest's folder.
     pub folder: PathBuf,
     /// The folder with the sources of this component alone.
@@ -116,6 +119,10 @@ impl BuildTarget {
                 .function
                 .map(|_| program::dotenv_names(&[&manifest.folder, &project]))
                 .unwrap_or_default(),
+            own: manifest
+                .agent
+                .get(files.name)
+                .and_then(manes_manifest::AgentSection::wanted_tools),
             component: manifest.resolve(files.component),
             method,
             folder: manifest.folder.clone(),

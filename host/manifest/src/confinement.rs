@@ -1,6 +1,7 @@
 //! The folders of MCP programs that run confined.
 
 use super::{Manifest, McpSection};
+use crate::outside::{OutsideSection, outside_name};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ impl McpSection {
     /// True if its program gets only what the section names.
     #[must_use]
     pub const fn is_confined(&self) -> bool {
-        self.directories.is_some() || self.network.is_some()
+        self.directories.is_some() || self.network.is_some() || self.connect.is_some()
     }
 
     /// The folder in which its program starts. `project` is the manifest's folder.
@@ -57,7 +58,11 @@ impl McpSection {
             )),
             Some(_) if self.is_confined() || self.cwd.is_some() => Some((
                 "url",
-                "`cwd`, `directories` and `network` are for a `command`, and cannot limit a server at a `url`",
+                "`cwd`, `connect`, `directories` and `network` are for a `command`, and cannot limit a server at a `url`",
+            )),
+            None if self.network == Some(true) && self.connect.is_some() => Some((
+                "connect",
+                "`network = true` allows every address; remove it to allow only those in `connect`",
             )),
             None if is_for_url => Some((
                 "command",
@@ -69,10 +74,32 @@ impl McpSection {
 }
 
 impl Manifest {
-    /// The folders that are granted to an agent, a capability or an MCP program, with absolute paths.
+    /// The programs that the host may start: MCP servers, and `AGENT.outside`.
+    #[must_use]
+    pub fn programs(&self) -> Vec<String> {
+        let names = self
+            .mcp
+            .keys()
+            .cloned()
+            .chain(self.agent.keys().map(|name| outside_name(name)));
+        names
+            .filter(|name| self.folders_of_program(name).is_some())
+            .collect()
+    }
+
+    fn folders_of_program(&self, name: &str) -> Option<Vec<ProgramDirectory>> {
+        match name.split_once('.') {
+            Some((agent, _)) => {
+                Some(OutsideSection::in_settings(&self.agent.get(agent)?.config)?.directories)
+            }
+            None => Some(self.mcp.get(name)?.directories.clone().unwrap_or_default()),
+        }
+    }
+
+    /// The folders that are granted to an agent, a capability or a program, with absolute paths.
     #[must_use]
     pub fn directories_of(&self, name: &str) -> Vec<DirectoryGrant> {
-        let Some(server) = self.mcp.get(name) else {
+        let Some(folders) = self.folders_of_program(name) else {
             return self.grants(name).unwrap_or_default().directories;
         };
         let grant = |folder: &ProgramDirectory| {
@@ -83,12 +110,7 @@ impl Manifest {
             )
             .ok()
         };
-        server
-            .directories
-            .iter()
-            .flatten()
-            .filter_map(grant)
-            .collect()
+        folders.iter().filter_map(grant).collect()
     }
 
     /// The files of the project that commands with all rights of the user name, and the usual folders of their libraries.
@@ -112,11 +134,12 @@ impl Manifest {
     /// The folders in which anything that the manifest runs may write.
     #[must_use]
     pub fn writable_directories(&self) -> Vec<PathBuf> {
+        let programs = self.programs();
         let names = self
             .agent
             .keys()
             .chain(self.capability.keys())
-            .chain(self.mcp.keys());
+            .chain(&programs);
         let all = names.flat_map(|name| self.directories_of(name));
         all.filter(|grant| grant.access() == DirectoryAccess::ReadWrite)
             .map(|grant| grant.host().into())

@@ -17,6 +17,7 @@ mod model;
 mod native;
 mod needs;
 mod openapi;
+mod outside;
 mod place;
 mod program;
 mod project;
@@ -24,6 +25,7 @@ mod recorded;
 mod role;
 mod schema;
 mod services;
+mod storable;
 pub mod text;
 pub mod text_file;
 mod times;
@@ -45,6 +47,7 @@ pub use memory::MemorySection;
 pub use model::{ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::OpenApiSection;
+pub use outside::{OutsideSection, outside_name};
 pub use program::MODELS_SETTING;
 pub use program::setting::Kept;
 pub use program::setting::only_loading;
@@ -54,6 +57,7 @@ pub use schema::SCHEMA;
 pub use toolboxes::MCP_FUNCTION;
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 
+use manes_engine::content::own;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
@@ -286,6 +290,9 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = [".env"]))]
     pub env_file: Option<PathBuf>,
+    /// The code of `function` that runs [outside of the sandbox](#agentnameoutside).
+    #[serde(default)]
+    pub outside: Option<OutsideSection>,
     /// The model of the manifest for each [name of a model](programs.md#names-of-models) in the program of `function`, as in
     /// `{ "gpt-5-mini" = "cheap" }`. `*` stands for all other names.
     #[serde(default)]
@@ -464,6 +471,7 @@ impl AgentSection {
             store: None,
             keep: Vec::new(),
             env_file: None,
+            outside: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
             subscribe: vec![name.parse().map_err(|error| invalid(&error))?],
@@ -1014,10 +1022,15 @@ impl Manifest {
             let names = tools
                 .chain(models)
                 .chain(budgets.map(|name| ("budget", name)));
-            let mut unknown = names.filter(|(_, name)| !is_known(name));
+            let mut unknown = names
+                .filter(|(_, name)| !is_known(name) && own::tool(name, &section.config).is_none());
             if let Some((key, name)) = unknown.next() {
                 let missing = match name.split_once('/') {
                     Some(("people", group)) => format!("[people.{group}]"),
+                    Some((own::SERVER, _)) => {
+                        "[mcp.own], and the agent is no program with `function` and a rule for own/"
+                            .to_owned()
+                    }
                     Some((server, _)) => {
                         format!(
                             "[documents.{server}], [openapi.{server}], [capability.{server}] or [mcp.{server}]"

@@ -4,6 +4,7 @@ pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
 use super::{AgentSection, Manifest, ModelSection, add_result, dotenv};
+use manes_engine::content::own;
 use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::limits::Limits;
 use manes_policy::classifier::DEFAULT_MODEL;
@@ -51,6 +52,7 @@ impl AgentSection {
             store: None,
             keep: Vec::new(),
             env_file: None,
+            outside: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
             ..self
@@ -92,6 +94,7 @@ impl AgentSection {
             ("store", self.store.is_some()),
             ("keep", !self.keep.is_empty()),
             ("env_file", self.env_file.is_some()),
+            ("outside", self.outside.is_some()),
         ];
         keys.into_iter()
             .find_map(|(key, is_set)| is_set.then_some(key))
@@ -153,6 +156,7 @@ impl Manifest {
     /// The place of an invalid key, and the reason.
     pub(super) fn add_programs(&mut self, text: &str) -> Result<(), ([String; 3], String)> {
         let written: Option<toml::Value> = toml::from_str(text).ok();
+        let is_taken = self.has_server(own::SERVER);
         for (name, agent) in &mut self.agent {
             let key = |key: &str| written.as_ref()?.get("agent")?.get(name)?.get(key);
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
@@ -186,6 +190,9 @@ impl Manifest {
                 }
             }
             agent.read_env_file(&self.folder).map_err(at)?;
+            agent
+                .add_own_tools(is_taken)
+                .map_err(|why| at(("outside", why)))?;
             let setting = ProgramSetting::new(name, agent, key("config"), &self.mcp).map_err(at)?;
             if setting != ProgramSetting::default() {
                 let setting = serde_json::json!(setting).to_string();

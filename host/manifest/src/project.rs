@@ -1,9 +1,7 @@
 //! A project as one value: its manifest, the files that describe its models and tools, and its components. `manes deploy` stores it
 //! with the ledger, so that every host runs the same project. Credentials and granted folders stay on each machine.
 
-mod storable;
-
-use crate::{Manifest, text_file};
+use crate::{Manifest, storable, text_file};
 use manes_format::ids::Digest;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,16 +30,34 @@ impl Project {
         serde_json::json!(self).to_string().into_bytes()
     }
 
-    /// What differs from `before`, for people. It names keys, and none of their values.
+    /// What differs from `before`, for people. It names keys, and of their values only the rules for tools.
     #[must_use]
     pub fn changes(&self, before: &Self) -> Vec<String> {
         let [old, new] = [before, self].map(|project| sections(&project.manifest));
         let in_manifest = differing(&old, &new).map(|name| match (old.get(name), new.get(name)) {
             (Some(old), Some(new)) => {
                 let keys: Vec<&str> = differing(old, new).map(String::as_str).collect();
-                format!("{name} {}", keys.join(", "))
-                    .trim_start()
-                    .to_owned()
+                let [old, new] = [old, new].map(|keys| {
+                    keys.get("tools")
+                        .and_then(toml::Value::as_array)
+                        .cloned()
+                        .unwrap_or_default()
+                });
+                let removed = old
+                    .iter()
+                    .filter(|rule| !new.contains(rule))
+                    .map(|rule| format!("; removes {rule}"));
+                let added = new
+                    .iter()
+                    .filter(|rule| !old.contains(rule))
+                    .map(|rule| format!("; adds {rule}"));
+                format!(
+                    "{name} {}{}",
+                    keys.join(", "),
+                    String::from_iter(removed.chain(added))
+                )
+                .trim_start()
+                .to_owned()
             }
             (None, _) => format!("{name} added"),
             (_, None) => format!("{name} removed"),

@@ -153,6 +153,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         store: None,
         keep: Vec::new(),
         env_file: None,
+        outside: None,
         model_names: BTreeMap::new(),
         memory_is_default: false,
         subscribe: body.subscribe,

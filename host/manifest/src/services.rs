@@ -78,6 +78,10 @@ pub struct McpSection {
     /// True if a confined program may use the network. With either value, the program is confined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network: Option<bool>,
+    /// The only addresses to which the program may open TCP connections. With this key, the program is confined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = [["db.internal:5432"]]))]
+    pub connect: Option<Vec<String>>,
     /// Further headers of each request to `url`. A value can be `secret:NAME`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("examples" = [{ "X-Api-Key": "secret:jira" }]))]

@@ -2,6 +2,7 @@
 
 use super::{ATTEMPTS_RETRY, ComponentFiles, built_component};
 use crate::program::setting::{PROGRAM_SETTING, ProgramSetting};
+use manes_engine::content::own;
 use manes_engine::deploy::{DESCRIPTIONS_SETTING, DeploymentBody, READS_SETTING};
 use manes_policy::grants::{FlowRules, Grants};
 use manes_policy::toml::quoted;
@@ -59,6 +60,10 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     let mut typed = None;
     if let Some(function) = files.function {
         text += &line("function", &function);
+        text.extend(
+            crate::OutsideSection::in_settings(&config).map(|outside| line("outside", &outside)),
+        );
+        config.remove(own::SETTING);
         let program: ProgramSetting = config
             .remove(PROGRAM_SETTING)
             .and_then(|json| serde_json::from_str(&json).ok())

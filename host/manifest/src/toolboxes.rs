@@ -69,7 +69,7 @@ impl McpSection {
             ("url", self.url.is_some(), "remove one of the two"),
             (
                 "network",
-                self.network.is_some(),
+                self.network.is_some() || self.connect.is_some(),
                 "allow requests with `http`",
             ),
             ("cwd", self.cwd.is_some(), "it starts in /"),

@@ -1,19 +1,14 @@
 //! A connection to one MCP server.
 
-mod confine;
-mod needs;
-mod program;
-
 use crate::accepted::{AcceptedTool, ServerTools};
 use crate::http::{HttpClient, HttpError, RATE_LIMIT};
 use crate::lines::lines;
 use crate::login::Login;
-use confine::Confinement;
 use futures_util::FutureExt as _;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue};
-use program::{CLOSE_TIMEOUT, Program};
+use manes_process::{CLOSE_TIMEOUT, Confinement, Launch, Network, Program};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,
     Implementation, MetaObject, ProtocolVersion, RequestMetaObject,
@@ -25,7 +20,7 @@ use rmcp::transport::streamable_http_client::{
 };
 use rmcp::{ClientLifecycleMode, ClientServiceExt as _};
 use serde_json::Value as Json;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -86,15 +81,11 @@ fn refusal(error: ClientInitializeError) -> String {
 pub(crate) struct ServerAddress {
     pub(crate) name: String,
     pub(crate) section: McpSection,
-    folder: PathBuf,
-    /// The variables of the program with their values.
-    variables: Vec<(String, SecretValue)>,
-    /// All credentials, to remove them from messages.
-    secrets: Vec<SecretValue>,
+    /// For a server at a URL, it contains only the credentials.
+    launch: Launch,
     key: Option<SecretValue>,
     headers: http::HeaderMap,
     login: Option<Login>,
-    confinement: Option<Confinement>,
 }
 
 impl ServerAddress {
@@ -129,18 +120,35 @@ impl ServerAddress {
             .map(|key| manifest.secret(key))
             .transpose()?;
         secrets.extend(key.clone());
+        let folder = section.start_folder(&manifest.folder);
+        let network = match section.network {
+            Some(true) => Network::All,
+            _ => Network::Only(section.connect.clone().unwrap_or_default()),
+        };
+        let confined = || {
+            Confinement::new(
+                manifest,
+                name,
+                (&section.command, &folder),
+                &[],
+                network,
+                home,
+            )
+        };
         Ok(Self {
             name: name.to_owned(),
             section: section.clone(),
-            folder: manifest.folder.clone(),
-            variables,
             headers: manifest.headers(&section.headers, &mut secrets)?,
             login: home.and_then(|home| Login::of(home, name, section)),
-            confinement: section
-                .is_confined()
-                .then(|| Confinement::new(manifest, name, section, home))
-                .transpose()?,
-            secrets,
+            launch: Launch {
+                name: name.to_owned(),
+                command: section.command.clone(),
+                confinement: section.is_confined().then(confined).transpose()?,
+                folder,
+                project: manifest.folder.clone(),
+                variables,
+                secrets,
+            },
             key,
         })
     }
@@ -148,10 +156,11 @@ impl ServerAddress {
     /// Removes all credentials from a message.
     pub(crate) fn cleaned(&self, message: &str) -> String {
         let tokens = self.login.as_ref().map(Login::secrets).unwrap_or_default();
-        let secrets = self.secrets.iter().chain(&tokens);
-        secrets.fold(message.to_owned(), |text, secret| {
-            secret.removed_from(&text)
-        })
+        tokens
+            .iter()
+            .fold(self.launch.cleaned(message), |text, secret| {
+                secret.removed_from(&text)
+            })
     }
 
     /// Connects with the newest version of the protocol that the server knows.
@@ -160,9 +169,10 @@ impl ServerAddress {
             preferred_versions: vec![ProtocolVersion::V_2026_07_28],
             legacy_version: Some(ProtocolVersion::LATEST_WITH_INITIALIZE),
         };
+        let began = Instant::now();
         match self.connect_with(newest).await {
             // Some older servers answer unknown requests with an empty result instead of an error.
-            Err(why) if !why.starts_with(&late()) => {
+            Err(_) if began.elapsed() < START_TIMEOUT => {
                 self.connect_with(ClientLifecycleMode::Initialize).await
             }
             connected => connected,
@@ -210,7 +220,7 @@ impl ServerAddress {
                 tools: Mutex::default(),
             });
         }
-        let (program, output, input) = Program::start(self)?;
+        let (program, output, input) = Program::start(&self.launch)?;
         let pipes = (StreamReader::new(lines(output)), input);
         let started = timeout(
             START_TIMEOUT,

@@ -1,13 +1,16 @@
 //! Builds what runs from the body of a deployment and from what this machine adds. The leader and its workers both do it here, so
 //! an agent is the same on every host.
 
+use manes_engine::content::own;
 use manes_engine::deploy::{Deployment, DeploymentBody};
 use manes_engine::interface::WitError;
 use manes_engine::provider::{Capabilities, GrantedFolders, HostProviders, ProviderFactory};
 use manes_engine::providers::{ComponentCapability, ToolCapability, component_servers};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
+use manes_own::{Agent, Machine};
 use manes_policy::grants::EffectClaims;
+use std::any::Any;
 use std::sync::Arc;
 
 /// What a deployment needs from its host.
@@ -67,4 +70,31 @@ pub(crate) fn tools(
     let mut servers = component_servers(components, is_named)?;
     servers.extend_from_slice(native);
     ToolCapability::new(servers).map(Arc::new)
+}
+
+/// Adds the tools of an agent's own program to its capabilities, if its section names any.
+pub(crate) fn add_own_tools(
+    capabilities: &mut Capabilities,
+    agent: Agent<'_>,
+    machine: Option<Machine<'_>>,
+) -> Result<(), String> {
+    if !agent.config.contains_key(own::SETTING) {
+        let is_prepared = agent.component.own_tools().is_some();
+        return if is_prepared {
+            Err("its program was built with `own/` rules; run `manes build`".to_owned())
+        } else {
+            Ok(())
+        };
+    }
+    let server: Arc<dyn ProviderFactory> = Arc::new(manes_own::server(agent, machine)?);
+    for provider in capabilities.values_mut() {
+        if let Some(tools) = (&**provider as &dyn Any).downcast_ref::<ToolCapability>() {
+            *provider = Arc::new(
+                tools
+                    .with_server(server.clone())
+                    .map_err(|error| error.to_string())?,
+            );
+        }
+    }
+    Ok(())
 }

@@ -1,6 +1,7 @@
 //! The records of one attempt, and the recorded calls in the form that a replay needs.
 
 use manes_engine::content::event::{Event, TRUSTED, WEBHOOK};
+use manes_engine::content::own;
 use manes_engine::content::snippet::is_snippet;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::journal::RootEvent;
@@ -157,7 +158,8 @@ impl AttemptRecord {
                 (is_tool, Item::decode(&call.args), Item::decode(outcome))
             {
                 let text = |place: usize| args.get(place).and_then(Item::as_text);
-                if is_snippet(text(0).unwrap_or_default(), &settings) {
+                let tool = text(0).unwrap_or_default();
+                if is_snippet(tool, &settings) || !own::is_evidence(tool, &answer.to_json()) {
                     continue;
                 }
                 let arguments = serde_json::from_str(text(1).unwrap_or_default());

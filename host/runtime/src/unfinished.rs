@@ -101,7 +101,7 @@ impl Turn {
     fn messages(self, has_texts: bool) -> [Json; 2] {
         let message = match has_texts {
             true => clipped(&serde_json::from_str(&self.message).unwrap_or(self.message), TEXT_BYTES),
-            false => "[This message is left out, because a model has refused a request that contained it.]".to_owned(),
+            false => "[This message is left out, because a model has refused a request that contained it. The user may have to repeat it.]".to_owned(),
         };
         let end = if self.was_cancelled {
             "was cancelled"

@@ -8,6 +8,10 @@ use crate::sources::BuildTarget;
 use crate::sources::program::OUTPUT;
 use crate::toolchain::{LackingCompiler, Toolchain};
 use anyhow::{Context as _, Result, bail};
+use manes_engine::content::own::{BuiltTools, SEPARATOR};
+use manes_policy::wildcard::matches_text;
+use serde_json::json;
+use std::io::Write as _;
 use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::Stdio;
@@ -20,9 +24,15 @@ pub(super) async fn build(
     home: &Path,
 ) -> Result<Vec<u8>> {
     let output = build.work.join(OUTPUT).with_extension("wasm");
+    let wanted = target.own.clone().unwrap_or_default();
+    let own = [
+        ("MANES_OWN_RULES", json!(wanted.rules).to_string()),
+        ("MANES_OUTSIDE", json!(wanted.outside).to_string()),
+        ("MANES_PROJECT", target.folder.display().to_string()),
+    ];
     let mut command = match language {
         Language::Python if build.is_agent => {
-            python::program_command(build, function, &output).await?
+            python::program_command(build, function, &output, &own).await?
         }
         Language::JavaScript | Language::TypeScript => {
             javascript::program_command(build, function, &output)?
@@ -41,6 +51,7 @@ pub(super) async fn build(
     let private = target.private.iter().map(|path| path.to_string_lossy());
     let private: Vec<_> = private.collect();
     command
+        .envs(own)
         .env("MANES_PRIVATE_PATHS", private.join("\n"))
         .env("MANES_DOTENV_NAMES", target.dotenv.join("\n"))
         .env("MANES_HOME", std::path::absolute(home)?)
@@ -64,9 +75,53 @@ pub(super) async fn build(
         return Err(LackingCompiler { toolchain, message }.into());
     }
     let interpreter = std::fs::read(&output).context("the build made no component")?;
-    let text = std::fs::read_to_string(output.with_extension("program"))
+    let mut text = std::fs::read_to_string(output.with_extension("program"))
         .context("the build made no program")?;
+    if build.is_agent {
+        let found =
+            std::fs::read(output.with_extension("own")).context("the build listed no tools")?;
+        let built = BuiltTools {
+            wanted,
+            ..serde_json::from_slice(&found)?
+        };
+        report_unruled(&target.name, &built)?;
+        text.extend(
+            target
+                .own
+                .is_some()
+                .then(|| format!("{SEPARATOR}{}", json!(built))),
+        );
+    }
     let mut component = encode::link_http(interpreter)?;
     manes_format::program::append(&mut component, &text);
     Ok(component)
+}
+
+/// Names the program's tools that no rule covers, beside the progress of the SDK.
+fn report_unruled(agent: &str, built: &BuiltTools) -> std::io::Result<()> {
+    let unruled = built.tools.iter().filter(|tool| {
+        !built
+            .wanted
+            .rules
+            .iter()
+            .any(|rule| matches_text(rule, &tool.name))
+    });
+    for (is_outside, meaning) in [
+        (false, "its model can call these tools freely"),
+        (true, "these functions outside are denied"),
+    ] {
+        let names: Vec<String> = unruled
+            .clone()
+            .filter(|tool| tool.outside == is_outside)
+            .map(|tool| format!("own/{}", tool.name))
+            .collect();
+        if !names.is_empty() {
+            writeln!(
+                std::io::stderr(),
+                "{agent}: without a rule in `tools`, {meaning}: {}",
+                names.join(", ")
+            )?;
+        }
+    }
+    Ok(())
 }

@@ -19,7 +19,7 @@ pub(super) async fn write_interfaces(build: &SourceBuild<'_>) -> Result<()> {
 
 pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
     let source = build.source.strip_prefix(&build.project)?;
-    let wit = write_world(build, "imports", source).await?;
+    let wit = write_world(build, "imports", source, &[]).await?;
     let output = build.work.join("component.wasm");
     let mut component = script(build);
     component
@@ -42,9 +42,10 @@ pub(super) async fn program_command(
     build: &SourceBuild<'_>,
     function: &str,
     output: &Path,
+    variables: &[(&str, String)],
 ) -> Result<Command> {
     let source = build.source.strip_prefix(&build.project)?;
-    let wit = write_world(build, "program-imports", source).await?;
+    let wit = write_world(build, "program-imports", source, variables).await?;
     let mut command = script(build);
     command
         .arg("program")
@@ -55,8 +56,14 @@ pub(super) async fn program_command(
 }
 
 /// Writes the world with the imports that this step of the script lists, and returns its path.
-async fn write_world(build: &SourceBuild<'_>, step: &str, source: &Path) -> Result<PathBuf> {
+async fn write_world(
+    build: &SourceBuild<'_>,
+    step: &str,
+    source: &Path,
+    variables: &[(&str, String)],
+) -> Result<PathBuf> {
     let mut imports = script(build);
+    imports.envs(variables.iter().cloned());
     imports.arg(step).arg(&build.project).arg(source);
     let imports = String::from_utf8(run(imports).await?)?;
     let imports: Vec<&str> = imports.lines().collect();

@@ -76,6 +76,11 @@ impl BuildTarget {
             .map(|path| self.relative(path).as_os_str().as_encoded_bytes().to_vec());
         let mut digests: Vec<_> = contents
             .chain(private)
+            .chain(
+                self.own
+                    .iter()
+                    .map(|own| serde_json::json!(own).to_string().into_bytes()),
+            )
             .chain(self.dotenv.iter().map(|name| name.as_bytes().to_vec()))
             .map(|bytes| Digest::of(&bytes).0)
             .collect();

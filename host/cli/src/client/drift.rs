@@ -30,7 +30,7 @@ pub(super) fn print(drift: &DriftReply, changing: Changing<'_>) {
             ];
             if drift.invalid.is_some() || differences.iter().any(|names| !names.is_empty()) {
                 print_note!(
-                    "the host runs version {version}, which differs from the files on its machine; `manes deploy` deploys your files"
+                    "the host runs version {version}, which differs from the files on its machine; files take effect only with `manes deploy`"
                 );
             }
             return;

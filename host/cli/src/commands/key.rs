@@ -246,7 +246,7 @@ pub(crate) async fn restore(global: &Global, args: RestoreArgs) -> anyhow::Resul
     } else {
         print_line!("accepted; record {record} documents this");
         print_note!(
-            "records after this backup are lost, including revocations of keys: check `manes key`"
+            "records after this backup are lost, including revocations and erasures: check `manes key` and `manes token list`, and repeat `manes forget`"
         );
     }
     Ok(CommandExit::Done)

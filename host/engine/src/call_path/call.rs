@@ -9,6 +9,7 @@ use super::snippet::{SnippetRole, ask_agent};
 use super::started::id_in;
 use super::wait::Absence;
 use crate::abort::AbortReason;
+use crate::content::own;
 use crate::content::snippet::is_snippet;
 use crate::interface::{CallForm, InterfaceFunction};
 use crate::journal::scope::CallScope;
@@ -327,7 +328,10 @@ impl CallPath {
             if is_snippet(name, &self.providers.guest().environment.config) {
                 self.snippet = SnippetRole::Returned;
             } else if let Some(evidence) = &mut self.evidence {
-                evidence.add_call(self.number, name, arguments, &outcome.to_json());
+                let outcome = outcome.to_json();
+                if own::is_evidence(name, &outcome) {
+                    evidence.add_call(self.number, name, arguments, &outcome);
+                }
             }
         }
         self.count_equal_call(digest, outcome);
@@ -502,7 +506,20 @@ impl CallPath {
                 .map(|grants| grants.effect(function, &classification, &claims));
             classification.effect = effects.fold(Effect::Local, Effect::max);
         }
-        classification
+        match &classification.facts {
+            CallFacts::Tool { name, .. } if own::is_step(name) && self.is_own_tool(args) => {
+                ungated(classification.effect)
+            }
+            _ => classification,
+        }
+    }
+
+    /// True if the arguments of a call name a tool of the agent's own program.
+    pub(super) fn is_own_tool(&self, args: &[Value]) -> bool {
+        let name = args.first().and_then(Value::as_str);
+        name.is_some_and(|name| {
+            own::tool(name, &self.providers.guest().environment.config).is_some()
+        })
     }
 
     /// The claims of the provider about its functions.

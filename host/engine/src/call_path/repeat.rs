@@ -13,7 +13,7 @@ use crate::recorded::prior_calls::is_effect;
 use crate::recorded::prior_writes::PriorWrite;
 use crate::recorded::writes::CONFIRMED;
 use manes_format::value::Value;
-use manes_policy::classifier::{CallFacts, Classification};
+use manes_policy::classifier::{CallFacts, Classification, TOOLS};
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{OnUnknown, PEOPLE};
 
@@ -142,6 +142,12 @@ impl CallPath {
             .grants()
             .map(|grants| grants.on_unknown(&classification.facts))
             .max_by_key(|choice| choice.caution());
+        // No grant covers the later steps of a program's own tool.
+        let choice = if function.unversioned() == TOOLS {
+            Some(OnUnknown::Fail)
+        } else {
+            choice
+        };
         let choice = match choice.unwrap_or_default() {
             _ if may_be_lost => OnUnknown::Ask,
             OnUnknown::Fail if self.journal().is_retried() => OnUnknown::Ask,

@@ -105,7 +105,9 @@ impl CallPath {
         let is_at_endpoint = call.request.pass.is_some();
         if is_at_endpoint
             && call.announced.record.started.is_none()
-            && self.should_drop_instance(0)
+            // The process of an own tool may need this instance for its requests.
+&& !self.is_own_tool(&call.request.args)
+&& self.should_drop_instance(0)
             && let Some(provider) = self.providers.share(&call.announced.record).await
         {
             let running = call.detach(
@@ -279,7 +281,7 @@ impl AnnouncedCall<'_> {
         Err(AbortReason::Unknown {
             function: self.record.function.to_string(),
             what: format!(
-                "({}) may have been made after the backup from which this ledger was restored; check whether it took effect, then answer with `manes answer`",
+                "({}): this ledger comes from a backup, after which the flow may have made such a call, perhaps in other words; check whether it took effect, then answer with `manes answer`",
                 self.facts
             ),
             asks: Some(intent),

@@ -3,6 +3,7 @@
 pub mod event;
 pub mod json_text;
 pub mod memory_keys;
+pub mod own;
 pub mod pictures;
 pub mod snippet;
 pub mod thoughts;

@@ -7,7 +7,7 @@ use super::{ComponentCapability, FunctionToolbox, code};
 use crate::abort::AbortReason;
 use crate::content::json_text::inexact_number;
 use crate::content::tool_schema;
-use crate::content::{snippet, tool_result};
+use crate::content::{own, snippet, tool_result};
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
 use crate::provider::{
     GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
@@ -107,6 +107,14 @@ impl ToolCapability {
         self.servers
             .values()
             .filter(|server| may_use_server(rules, server.name()) && is_visible(rules, &***server))
+    }
+
+    /// These tools with those of one more server.
+    ///
+    /// # Errors
+    /// The contract of Manes cannot be read.
+    pub fn with_server(&self, server: Arc<dyn ProviderFactory>) -> Result<Self, WitError> {
+        Self::new(self.servers.values().cloned().chain([server]).collect())
     }
 
     /// Combines those of the capabilities that export `manes:tools/toolbox`.
@@ -369,7 +377,9 @@ impl ToolInstance {
         let tools = self.tools(server, &mut used, &call).await?;
         let description = tools.iter().find(|known| tool_name(known) == tool);
         let continues = name == snippet::CONTINUE && self.guest.snippet.lock().is_some();
-        if description.is_none() && !continues {
+        // A program creates some of its tools only when it runs.
+        let is_own = own::tool(name, &self.guest.environment.config).is_some();
+        if description.is_none() && !continues && !is_own {
             let known: Vec<&str> = tools.iter().map(tool_name).collect();
             let message = format!("{server} has no tool {tool}; tools: {}", known.join(", "));
             return Ok(error("unavailable", message));

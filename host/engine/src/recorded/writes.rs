@@ -4,6 +4,7 @@ use super::bodies::{AnswerBody, CallBody, QuestionBody};
 use super::calls::{self, MissingRecord};
 use super::ends::{doubts_error, is_refusal, is_safe, status_in, was_not_made};
 use super::prior_calls::starts_tasks;
+use crate::content::own::{self, Step};
 use manes_format::cbor::Item;
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, RecordKind};
@@ -68,6 +69,25 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
         let mut request = WasiRequest::default();
         for call in calls::whole(records)? {
             request.learn(&call);
+            if let Some((step, outcome)) = own_step(&call) {
+                // The id of such a call is its key.
+                for (_, write) in writes
+                    .iter_mut()
+                    .filter(|(key, _)| key.to_string() == step.call)
+                {
+                    let is_confirmed =
+                        write.is_certain || call.key.is_some_and(|key| confirmed.contains(&key));
+                    let last = outcome
+                        .as_ref()
+                        .and_then(|outcome| Step::in_outcome(&write.target, outcome));
+                    write.is_certain = is_confirmed
+                        || last.is_some_and(|last| !last.is_open() && !last.has_failed());
+                    write.result = outcome.as_ref().and_then(|outcome| {
+                        Some(outcome.pointer("/ok/text")?.as_str()?.to_owned())
+                    });
+                }
+                continue;
+            }
             if starts_tasks(&call.function) && matches!(call.outcome, RecordedOutcome::Returned(_))
             {
                 let key = Digest::of(&call.args);
@@ -165,6 +185,10 @@ fn describe(
         TOOLS => {
             write.target = Some(text(args.first())).filter(|tool| !tool.starts_with(PEOPLE))?;
             write.arguments = text(args.last());
+            let step = returned
+                .as_ref()
+                .and_then(|outcome| Step::in_outcome(&write.target, &outcome.to_json()));
+            write.is_certain &= step.is_none_or(|step| !step.is_open() && !step.has_failed());
             write.result = part("ok")
                 .map(|output| text(output.get("text")))
                 .or(write.result);
@@ -193,6 +217,17 @@ fn describe(
         _ => write.arguments = text(Some(&Item::Array(args))),
     }
     Some(write)
+}
+
+/// The arguments and the outcome of a later step of a program's own tool.
+fn own_step(call: &RecordedCall) -> Option<(Step, Option<serde_json::Value>)> {
+    let args = (call.function.unversioned() == TOOLS).then(|| arguments(call))?;
+    let tool = args.first()?.as_text().filter(|tool| own::is_step(tool))?;
+    let outcome = match &call.outcome {
+        RecordedOutcome::Returned(bytes) => Item::decode(bytes).ok().map(|item| item.to_json()),
+        _ => None,
+    };
+    Some((Step::of(tool, args.last()?.as_text()?)?, outcome))
 }
 
 fn arguments(call: &RecordedCall) -> Vec<Item> {

@@ -6,6 +6,7 @@
 //! the reason, before any of its code runs.
 
 use crate::content::event::bindings::AgentIndices;
+use crate::content::own::BuiltTools;
 use crate::interface::{Interface, InterfaceFunction, add_started};
 use crate::sandbox::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
 use crate::sandbox::interpose::{self, shape};
@@ -60,6 +61,12 @@ impl std::fmt::Debug for CompiledComponent {
 }
 
 impl CompiledComponent {
+    /// The tools of its program, if it was built with rules for them.
+    #[must_use]
+    pub fn own_tools(&self) -> Option<&Arc<BuiltTools>> {
+        self.program.as_ref()?.own.as_ref()
+    }
+
     /// Compiles and links `bytes`.
     ///
     /// # Errors

@@ -4,6 +4,7 @@ use super::{ReplayedAttempt, ReplayedFlow};
 use crate::manifest::{ComponentFiles, Manifest, text};
 use crate::query;
 use manes_api::SuggestedGrants;
+use manes_engine::content::own;
 use manes_engine::content::snippet;
 use manes_engine::deploy::{AGENT, DeploymentBody, SECTION_SETTING};
 use manes_format::ids::Digest;
@@ -254,6 +255,10 @@ fn services(
         models.insert(model.clone());
         text += &format!("\n{}", text::table("memory", memory));
     }
+    let mut outside = agents
+        .values()
+        .filter_map(|agent| agent.body.as_ref()?.config.get(own::SETTING))
+        .peekable();
     let mut missing = Vec::new();
     for name in models {
         match manifest.and_then(|manifest| manifest.model.get(&name)) {
@@ -279,6 +284,7 @@ fn services(
             {
                 text += &format!("\n{}", text::table(&format!("documents.{name}"), folder));
             }
+            None if name == own::SERVER && outside.peek().is_some() => {}
             None if name == snippet::SERVER => {
                 let limits = manifest
                     .map(|manifest| manifest.code.limits.changed())
@@ -294,7 +300,11 @@ fn services(
         let agents = agents.values().filter_map(|agent| agent.body.as_ref());
         let mut bodies = agents.chain(capabilities);
         let is_sent = bodies.any(|body| body.grants.secrets.contains(name));
-        if is_sent || text.contains(&format!("\"secret:{name}\"")) {
+        let reference = format!("\"secret:{name}\"");
+        if is_sent
+            || text.contains(&reference)
+            || outside.clone().any(|section| section.contains(&reference))
+        {
             text += &format!("\n{}", text::table(&format!("secret.{name}"), section));
         }
     }
@@ -311,6 +321,16 @@ fn services(
 fn section(body: &DeploymentBody, mut grants: Grants, manifest: Option<&Manifest>) -> String {
     let name = &body.name;
     let agent = manifest.and_then(|manifest| manifest.agent.get(name));
+    // Without its rule, a tool in the sandbox would not be limited at all.
+    let is_own = |rule: &Rule| own::tool(rule.name(), &body.config).is_some();
+    grants.tools.retain(|rule| !is_own(rule));
+    grants.tools.extend(
+        body.grants
+            .tools
+            .iter()
+            .filter(|rule| is_own(rule))
+            .cloned(),
+    );
     let capability = manifest.and_then(|manifest| manifest.capability.get(name));
     let files =
         manifest.and_then(|manifest| manifest.components().find(|files| files.name == name));

@@ -16,10 +16,12 @@ use manes_engine::deploy::{self, ACTIVE, AGENT, Deployment, DeploymentBody, REMO
 use manes_engine::interface::Interface;
 use manes_engine::provider::{Capabilities, GrantedFolders, ProviderFactory};
 use manes_engine::providers::introspection::{self, Introspection};
+use manes_engine::providers::script::OUTSIDE;
 use manes_engine::providers::{ComponentCapability, ToolCapability, check_toolbox, with_stubs};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::record::Record;
+use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{EffectClaims, Grants};
@@ -205,7 +207,7 @@ impl Host {
         }
         for (name, grants) in agent_grants {
             Box::pin(self.check_tools(&mut plan, &name, &grants)).await?;
-            self.plan_agent(registry, &mut plan, &name, &grants);
+            self.plan_agent(registry, &mut plan, &name, &grants)?;
         }
         self.plan_removals(registry, &mut plan)?;
         Ok(plan)
@@ -279,16 +281,32 @@ impl Host {
         plan: &mut DeploymentPlan,
         name: &str,
         grants: &Grants,
-    ) {
+    ) -> Result<(), HostError> {
         let manifest = plan.manifest.clone();
         let parts = manifest
             .agent
             .get(name)
             .zip(plan.components.agents.get(name).cloned());
         let Some((section, loaded)) = parts else {
-            return;
+            return Ok(());
         };
-        let capabilities = Self::providers(plan, name);
+        let mut capabilities = Self::providers(plan, name);
+        let agent = Agent {
+            name,
+            component: &loaded,
+            grants,
+            config: &section.config,
+        };
+        let runs_outside = self
+            .script
+            .as_ref()
+            .is_none_or(|script| script.is_real(OUTSIDE));
+        let machine = runs_outside.then(|| Machine {
+            manifest: &manifest,
+            home: self.own.home.as_deref(),
+        });
+        assembly::add_own_tools(&mut capabilities, agent, machine)
+            .map_err(|why| HostError::Native(format!("[agent.{name}]: {why}")))?;
         let limits = section.limits_for(loaded.bytes);
         let settings = DeploymentSettings::of_agent(section, limits, &manifest);
         let body = body(
@@ -322,6 +340,7 @@ impl Host {
             retry_for_s: body.retry_for_s.filter(|_| self.script.is_none()),
             ..parts.agent(body, leaf, providers)
         });
+        Ok(())
     }
 
     /// The capabilities that provide interfaces for `name`.

@@ -156,9 +156,9 @@ pub(super) fn check(
     own: &ProtectedFolders,
 ) -> Result<(), HostError> {
     let of_servers = manifest
-        .mcp
-        .keys()
-        .map(|name| Ok((name.clone(), open(manifest, name)?)));
+        .programs()
+        .into_iter()
+        .map(|name| Ok((name.clone(), open(manifest, &name)?)));
     let of_servers = of_servers.collect::<Result<BTreeMap<_, _>, HostError>>()?;
     let all: Vec<(&String, &GrantedFolder)> = granted
         .iter()
@@ -226,7 +226,7 @@ pub(super) fn check(
 
 /// The path under which `name` sees a folder.
 fn seen_as(manifest: &Manifest, name: &str, grant: &DirectoryGrant) -> String {
-    if manifest.mcp.contains_key(name) {
+    if !manifest.agent.contains_key(name) && !manifest.capability.contains_key(name) {
         grant.host()
     } else {
         grant.guest()

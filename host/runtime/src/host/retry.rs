@@ -60,7 +60,7 @@ impl Host {
             attempts.first().and_then(|first| first.root.as_ref()),
         )? {
             return Err(refused(
-                "its thread has moved on to a later message; `manes dismiss` gives it up",
+                "its thread has moved on to a later message; check its request and its writes in `manes dead ID`, then give it up with `manes dismiss`",
             ));
         }
         let envelope = Envelope {

@@ -11,6 +11,7 @@ use super::arguments::ArgumentReader;
 use super::questions;
 use cursor::{MESSAGES_MAX, Sent};
 use manes_api::RunEvent;
+use manes_engine::content::own::{self, Step};
 use manes_engine::content::snippet::{self, Continuation, Pause};
 use manes_engine::recorded::bodies::{AnswerBody, CallBody, EndBody};
 use manes_engine::shared::live_text::Draft;
@@ -54,8 +55,8 @@ struct Attempt {
     arguments: ArgumentReader,
     /// The running calls of tools by their intents, each with its id and its arguments.
     tools: HashMap<Digest, (u64, Json)>,
-    /// The snippets that call tools, each with the id and the arguments of its own call.
-    snippets: HashMap<u64, (u64, Json)>,
+    /// The snippets and own tools that take several steps, each with the id and the arguments of its first call.
+    stepping: HashMap<String, (u64, Json)>,
     /// Its complete messages.
     messages: Vec<u64>,
 }
@@ -416,11 +417,26 @@ impl Attempt {
         let pause = outcome.filter(|_| is_code).and_then(|outcome| {
             serde_json::from_str::<Pause>(outcome.pointer("/ok/data/0")?.as_str()?).ok()
         });
-        // A client sees one call for all steps of a snippet.
-        if args.get(0)? == snippet::CONTINUE
-            && let Ok(Continuation { snippet, .. }) = serde_json::from_str(args.get(1)?.as_str()?)
-        {
-            (call, args) = pause.is_none().then(|| self.snippets.remove(&snippet))??;
+        let (tool, json) = (args.get(0)?.as_str()?, args.get(1)?.as_str()?);
+        let step = outcome.and_then(|outcome| Step::in_outcome(tool, outcome));
+        let has_failed = step.as_ref().is_some_and(Step::has_failed);
+        let pause = pause
+            .map(|pause| pause.snippet.to_string())
+            .or_else(|| Some(step.filter(Step::is_open)?.call));
+        let continued = match tool {
+            snippet::CONTINUE => serde_json::from_str(json)
+                .ok()
+                .map(|Continuation { snippet, .. }| snippet.to_string()),
+            _ if own::is_step(tool) => Some(Step::of(tool, json)?.call),
+            _ => None,
+        };
+        // A client sees one call for all of its steps.
+        if let Some(id) = continued {
+            if entry.envelope.kind() == RecordKind::Intent {
+                self.tools.insert(entry.leaf, (call, args));
+                return None;
+            }
+            (call, args) = pause.is_none().then(|| self.stepping.remove(&id))??;
         }
         let text = |value: Option<&Json>| value.and_then(Json::as_str).map(str::to_owned);
         let (name, arguments) = (text(args.get(0))?, text(args.get(1))?);
@@ -428,10 +444,13 @@ impl Attempt {
             self.tools.insert(entry.leaf, (call, args));
             ("running", None)
         } else if let Some(pause) = pause {
-            self.snippets.insert(pause.snippet, (call, args));
+            self.stepping.insert(pause, (call, args));
             (call == entry.index).then_some(("running", None))?
         } else if let Some(output) = outcome.and_then(|outcome| outcome.get("ok")) {
-            ("done", text(output.get("text")))
+            (
+                if has_failed { "failed" } else { "done" },
+                text(output.get("text")),
+            )
         } else {
             (
                 "failed",

@@ -39,6 +39,7 @@ pub(super) fn page() -> anyhow::Result<String> {
     );
     for (name, title) in [
         ("agent", "`[agent.NAME]`"),
+        ("outside", "`[agent.NAME.outside]`"),
         ("capability", "`[capability.NAME]`"),
         ("role", "`[role.NAME]`"),
         ("workflow", "`[workflow.NAME]`"),
@@ -59,6 +60,7 @@ pub(super) fn page() -> anyhow::Result<String> {
     ] {
         let section = match name {
             "step" => &top["workflow"]["additionalProperties"]["properties"]["steps"]["items"],
+            "outside" => &top["agent"]["additionalProperties"]["properties"][name],
             "code" | "memory" => &top[name],
             _ => &top[name]["additionalProperties"],
         };

@@ -8,9 +8,11 @@ use crate::exit::usage;
 use crate::{context, files};
 use anyhow::Context as _;
 use manes_engine::content::memory_keys;
+use manes_engine::content::own;
 use manes_engine::content::snippet;
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::HostProviders;
+use manes_engine::providers::script::OUTSIDE;
 use manes_engine::providers::script::{Stub, StubAnswer, StubScript, is_ambient, text};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::FlowId;
@@ -196,7 +198,18 @@ impl CaseRunner {
             .filter(|(_, model)| model.uses.starts_with("script"));
         let scripted: Vec<String> = scripted.map(|(name, _)| name.clone()).collect();
         let has_scripts = !scripted.is_empty();
-        let live = case.live.iter().cloned().chain(scripted).collect();
+        // The tools in the sandbox are a part of the program under test.
+        let own = manifest
+            .agent
+            .values()
+            .find_map(|agent| agent.wanted_tools().map(|_| own::SERVER.to_owned()));
+        let live = case
+            .live
+            .iter()
+            .cloned()
+            .chain(scripted)
+            .chain(own)
+            .collect();
         let stubs = lines(case, &manifest, &prepared)?;
         let mut script = StubScript::new(stubs, case.env.clone(), live);
         let mut prepared = prepared
@@ -255,6 +268,12 @@ impl CaseRunner {
         });
         let mut known: Vec<&str> = capabilities
             .chain(manifest.documents.keys().map(String::as_str))
+            .chain(
+                manifest
+                    .agent
+                    .values()
+                    .filter_map(|agent| agent.outside.as_ref().and(Some(OUTSIDE))),
+            )
             .collect();
         known.dedup();
         if let Some(name) = case

@@ -99,7 +99,16 @@ pub fn is_ambient(function: &FunctionId) -> bool {
     }
 }
 
+/// The name in `live` that lets the code of programs run outside of their sandboxes.
+pub const OUTSIDE: &str = "outside";
+
 impl StubScript {
+    /// True if the capability with this name answers calls that have no stub.
+    #[must_use]
+    pub fn is_real(&self, name: &str) -> bool {
+        self.live.contains(name)
+    }
+
     /// Creates the stubs, with environment variables and the names of real capabilities.
     #[must_use]
     pub fn new(lines: Vec<Stub>, env: BTreeMap<String, String>, live: BTreeSet<String>) -> Self {

@@ -1,5 +1,6 @@
 //! The program of a component that is an interpreter: `wit/program/program.wit`.
 
+use crate::content::own::{BuiltTools, SEPARATOR};
 use crate::sandbox::engine::{self, LoadError, WasmEngine};
 use crate::sandbox::store_data::StoreData;
 use manes_format::ids::Digest;
@@ -16,6 +17,7 @@ pub(crate) struct Program {
     pub(super) digest: Digest,
     pub(super) interpreter: Arc<Component>,
     text: String,
+    pub(super) own: Option<Arc<BuiltTools>>,
     load: ComponentExportIndex,
 }
 
@@ -30,10 +32,15 @@ impl Program {
             missing: INTERFACE.to_owned(),
             help: "a component that ends with a program exports it",
         })?;
+        let split = parts.text.rsplit_once(SEPARATOR);
+        let (text, own) = split
+            .and_then(|(text, own)| Some((text, Arc::new(serde_json::from_str(own).ok()?))))
+            .unzip();
         Ok(Self {
             digest: Digest::of(&parts.stub(&digest)),
             interpreter,
-            text: parts.text.to_owned(),
+            text: text.unwrap_or(parts.text).to_owned(),
+            own,
             load,
         })
     }

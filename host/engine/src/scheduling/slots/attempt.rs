@@ -96,7 +96,7 @@ impl AttemptSlot {
     }
 
     /// Prevents that the instances of the attempt are dropped while it waits.
-    pub(crate) fn pin(&self) {
+    pub fn pin(&self) {
         self.change(|state| state.is_pinned = true);
     }
 

@@ -6,16 +6,17 @@
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
 use crate::assembly::{self, Parts};
-use crate::manifest::{Manifest, NativeCapabilities};
+use crate::manifest::{Manifest, NativeCapabilities, OutsideSection};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
-use manes_engine::content::snippet;
+use manes_engine::content::{own, snippet};
 use manes_engine::deploy::{AGENT, AgentHosts, Deployment, DeploymentBody};
 use manes_engine::provider::{Capabilities, HostProviders, ProviderFactory, SendableSecrets};
 use manes_engine::providers::introspection::{self, Introspection};
 use manes_engine::providers::{ComponentCapability, ToolCapability};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
+use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
 use manes_policy::grants::{Grants, HttpGrant};
@@ -74,7 +75,8 @@ impl DeploymentFactory {
             secrets: BTreeSet::new(),
             pinned: None,
         };
-        let parts = plan.parts(agent).await?;
+        let mut parts = plan.parts(agent).await?;
+        plan.add_own_tools(&mut parts)?;
         let providers = Arc::new(HostProviders {
             secrets: plan.read_secrets()?,
             ..HostProviders::clone(&self.providers)
@@ -120,6 +122,56 @@ impl Plan<'_> {
                 none.insert(read?)
             }
         })
+    }
+
+    fn add_own_tools(&mut self, parts: &mut Parts) -> Result<(), String> {
+        let DeploymentBody {
+            name,
+            grants,
+            config,
+            hosts,
+            ..
+        } = self.agent;
+        let outside = OutsideSection::in_settings(config);
+        let is_local = |address: &String| {
+            ["localhost:", "127.", "[::1]"]
+                .iter()
+                .any(|start| address.starts_with(start))
+        };
+        if *hosts != Some(AgentHosts::All)
+            && outside.as_ref().is_some_and(|outside| {
+                !outside.directories.is_empty() || outside.connect.iter().any(is_local)
+            })
+        {
+            self.pinned.get_or_insert_with(|| format!("its outside code uses a folder or a server on the leader's machine; {IF_EVERYWHERE}"));
+        }
+        let manifest = outside.is_some().then(|| self.manifest()).transpose()?;
+        if manifest.is_some_and(|manifest| {
+            manifest
+                .agent
+                .get(name)
+                .and_then(|own| OutsideSection::in_settings(&own.config))
+                != outside
+        }) {
+            return Err(
+                "this host's files describe its outside code differently from the leader's"
+                    .to_owned(),
+            );
+        }
+        let agent = Agent {
+            name,
+            component: &parts.component,
+            grants,
+            config,
+        };
+        assembly::add_own_tools(
+            &mut parts.capabilities,
+            agent,
+            manifest.map(|manifest| Machine {
+                manifest,
+                home: None,
+            }),
+        )
     }
 
     fn read_secrets(&mut self) -> Result<SendableSecrets, String> {
@@ -222,6 +274,7 @@ impl Plan<'_> {
         {
             match is_component {
                 true => leaves.push(*version),
+                false if name == own::SERVER && self.agent.config.contains_key(own::SETTING) => {}
                 false if name == snippet::SERVER && !interpreters.is_empty() => {
                     leaves.append(&mut interpreters)
                 }

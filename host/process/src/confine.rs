@@ -7,8 +7,9 @@ use landlock::{
     ABI, Access as _, AccessFs, CompatLevel, Compatible as _, PathBeneath, PathFd, Ruleset,
     RulesetAttr as _, RulesetCreated, RulesetCreatedAttr as _, Scope, path_beneath_rules,
 };
+use manes_connect::{Address, Broker};
 use manes_engine::provider::GrantedFolder;
-use manes_manifest::{Manifest, McpSection};
+use manes_manifest::Manifest;
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
@@ -54,28 +55,56 @@ const X32: i64 = 0x4000_0000;
 /// The numbers that only this second set has.
 const ONLY_X32: std::ops::Range<i64> = 512..548;
 
+/// The connections that a confined program may open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Network {
+    All,
+    /// TCP to these addresses, each as `HOST:PORT`.
+    Only(Vec<String>),
+}
+
 /// What a confined program may use.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Confinement {
+pub struct Confinement {
     granted: Vec<DirectoryGrant>,
     /// The files and folders that it needs to start.
     needed: Vec<PathBuf>,
-    has_network: bool,
+    /// `None` if all addresses are allowed.
+    addresses: Option<Vec<Address>>,
+}
+
+/// What a confined program needs while it runs.
+#[derive(Debug)]
+pub(super) struct Confined {
+    /// Its home and its temporary files.
+    _scratch: TempDir,
+    broker: Option<Broker>,
+}
+
+impl Confined {
+    /// What the program may lack, for the message about a failure.
+    pub(super) fn advice(&self) -> String {
+        self.broker.as_ref().and_then(Broker::last_refused).map_or_else(
+|| "it is confined, so it may lack a folder in `directories`, or an address in `connect`".to_owned(),
+|address| format!("it has tried to reach {address}, which is not in `connect`"))
+    }
 }
 
 impl Confinement {
-    /// The confinement of the server `name`. `home` has the keys of the host.
-    pub(super) fn new(
+    /// The confinement of the program `name`, which runs `command` in `folder` and also reads `libraries`. `home` has the keys of the host.
+    ///
+    /// # Errors
+    /// The program would see the project, the ledger or the keys, or an address is invalid.
+    pub fn new(
         manifest: &Manifest,
         name: &str,
-        section: &McpSection,
+        (command, folder): (&[String], &Path),
+        libraries: &[PathBuf],
+        network: Network,
         home: Option<&Path>,
     ) -> Result<Self, String> {
-        let needed = needs::to_start(
-            &section.command,
-            &section.start_folder(&manifest.folder),
-            &manifest.writable_directories(),
-        );
+        let mut needed = needs::to_start(command, folder, &manifest.writable_directories());
+        needed.extend(libraries.iter().filter_map(|path| path.canonicalize().ok()));
         let ledger = manifest
             .ledger
             .as_ref()
@@ -96,16 +125,37 @@ impl Confinement {
         Ok(Self {
             granted: manifest.directories_of(name),
             needed,
-            has_network: section.network == Some(true),
+            addresses: match network {
+                Network::All => None,
+                Network::Only(addresses) => Some(
+                    addresses
+                        .iter()
+                        .map(|text| text.parse())
+                        .collect::<Result<_, _>>()?,
+                ),
+            },
         })
     }
 
-    /// Starts a program. Its home and its temporary files are in the returned folder. `project` is the manifest's folder.
+    /// Lets the program also read a folder that the host has created for it.
+    #[must_use]
+    pub fn reading(mut self, folder: &Path) -> Self {
+        self.needed.push(folder.to_owned());
+        self
+    }
+
+    /// Starts the program `name`. `project` is the manifest's folder.
     pub(super) fn spawn(
         &self,
+        name: &str,
         command: &mut Command,
         project: &Path,
-    ) -> Result<(Child, TempDir), Failure> {
+    ) -> Result<(Child, Confined), Failure> {
+        let allowed = self.addresses.clone().filter(|allowed| !allowed.is_empty());
+        let broker = allowed
+            .map(|allowed| Broker::new(name, allowed))
+            .transpose()?;
+        command.envs(broker.iter().flat_map(Broker::variables));
         let scratch = tempfile::tempdir()?;
         for variable in ["HOME", "TMPDIR"] {
             if command
@@ -121,13 +171,20 @@ impl Confinement {
         let start = || {
             files.restrict_self().map_err(unenforced)?;
             seccompiler::apply_filter(&calls).map_err(unenforced)?;
+            broker
+                .iter()
+                .try_for_each(Broker::restrict_self)
+                .map_err(unenforced)?;
             let _inside = runtime.enter();
             Ok::<_, Failure>(command.spawn()?)
         };
         let started = std::thread::scope(|scope| scope.spawn(start).join());
         Ok((
             started.map_err(|_| "the thread that starts it has failed")??,
-            scratch,
+            Confined {
+                _scratch: scratch,
+                broker,
+            },
         ))
     }
 
@@ -167,7 +224,12 @@ impl Confinement {
             )
         };
         let mut sockets = Vec::new();
-        if self.has_network {
+        // A broker restricts them further.
+        if self
+            .addresses
+            .as_ref()
+            .is_none_or(|allowed| !allowed.is_empty())
+        {
             let families = [libc::AF_INET, libc::AF_INET6]
                 .map(|family| condition(0, SeccompCmpOp::Ne, family));
             sockets.push(SeccompRule::new(
@@ -215,6 +277,6 @@ impl Confinement {
 
 fn unenforced(error: impl std::fmt::Display) -> String {
     format!(
-        "this kernel cannot enforce `directories` and `network`, which need Linux 6.2 or later with Landlock and seccomp ({error})"
+        "this kernel cannot enforce the confinement, which needs Linux 6.2 or later with Landlock and seccomp ({error})"
     )
 }

@@ -1,8 +1,10 @@
 //! The program of a server that the host starts.
 
-use super::ServerAddress;
-use rustix::process::{Pid, Signal, kill_process_group};
+use crate::confine::{Confined, Confinement};
+use manes_manifest::SecretValue;
+use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process_group, prlimit};
 use std::collections::VecDeque;
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
@@ -11,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// Time for a server to end after its input was closed, and after SIGTERM.
-pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const TERMINATE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of lines of standard error that an error repeats, and the number of characters in each.
 const LINES_MAX: usize = 8;
@@ -21,27 +23,56 @@ const LINE_BYTES_MAX: u64 = 1 << 20;
 /// Time for the last lines of a program that is ending.
 const LAST_LINES_TIMEOUT: Duration = Duration::from_millis(300);
 
+/// How to start a program.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Launch {
+    /// Its name in the log.
+    pub name: String,
+    pub command: Vec<String>,
+    /// The folder in which it starts.
+    pub folder: PathBuf,
+    /// The manifest's folder.
+    pub project: PathBuf,
+    /// It gets no other variables, except `PATH`.
+    pub variables: Vec<(String, SecretValue)>,
+    /// The credentials, to remove them from messages.
+    pub secrets: Vec<SecretValue>,
+    pub confinement: Option<Confinement>,
+}
+
+impl Launch {
+    /// Removes the credentials from a message.
+    #[must_use]
+    pub fn cleaned(&self, message: &str) -> String {
+        self.secrets
+            .iter()
+            .fold(message.to_owned(), |text, secret| {
+                secret.removed_from(&text)
+            })
+    }
+}
+
 /// The program of a server, with all processes that it has started.
 #[derive(Debug)]
-pub(super) struct Program {
+pub struct Program {
     child: Child,
     /// The last lines of its standard error, without credentials.
     lines: watch::Receiver<VecDeque<String>>,
-    /// The home of a confined program.
-    scratch: Option<tempfile::TempDir>,
+    confined: Option<Confined>,
 }
 
 impl Program {
     /// Starts the program in a process group of its own. Returns it with its output and input.
-    pub(super) fn start(
-        address: &ServerAddress,
-    ) -> Result<(Self, ChildStdout, ChildStdin), String> {
-        let (program, arguments) = address.section.command.split_first().ok_or("no command")?;
-        let variables = address.variables.iter();
+    ///
+    /// # Errors
+    /// The program is missing, or the kernel cannot confine it.
+    pub fn start(launch: &Launch) -> Result<(Self, ChildStdout, ChildStdin), String> {
+        let (program, arguments) = launch.command.split_first().ok_or("no command")?;
+        let variables = launch.variables.iter();
         let mut command = Command::new(program);
         command
             .args(arguments)
-            .current_dir(address.section.start_folder(&address.folder))
+            .current_dir(&launch.folder)
             .env_clear()
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .envs(variables.map(|(name, value)| (name, value.reveal())))
@@ -50,16 +81,16 @@ impl Program {
             .stderr(Stdio::piped())
             .process_group(0)
             .kill_on_drop(true);
-        let started = match &address.confinement {
+        let started = match &launch.confinement {
             Some(confinement) => confinement
-                .spawn(&mut command, &address.folder)
-                .map(|(child, scratch)| (child, Some(scratch))),
+                .spawn(&launch.name, &mut command, &launch.project)
+                .map(|(child, confined)| (child, Some(confined))),
             None => command
                 .spawn()
                 .map(|child| (child, None))
                 .map_err(Into::into),
         };
-        let (mut child, scratch) =
+        let (mut child, confined) =
             started.map_err(|error| format!("failed to start {program}: {error}"))?;
         let (Some(output), Some(input), Some(stderr)) =
             (child.stdout.take(), child.stdin.take(), child.stderr.take())
@@ -67,29 +98,48 @@ impl Program {
             return Err("the program has no standard streams".to_owned());
         };
         let (last, lines) = watch::channel(VecDeque::new());
-        tokio::spawn(read_errors(stderr, address.clone(), last));
+        tokio::spawn(read_errors(stderr, launch.clone(), last));
         Ok((
             Self {
                 child,
                 lines,
-                scratch,
+                confined,
             },
             output,
             input,
         ))
     }
 
+    /// Limits the memory of the program, and of each process that it starts from now on.
+    ///
+    /// # Errors
+    /// The program has ended.
+    pub fn limit_memory(&self, bytes: u64) -> std::io::Result<()> {
+        let process = self
+            .child
+            .id()
+            .and_then(|id| Pid::from_raw(id.cast_signed()))
+            .ok_or(std::io::ErrorKind::NotFound)?;
+        prlimit(
+            Some(process),
+            Resource::Data,
+            Rlimit {
+                current: Some(bytes),
+                maximum: Some(bytes),
+            },
+        )?;
+        Ok(())
+    }
+
     /// Adds the last lines of standard error to the reason of a failure. Programs say there why they cannot work.
-    pub(super) async fn explain(&self, why: String) -> String {
+    pub async fn explain(&self, why: String) -> String {
         let mut lines = self.lines.clone();
         let _is_running = timeout(LAST_LINES_TIMEOUT, lines.wait_for(|_| false))
             .await
             .is_err();
         let lines = Vec::from(lines.borrow().clone());
-        let why = match self.scratch {
-            Some(_) => format!(
-                "{why}; it is confined, so it may lack a folder in `directories`, or `network = true`"
-            ),
+        let why = match &self.confined {
+            Some(confined) => format!("{why}; {}", confined.advice()),
             None => why,
         };
         match lines.is_empty() {
@@ -99,7 +149,7 @@ impl Program {
     }
 
     /// Waits for the end of a program whose input is closed. Then sends SIGTERM, and at last SIGKILL.
-    pub(super) async fn end(mut self) {
+    pub async fn end(mut self) {
         if timeout(CLOSE_TIMEOUT, self.child.wait()).await.is_err() {
             self.signal(Signal::TERM);
             // Afterwards, the program is killed when it is dropped.
@@ -125,11 +175,7 @@ impl Drop for Program {
     }
 }
 
-async fn read_errors(
-    stderr: ChildStderr,
-    address: ServerAddress,
-    last: watch::Sender<VecDeque<String>>,
-) {
+async fn read_errors(stderr: ChildStderr, launch: Launch, last: watch::Sender<VecDeque<String>>) {
     let mut stderr = BufReader::new(stderr);
     let mut line = Vec::new();
     while let Ok(1..) = (&mut stderr)
@@ -137,9 +183,9 @@ async fn read_errors(
         .read_until(b'\n', &mut line)
         .await
     {
-        let text = address.cleaned(&String::from_utf8_lossy(&line));
+        let text = launch.cleaned(&String::from_utf8_lossy(&line));
         line.clear();
-        tracing::debug!(server = address.name, "{}", text.trim_end());
+        tracing::debug!(server = launch.name, "{}", text.trim_end());
         let plain = text.trim().chars().filter(|c| !c.is_control());
         let plain: String = plain.take(LINE_CHARS_MAX).collect();
         // Node.js prints the reason first, and then many lines with the places in its own code.

@@ -64,7 +64,9 @@ pub(super) fn to_start(command: &[String], folder: &Path, writable: &[PathBuf]) 
         .collect()
 }
 
-fn executable(name: &str, folder: &Path) -> Option<PathBuf> {
+/// The file of the program with this name, for a command that runs in `folder`.
+#[must_use]
+pub fn executable(name: &str, folder: &Path) -> Option<PathBuf> {
     let search = if name.contains('/') {
         ".".into()
     } else {

@@ -1,0 +1,177 @@
+//! The processes of one deployment. They start when calls need them, and the gate bounds their number.
+
+use crate::process::Process;
+use crate::{Agent, Machine};
+use manes_engine::content::own::BuiltProcess;
+use manes_engine::deploy::VARIABLE_SETTINGS;
+use manes_engine::provider::renewable::Renewable;
+use manes_engine::scheduling::gate::Gate;
+use manes_manifest::{OutsideSection, SecretValue, outside_name};
+use manes_process::{Confinement, Launch, Network, executable};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::time::{Instant, sleep};
+
+/// A process ends when it has had no call for this time, which also frees those of a replaced deployment.
+const IDLE_MAX: Duration = Duration::from_secs(600);
+
+/// The processes without a call, each with the end of its last one.
+type Idle = Mutex<Vec<(Process, Instant)>>;
+
+#[derive(Debug)]
+pub(crate) struct Pool {
+    pub(crate) gate: Gate,
+    launch: Renewable<Launch>,
+    files: BTreeMap<String, String>,
+    timeout: Duration,
+    memory_mib: u32,
+    idle: Arc<Idle>,
+    sweeping: Once,
+}
+
+impl Pool {
+    pub(crate) fn new(
+        agent: Agent<'_>,
+        built: &BuiltProcess,
+        section: &OutsideSection,
+        Machine { manifest, home }: Machine<'_>,
+    ) -> Result<Self, String> {
+        let (name, folder) = (outside_name(agent.name), &manifest.folder);
+        let libraries = installed(built, folder)?;
+        let confinement = Confinement::new(
+            manifest,
+            &name,
+            (&built.command, folder),
+            &libraries,
+            Network::Only(section.connect.clone()),
+            home,
+        )?;
+        let references = agent
+            .config
+            .iter()
+            .filter(|(_, value)| value.starts_with("secret:"));
+        let references = references
+            .filter_map(|(key, value)| Some((key.strip_prefix(VARIABLE_SETTINGS)?, value.clone())));
+        let variables = references.chain([("MANES_CONNECT", section.connect.join(","))]);
+        let launch = Launch {
+            name: name.clone(),
+            command: built.command.clone(),
+            folder: folder.clone(),
+            project: folder.clone(),
+            variables: variables
+                .map(|(name, value)| (name.to_owned(), SecretValue::new(value)))
+                .collect(),
+            secrets: Vec::new(),
+            confinement: Some(confinement),
+        };
+        let env = section.env.clone();
+        let launch = manifest.renewable(move |manifest| {
+            let mut launch = launch.clone();
+            for (name, value) in &env {
+                launch
+                    .variables
+                    .push((name.clone(), manifest.variable(value, &mut launch.secrets)?));
+            }
+            Ok(launch)
+        })?;
+        let timeout = Duration::from_secs(section.timeout_s);
+        Ok(Self {
+            gate: Gate::new(&name, section.concurrency, timeout),
+            launch,
+            files: built.files.clone(),
+            timeout,
+            memory_mib: section.memory_mib,
+            idle: Arc::default(),
+            sweeping: Once::new(),
+        })
+    }
+
+    /// A process for a call that has passed the gate. One with an outdated credential is replaced.
+    pub(crate) fn take(&self) -> Result<Process, String> {
+        let launch = self.launch.get();
+        let mut idle = std::iter::from_fn(|| lock(&self.idle).pop());
+        let warm = idle.find_map(|(mut process, _)| {
+            (process.launch == launch && process.is_waiting()).then_some(process)
+        });
+        let time = self.timeout * if warm.is_some() { 1 } else { 2 };
+        let mut process = warm.map_or_else(
+            || {
+                let code = self
+                    .unpack()
+                    .map_err(|error| format!("cannot unpack its code: {error}"))?;
+                Process::start(launch, code, self.memory_mib)
+            },
+            Ok,
+        )?;
+        process.time_left = time;
+        Ok(process)
+    }
+
+    /// Keeps a process whose call has ended.
+    pub(crate) fn keep(&self, process: Process) {
+        lock(&self.idle).push((process, Instant::now()));
+        self.sweeping
+            .call_once(|| drop(tokio::spawn(sweep(Arc::downgrade(&self.idle)))));
+    }
+
+    fn unpack(&self) -> io::Result<TempDir> {
+        let code = tempfile::tempdir()?;
+        for (name, text) in &self.files {
+            if !Path::new(name)
+                .components()
+                .all(|step| matches!(step, Component::Normal(_)))
+            {
+                return Err(io::Error::other(format!(
+                    "{name} is no path inside of the code"
+                )));
+            }
+            let file = code.path().join(name);
+            std::fs::create_dir_all(file.parent().unwrap_or_else(|| code.path()))?;
+            std::fs::write(file, text)?;
+        }
+        Ok(code)
+    }
+}
+
+/// The libraries of the process on this machine. The component names them, so only installed packages count, and never other files.
+fn installed(built: &BuiltProcess, folder: &Path) -> Result<Vec<PathBuf>, String> {
+    let lacks = |what: &str| {
+        format!(
+            "this machine lacks {what}, which its outside code needs; install the project's dependencies, or build it again"
+        )
+    };
+    let program = built
+        .command
+        .first()
+        .map_or("an interpreter", String::as_str);
+    executable(program, folder).ok_or_else(|| lacks(program))?;
+    let found = built
+        .needs
+        .iter()
+        .map(|path| folder.join(path).canonicalize().map_err(|_| lacks(path)));
+    let mut paths = found.collect::<Result<Vec<_>, _>>()?;
+    paths.retain(|path| {
+        path.iter().any(|step| {
+            ["dist-packages", "node_modules", "site-packages"]
+                .iter()
+                .any(|name| step == *name)
+        })
+    });
+    Ok(paths)
+}
+
+fn lock(idle: &Idle) -> MutexGuard<'_, Vec<(Process, Instant)>> {
+    idle.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+async fn sweep(idle: Weak<Idle>) {
+    loop {
+        sleep(IDLE_MAX / 10).await;
+        let Some(idle) = idle.upgrade() else { return };
+        lock(&idle).retain(|(_, since)| since.elapsed() < IDLE_MAX);
+    }
+}

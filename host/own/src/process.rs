@@ -1,0 +1,105 @@
+//! One process with outside code. It runs one call at a time, and speaks JSON in lines.
+
+use manes_process::{Launch, Program};
+use serde_json::{Map, Value as Json};
+use std::sync::Arc;
+use std::task::{Context, Waker};
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{ChildStdin, ChildStdout};
+use tokio::time::{Instant, timeout};
+
+/// The longest message. The agent's limit for outcomes is usually lower.
+const LINE_BYTES_MAX: u64 = 64 << 20;
+
+/// A running process. Dropping it kills it.
+#[derive(Debug)]
+pub(crate) struct Process {
+    program: Program,
+    output: BufReader<ChildStdout>,
+    input: ChildStdin,
+    /// What it was started with.
+    pub(crate) launch: Arc<Launch>,
+    /// The time that its call has left. Waiting for the agent does not count.
+    pub(crate) time_left: Duration,
+    _code: TempDir,
+}
+
+impl Process {
+    /// Starts a process on the files in `code`. It runs none of the user's code before its first call.
+    pub(crate) fn start(
+        launch: Arc<Launch>,
+        code: TempDir,
+        memory_mib: u32,
+    ) -> Result<Self, String> {
+        let folder = code.path().to_string_lossy();
+        let (program, output, input) = Program::start(&Launch {
+            command: launch
+                .command
+                .iter()
+                .map(|word| word.replace("{code}", &folder))
+                .collect(),
+            confinement: launch
+                .confinement
+                .clone()
+                .map(|confinement| confinement.reading(code.path())),
+            ..Launch::clone(&launch)
+        })?;
+        program
+            .limit_memory(u64::from(memory_mib) << 20)
+            .map_err(|error| format!("cannot limit its memory: {error}"))?;
+        Ok(Self {
+            program,
+            output: BufReader::new(output),
+            input,
+            launch,
+            time_left: Duration::ZERO,
+            _code: code,
+        })
+    }
+
+    /// False if it has ended, or has written something that no call has asked for.
+    pub(crate) fn is_waiting(&mut self) -> bool {
+        std::pin::pin!(self.output.fill_buf())
+            .poll(&mut Context::from_waker(Waker::noop()))
+            .is_pending()
+    }
+
+    /// Sends a message, and returns the answer without credentials. After an error, the process must be dropped.
+    pub(crate) async fn exchange(&mut self, message: &Json) -> Result<Map<String, Json>, String> {
+        let (began, mut line) = (Instant::now(), String::new());
+        let exchanging = async {
+            self.input
+                .write_all(format!("{message}\n").as_bytes())
+                .await?;
+            (&mut self.output)
+                .take(LINE_BYTES_MAX)
+                .read_line(&mut line)
+                .await
+        };
+        if timeout(self.time_left, exchanging).await.is_err() {
+            return Err("it took too long, and its process was ended; raise `timeout_s` in `outside` if it needs more time".to_owned());
+        }
+        self.time_left = self.time_left.saturating_sub(began.elapsed());
+        let why = match serde_json::from_str::<Map<String, Json>>(&line) {
+            Ok(mut answer) => {
+                answer.values_mut().for_each(|value| self.clean(value));
+                return Ok(answer);
+            }
+            Err(_) if line.len() as u64 >= LINE_BYTES_MAX => "its result is larger than 64 MiB",
+            Err(_) if line.ends_with('\n') => "its process has sent something that is no answer",
+            Err(_) => "its process has ended, perhaps for lack of `memory_mib`",
+        };
+        Err(self.program.explain(why.to_owned()).await)
+    }
+
+    fn clean(&self, value: &mut Json) {
+        match value {
+            Json::String(text) => *text = self.launch.cleaned(text),
+            Json::Array(items) => items.iter_mut().for_each(|item| self.clean(item)),
+            Json::Object(fields) => fields.values_mut().for_each(|field| self.clean(field)),
+            _ => {}
+        }
+    }
+}
