@@ -43,10 +43,10 @@ fn with_own_components(manifest: &str, folder: &Path) -> String {
 fn every_example_replays_without_its_models_tools_and_files() {
     let folders = fs::read_dir(repository().join("examples")).expect("the examples");
     let folders = folders.map(|entry| entry.expect("a folder"));
-    // The other folders have no agents. `langgraph`, `polyglot` and `support` need other compilers, so their own tests replay them.
+    // The other folders have no agents. The listed examples need other compilers.
     let projects = folders.filter(|folder| {
         folder.path().join("manes.toml").exists()
-            && !["langgraph", "polyglot", "support"]
+            && !["analyst", "langgraph", "polyglot", "support"]
                 .map(Into::into)
                 .contains(&folder.file_name())
     });
