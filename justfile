@@ -201,6 +201,11 @@ hostile *ARGS: build fixtures
 bench *ARGS: build fixtures
     target/release/bench "$@"
 
+# Compare a call of outside code with a call of an MCP program, and measure the pool of processes.
+bench-outside: build setup-clients
+    MANES_HOME=target/languages target/release/manes setup python
+    MANES_HOME="$PWD/target/languages" target/clients/bin/python tests/outside/bench.py target/release/manes
+
 # Measure a ledger that several hosts share. This starts a NATS server on loopback.
 bench-nats: build fixtures
     target/release/bench --nats

@@ -28,6 +28,7 @@ mod limits;
 mod memory;
 mod models;
 mod native_capability;
+mod own;
 mod packages;
 mod programs;
 mod quality;

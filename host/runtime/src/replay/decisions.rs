@@ -12,6 +12,7 @@ use manes_engine::provider::is_draft;
 use manes_engine::recorded::ends::ending;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
+use manes_policy::classifier::TOOLS;
 use manes_policy::classifier::{CallFacts, Effect};
 use manes_policy::cursor::Divergence;
 use manes_policy::diff::Difference;
@@ -113,6 +114,10 @@ fn difference(
     let fits = match asked.classification.facts {
         // A capability may declare a stronger effect than the minimum that the grants set.
         CallFacts::Capability { .. } | CallFacts::Tool { .. } => effect >= Some(least),
+        // The later steps of an own tool need no grant, and have the effect that its server declares.
+        CallFacts::Base if least == Effect::Write && function.unversioned() == TOOLS => {
+            effect >= Some(Effect::Read)
+        }
         _ => effect == Some(least),
     };
     if fits {

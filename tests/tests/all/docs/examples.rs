@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 65] = [
+const EXAMPLES: [(&str, Needs, i32); 68] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -42,6 +42,9 @@ const EXAMPLES: [(&str, Needs, i32); 65] = [
     ("manes dashboard", Needs::Host, 0),
     ("manes dead 7c1e", Needs::Nothing, 0),
     ("manes dead", Needs::Nothing, 0),
+    ("manes deploy", Needs::Host, 0),
+    ("manes retry", Needs::Host, 0),
+    ("manes rollback", Needs::Host, 1), // there is only one version
     ("manes dismiss", Needs::Nothing, 2), // `manes requeue` needs the only dead letter
     ("manes doctor", Needs::Nothing, 0),
     ("manes emit", Needs::Host, 0),

@@ -17,10 +17,10 @@ read operate: POST /v1/flows/{flow}/replay, POST /v1/flows/{flow}/policy, GET /v
 read operate: GET /v1/memory, GET /v1/deployments, GET /v1/manifest, GET /v1/manifest/drift
 operate: POST /v1/verify, POST /v1/dead-letters/{activation}/requeue, POST /v1/dead-letters/{activation}/dismiss
 operate: POST /v1/forks/{activation}, POST /v1/baselines/{agent}, POST /v1/memory, POST /v1/deployments/{name}/pause
-operate: POST /v1/deployments/{name}/resume
+operate: POST /v1/deployments/{name}/resume, POST /v1/dead-letters/{activation}/retry
 socket: POST /v1/compact, GET /v1/keys, POST /v1/keys/rotate, POST /v1/keys/{key}/enrol, POST /v1/keys/{key}/revoke, POST /v1/forget
 socket: GET /v1/tokens, POST /v1/tokens, DELETE /v1/tokens/{name}, POST /v1/dashboard/links, PUT /v1/deployments/{name}
-socket: DELETE /v1/deployments/{name}, POST /v1/manifest/apply";
+socket: DELETE /v1/deployments/{name}, POST /v1/manifest/apply, POST /v1/artifacts, POST /v1/versions, POST /v1/versions/rollback";
 
 fn greeter() -> (Mock, crate::cli::desk::Desk) {
     let model = Mock::new(|_| Reply::say("Hello"));

@@ -150,6 +150,9 @@ fn a_letter_lists_its_tasks_and_the_arguments_that_a_person_has_set() {
         .run();
     service.ended(flow["flow"].as_str().unwrap());
     let letters = service.manes("dead").json();
-    assert_eq!(letters[0]["writes"][0]["arguments"], r#"{"order":"B2"}"#);
+    assert_eq!(
+        letters[0]["writes"][0]["arguments"],
+        r#"{"note":0,"order":"B2"}"#
+    );
     assert_eq!(letters[1]["writes"][0]["certain"], false);
 }

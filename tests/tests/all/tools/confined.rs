@@ -49,6 +49,10 @@ fn a_program_reaches_only_what_its_section_names() {
         (FOLDERS, "read write scratch"),
         ("directories = []", "scratch"),
         ("network = true", "scratch tcp udp"),
+        (
+            &format!("connect = [\"{}\"]", own.local_addr().unwrap()),
+            "scratch tcp",
+        ),
     ] {
         let desk = desk(&model, keys);
         let _socket = UnixListener::bind(desk.folder().join("own.sock")).unwrap();

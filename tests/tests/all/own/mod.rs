@@ -1,0 +1,149 @@
+//! The tools that a program defines itself: with rules in its sandbox, and in a confined process outside.
+
+mod database;
+
+use crate::cli::cmd::{Cmd, until};
+use crate::cli::desk::Desk;
+use crate::front_door::start;
+use crate::languages::tools;
+use crate::users::{listed, manes};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::fs;
+use std::net::TcpListener;
+
+const AGENT: &str = r#"[agent.shop]
+source = "shop.js"
+function = "main"
+subscribe = ["shop"]
+tools = ["own/refund if amount <= 50 once per amount", "own/refund if amount < 500 ask", "own/book", "own/h*", "own/p*", "own/reach"]
+outside.names = ["outside.js"]
+outside.reads = ["h*", "p*", "reach"]
+"#;
+
+/// A built project whose section continues with `more`. `None` if this machine cannot run it.
+fn shop(more: &str) -> Option<Desk> {
+    let desk = Desk::new(&format!("{AGENT}{more}"));
+    tools::install(&desk).then_some(())?;
+    fs::create_dir(desk.folder().join("granted")).unwrap();
+    for (name, text) in [
+        ("shop.js", include_str!("shop.js")),
+        ("outside.js", include_str!("outside.js")),
+        ("granted/a", "public"),
+        ("private", "canary"),
+    ] {
+        fs::write(desk.folder().join(name), text).unwrap();
+    }
+    if answer(&desk, "pid", 0).contains("this kernel cannot enforce") {
+        manes_tests::skip("use Linux 6.2 or later with Landlock");
+        return None;
+    }
+    Some(desk)
+}
+
+fn send(desk: &Desk, command: &str, name: &str, argument: impl Into<Value>) -> Cmd {
+    manes(desk, command).args([
+        "shop",
+        &json!({ "name": name, "argument": argument.into() }).to_string(),
+    ])
+}
+
+#[track_caller]
+fn answer(desk: &Desk, name: &str, argument: impl Into<Value>) -> String {
+    send(desk, "run", name, argument)
+        .ok()
+        .stdout
+        .trim()
+        .to_owned()
+}
+
+#[track_caller]
+fn replays(desk: &Desk) {
+    for flow in listed(desk, "flows", "flow") {
+        manes(desk, "replay").arg(flow).ok();
+    }
+}
+
+#[test]
+fn a_function_in_the_sandbox_gets_rules_and_appears_in_streams() {
+    let Some(desk) = shop("") else { return };
+    let (up, app) = start(&desk);
+    let run = json!({ "topic": "shop", "data": { "name": "refund", "argument": 20 } });
+    let shown = app
+        .post("/v1/runs", &run)
+        .filter(|event| event["type"] == "tool");
+    let shown: Value = shown
+        .map(|event| json!([event["name"], event["status"], event["result"]]))
+        .collect();
+    assert_eq!(
+        shown,
+        json!([
+            ["own/refund", "running", null],
+            ["own/refund", "done", "refunded 20"]
+        ])
+    );
+    assert!(answer(&desk, "refund", 20).contains("once per amount"));
+    assert!(answer(&desk, "refund", 900).starts_with("caught"));
+    send(&desk, "emit", "refund", 200).ok();
+    let question = until("the question", || listed(&desk, "answer", "id").pop());
+    let approved = manes(&desk, r#"answer --change {"amount":150}"#)
+        .args([&question, "yes"])
+        .ok();
+    assert!(approved.stdout.contains("refunded 150"));
+    replays(&desk);
+    let suggested = manes(&desk, "grants suggest").ok().stdout;
+    assert!(
+        suggested.contains("own/book") && suggested.contains("outside.js"),
+        "{suggested}"
+    );
+
+    desk.write_manifest(&AGENT.replace("own/book", "own/main"));
+    assert!(
+        manes(&desk, "apply")
+            .run()
+            .stderr
+            .contains("built for other `own/` rules")
+    );
+    desk.write_manifest(&AGENT.replace("amount <=", "amuont? <="));
+    assert!(
+        manes(&desk, "apply")
+            .run()
+            .stderr
+            .contains("no argument amuont")
+    );
+    up.terminate();
+}
+
+#[test]
+fn outside_code_gets_only_its_grants_and_harms_only_its_call() {
+    let servers = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [granted, other] = servers
+        .each_ref()
+        .map(|server| server.local_addr().unwrap());
+    let keys = format!(
+        "outside.connect = [\"{granted}\"]\noutside.directories = [{{ host = \"granted\", access = \"read\" }}]\noutside.timeout_s = 8\noutside.concurrency = 2"
+    );
+    let Some(desk) = shop(&keys) else { return };
+    let _up = desk.up();
+    // The process runs the code of the build.
+    fs::remove_file(desk.folder().join("outside.js")).unwrap();
+    for (name, argument, expected) in [
+        ("peek", json!("granted/a"), "public"),
+        ("peek", json!("private"), "EACCES"),
+        ("reach", json!(granted.port()), "connected"),
+        ("reach", json!(other.port()), "EPERM"),
+        ("hoard", json!(0), "caught"),
+        ("hang", json!(0), "took too long"),
+    ] {
+        let answer = answer(&desk, name, argument);
+        assert!(answer.contains(expected), "{name}: {answer}");
+    }
+    let running: Vec<_> = (0..8)
+        .map(|_| send(&desk, "run", "pid", 0).start())
+        .collect();
+    let processes: BTreeSet<u32> = running
+        .into_iter()
+        .map(|run| run.end("run").stdout.trim().parse().unwrap())
+        .collect();
+    assert!(processes.len() <= 2, "{processes:?}");
+}
