@@ -28,7 +28,7 @@ pub(crate) struct OpenCall {
     id: String,
     tool: String,
     process: Process,
-    _place: Option<GatePass>,
+    place: Option<GatePass>,
 }
 
 /// True if a call with this name takes a process from the pool.
@@ -48,9 +48,12 @@ impl ToolSource for OwnTools {
     async fn call(&self, call: ToolCall<'_>, paused: &Self::State) -> ToolAnswer {
         let (guest, mut paused) = (call.guest, paused.lock().await);
         let answer = self.answer(call, &mut paused).await;
-        if paused.is_some() {
-            guest.journal.subject().shared.slot.pin();
-        }
+        guest
+            .journal
+            .subject()
+            .shared
+            .slot
+            .hold_place(paused.is_some());
         answer
             .map(|mut data| {
                 let text = data
@@ -112,12 +115,13 @@ impl OwnTools {
         }
         let described = call.tool.strip_suffix(DESCRIBE);
         let message = json!({ "tool": described.unwrap_or(call.tool), "arguments": arguments, "describe": described.is_some(), "key": call.key });
+        let place = call.pass.or_else(|| paused.take()?.place);
         let process = self.pool()?.take().map_err(ToolError::Unavailable)?;
         let open = OpenCall {
             id: call.key.to_owned(),
             tool: call.tool.to_owned(),
             process,
-            _place: call.pass,
+            place,
         };
         let mut answer = self.exchange(open, &message, paused).await?;
         answer.insert("arguments".to_owned(), arguments.into());

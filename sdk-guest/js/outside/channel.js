@@ -15,7 +15,10 @@ const READER = `
       rest = lines.pop();
       for (const line of lines) parentPort.postMessage(line);
     })
-    .on('close', () => process.kill(process.pid, 'SIGKILL'));`;
+    .on('close', () => {
+      // The host starts the process as the leader of a group, which contains its children.
+      try { process.kill(-process.pid, 'SIGKILL'); } finally { process.kill(process.pid, 'SIGKILL'); }
+    });`;
 
 /** @type {(path: string, mode: string) => number | undefined} */
 function tryOpening(path, mode) {

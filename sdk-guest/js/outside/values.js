@@ -99,6 +99,9 @@ export function decoded(data) {
   if (Array.isArray(data)) return data.map(decoded);
   if (!('$type' in data)) return mapValues(data, decoded);
   if (!Object.hasOwn(READERS, data.$type)) throw new TypeError(`${data.$type} is no type of data`);
+  // The rules would read further fields, and the function would not.
+  if (Object.keys(data).some((key) => key !== '$type' && key !== 'value'))
+    throw new TypeError('a tagged value has further fields');
   return READERS[data.$type](data.value);
 }
 

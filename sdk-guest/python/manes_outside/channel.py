@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import queue
+import signal
 import threading
 from collections.abc import Iterator
 from typing import IO, Any
@@ -30,6 +31,9 @@ def start() -> None:
 def _read(lines: IO[bytes]) -> None:
     for line in lines:
         _incoming.put(line)
+    if os.getpgrp() == os.getpid():
+        # A child must not commit after the host has gone.
+        os.killpg(0, signal.SIGKILL)
     os._exit(0)
 
 

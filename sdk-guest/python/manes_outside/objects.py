@@ -52,10 +52,11 @@ class Catalog:
             schema = schema.model_json_schema()
 
         def run(**values: Any) -> Any:
+            # `invoke` would take arguments of the type "tool_call" for an envelope around others.
             if getattr(tool, "coroutine", None) and not tool.func:
-                return tool.ainvoke(values)
+                return tool.arun(values)
             if tool.response_format == "content":
-                return tool.invoke(values)
+                return tool.run(values)
             message = tool.invoke({"type": "tool_call", "id": name, "name": name, "args": values})
             return message.content, message.artifact
 

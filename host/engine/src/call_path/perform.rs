@@ -104,7 +104,13 @@ impl CallPath {
             .facts
             .target()
             .filter(|_| !self.journal.is_replaying());
-        let admitted = match (target, self.providers.gate(&call.provider, &args)) {
+        // An own tool takes over the place of a call that the guest has left paused.
+        let has_place = self.is_own_tool(&args) && self.journal.subject().shared.slot.holds_place();
+        let gate = self
+            .providers
+            .gate(&call.provider, &args)
+            .filter(|_| !has_place);
+        let admitted = match (target, gate) {
             (None, None) if self.helping_model(&call).is_none() => {
                 Ok((Reservation::default(), None))
             }

@@ -4,6 +4,7 @@
 //! guest may run the body, or it comes from a process outside. Further *steps* of the call are named `own/NAME:STEP`. They need no
 //! rule, because they can only report on a call or continue one that a rule has allowed.
 
+use manes_format::ids::Digest;
 use manes_policy::grants::Rule;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
@@ -50,8 +51,8 @@ pub fn rules(all: &[Rule]) -> impl Iterator<Item = (&str, &Rule)> {
 /// The fields that the host reads in the arguments of a step, and in the data of an output.
 #[derive(Debug, Deserialize)]
 pub struct Step {
-    /// Is the same in all steps of a call.
-    pub call: String,
+    /// The key of the call, which all of its steps repeat.
+    pub call: Digest,
     /// The result of a body in the sandbox.
     pub text: Option<String>,
     failed: Option<bool>,

@@ -70,11 +70,7 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
         for call in calls::whole(records)? {
             request.learn(&call);
             if let Some((step, outcome)) = own_step(&call) {
-                // The id of such a call is its key.
-                for (_, write) in writes
-                    .iter_mut()
-                    .filter(|(key, _)| key.to_string() == step.call)
-                {
+                for (_, write) in writes.iter_mut().filter(|(key, _)| *key == step.call) {
                     let is_confirmed =
                         write.is_certain || call.key.is_some_and(|key| confirmed.contains(&key));
                     let last = outcome

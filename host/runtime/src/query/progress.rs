@@ -422,12 +422,12 @@ impl Attempt {
         let has_failed = step.as_ref().is_some_and(Step::has_failed);
         let pause = pause
             .map(|pause| pause.snippet.to_string())
-            .or_else(|| Some(step.filter(Step::is_open)?.call));
+            .or_else(|| Some(step.filter(Step::is_open)?.call.to_string()));
         let continued = match tool {
             snippet::CONTINUE => serde_json::from_str(json)
                 .ok()
                 .map(|Continuation { snippet, .. }| snippet.to_string()),
-            _ if own::is_step(tool) => Some(Step::of(tool, json)?.call),
+            _ if own::is_step(tool) => Some(Step::of(tool, json)?.call.to_string()),
             _ => None,
         };
         // A client sees one call for all of its steps.

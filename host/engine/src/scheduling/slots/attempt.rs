@@ -39,6 +39,8 @@ struct AttemptState {
     waits_for: Option<WaitEnd>,
     /// True if an instance has state that the records cannot restore.
     is_pinned: bool,
+    /// True while it keeps a place at a gate between its calls.
+    holds_place: bool,
 }
 
 impl CountedAttempt {
@@ -74,6 +76,7 @@ impl AttemptSlot {
                 instances: 0,
                 waits_for: None,
                 is_pinned: false,
+                holds_place: false,
             }),
             returning: tokio::sync::Mutex::default(),
         })))
@@ -96,8 +99,20 @@ impl AttemptSlot {
     }
 
     /// Prevents that the instances of the attempt are dropped while it waits.
-    pub fn pin(&self) {
+    pub(crate) fn pin(&self) {
         self.change(|state| state.is_pinned = true);
+    }
+
+    /// Notes whether the attempt keeps a place at a gate between its calls. It then keeps its instances and runs without waiting for a
+    /// slot, because the attempts with the slots may wait for that place. The gate bounds the number of such attempts.
+    pub fn hold_place(&self, holds: bool) {
+        self.change(|state| state.holds_place = holds);
+    }
+
+    pub(crate) fn holds_place(&self) -> bool {
+        self.0
+            .as_ref()
+            .is_some_and(|attempt| attempt.state().holds_place)
     }
 
     /// Notes that a guest waits. With the last one, the attempt gives back its slot, if the host has room for another
@@ -133,7 +148,7 @@ impl AttemptSlot {
         {
             let mut state = attempt.state();
             state.guests += 1;
-            if state.slot.is_some() {
+            if state.slot.is_some() || state.holds_place {
                 return;
             }
         }
@@ -166,6 +181,7 @@ impl AttemptSlot {
         self.0
             .as_ref()
             .is_some_and(|attempt| attempt.state().is_pinned)
+            || self.holds_place()
     }
 
     /// Waits until the host stops, and returns the time at which it began to.

@@ -1,6 +1,5 @@
 """Values as JSON data. What JSON lacks is written as ``{"$": KIND, "v": CONTENT}``."""
 
-import base64
 import collections
 import dataclasses
 import datetime
@@ -31,7 +30,7 @@ TEXTS: dict[type, Callable[[str], Any]] = {
 _MAKERS: dict[str, Callable[[Any], Any]] = {
     **{kind.__name__: parse for kind, parse in TEXTS.items()},
     **{kind.__name__: kind for kind in (dict, float, frozenset, int, set, tuple)},
-    "bytes": base64.b64decode,
+    "bytes": lambda pair: bytes(*pair),
     "counter": collections.Counter,
     "namespace": lambda fields: SimpleNamespace(**fields),
     "timedelta": lambda parts: datetime.timedelta(*parts),
@@ -46,6 +45,14 @@ class CannotCross(TypeError):
 def class_name(kind: type) -> str:
     """Returns ``MODULE:NAME``."""
     return f"{kind.__module__}:{kind.__qualname__}"
+
+
+def readable(content: bytes) -> list[str]:
+    """Returns a text and its encoding. In base64, the host could not find a credential."""
+    try:
+        return [content.decode(), "utf-8"]
+    except UnicodeDecodeError:
+        return [content.decode("latin-1"), "latin-1"]
 
 
 def fields_of(value: Any) -> dict[str, Any] | None:
@@ -107,7 +114,7 @@ def _encode_object(value: Any, kind: type) -> Any:
         if isinstance(value, textual):
             return _tagged(textual.__name__, str(value))
     if isinstance(value, bytes | bytearray | memoryview):
-        return _tagged("bytes", base64.b64encode(value).decode())
+        return _tagged("bytes", readable(bytes(value)))
     if isinstance(value, datetime.timedelta):
         return _tagged("timedelta", [value.days, value.seconds, value.microseconds])
     if isinstance(value, SimpleNamespace):
@@ -130,6 +137,8 @@ def decode(data: Any, classes: Classes) -> Any:
         return data
     if "$" not in data:
         return {key: decode(each, classes) for key, each in data.items()}
+    if data.keys() - {"$", "v", "class"}:
+        raise ValueError("a tagged value has further fields, which only the rules would see")
     tag, content = data["$"], decode(data["v"], classes)
     if tag in _MAKERS:
         return _MAKERS[tag](content)

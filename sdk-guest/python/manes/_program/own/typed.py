@@ -101,7 +101,10 @@ def _construct(data: Any, kind: Any, inner: tuple[Any, ...]) -> Any:
 def _convert_object(data: dict[str, Any], kind: Any, inner: tuple[Any, ...]) -> Any:
     if hasattr(kind, "model_validate"):
         aliases = {name: field.alias for name, field in kind.model_fields.items()}
-        return kind.model_validate({aliases.get(key) or key: each for key, each in data.items()})
+        named = {aliases.get(key) or key: each for key, each in data.items()}
+        if len(named) < len(data):
+            raise ValueError("a field is given both by its name and by its alias")
+        return kind.model_validate(named)
     if kind is dict and inner:
         return {key: convert(each, inner[-1]) for key, each in data.items()}
     if hasattr(kind, "__dataclass_fields__"):
