@@ -8,6 +8,10 @@ import { decoded, encoded, summaryOf } from '../outside/values.js';
 
 const crossed = (value) => decoded(JSON.parse(JSON.stringify(encoded(value, 'it'))));
 
+test('an argument cannot show the rules another value', () => {
+  assert.throws(() => decoded({ ...encoded(9999n, 'it'), amount: 1 }), /further fields/);
+});
+
 test('data crosses unchanged', () => {
   const values = [
     undefined,

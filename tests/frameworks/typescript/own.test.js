@@ -130,7 +130,8 @@ for (const [framework, [tool, agent]] of Object.entries(FRAMEWORKS)) {
       program(`import { payTool } from './shop'; ${agent}`, {
         grants: `tools = ["own/pay if amount <= 50", "own/pay if amount <= 500 ask"]\n${line}`,
       });
-      const calls = ['', 'amount = 900', 'amount = 200'].map(
+      // The others tell the model that an argument with a default is required.
+      const calls = [framework === 'ai' ? '' : 'amount = 5', 'amount = 900', 'amount = 200'].map(
         (given) => `{ name = "pay", arguments = { ${given} } }`,
       );
       write({

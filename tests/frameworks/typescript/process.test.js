@@ -79,6 +79,13 @@ test('the build refuses what cannot be divided', async () => {
     await assert.rejects(build({ ...files, 'db.ts': code }, names), message);
 });
 
+test('both sides can have a table that is filled on import', () =>
+  build({
+    'agent.ts': `import './db'; import './settings';`,
+    'db.ts': `import './settings';`,
+    'settings.ts': `const all = {}; ['a'].forEach((key) => { all[key] = 1; });`,
+  }));
+
 test('the advice names the module with the functions, and not the one with the client', async () => {
   const files = {
     'pool.ts': `import pg from 'pg'; export const pool = new pg.Pool();`,
@@ -86,6 +93,21 @@ test('the advice names the module with the functions, and not the one with the c
   };
   assert.match((await build(files, [])).forGuest.advice, /names = \["db.ts"\]/);
   await assert.rejects(build(files, ['pool.ts']), /names = \["db.ts"\]/);
+});
+
+test('the process describes the tools of a toolkit, and knows which are not its own', async (context) => {
+  const { call, send } = await start(
+    context,
+    `import { DynamicTool } from '@langchain/core/tools';
+    export const kit = ['echo'].map((name) => new DynamicTool({ name, description: '', func: async (text) => text }));`,
+  );
+  assert.match(
+    (await send({ tool: 'kit', arguments: {}, describe: true })).text,
+    /"langchain","name":"echo"/,
+  );
+  assert.deepEqual(await call('echo', { input: 'hi' }), { request: { context: true } });
+  assert.equal((await send({ response: { context: {} } })).text, 'hi');
+  assert.deepEqual(await call('other'), { inside: true });
 });
 
 test('prints stay off the channel, and the process ends with its input', async (context) => {

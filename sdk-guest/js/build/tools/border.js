@@ -114,13 +114,23 @@ export function obstacleOf({ value }) {
   return value.module.links.get(library)?.problem ? `an object of ${library}` : undefined;
 }
 
+/** @type {(node: Node) => boolean} Both sides then run it alike. */
+const runsOnImport = (node) =>
+  around(node)
+    .filter(isFunction)
+    .every(
+      (inner) =>
+        inner.parent.callee === inner ||
+        /^(forEach|map|reduce)$/.test(keyOf(inner.parent.callee) ?? ''),
+    );
+
 /** @type {(inside: Module[], outside: Module[], imports: Import[]) => void} Throws if each side would change its own copy of a variable. */
 export function checkShared(inside, outside, imports) {
   for (const { node, name, value } of changesIn([...new Set([...inside, ...outside])])) {
     const isShared =
       (inside.includes(value.module) && outside.includes(value.module)) ||
       imports.some((one) => one.isNamed && one.value === value);
-    if (!isShared || (node.module === value.module && !around(node).some(isFunction))) continue;
+    if (!isShared || (node.module === value.module && runsOnImport(node))) continue;
     throw new Error(
       `${placeOf(node)} changes \`${name}\`, but the sandbox and the process outside would each have a copy of it; ` +
         'keep it in a module of one side, and pass its content as an argument or a result',

@@ -1,7 +1,7 @@
 // Finds the tools that the sources of a program show.
 
 import { constantOf, fieldOf, originOf, returnedBy, valueOf } from '../survey/names.js';
-import { dotted, isCall, isFunction, keyOf } from '../survey/syntax.js';
+import { dotted, isCall, isFunction, keyOf, within } from '../survey/syntax.js';
 import { holderOf } from './functions.js';
 
 /** @typedef {import('../survey/syntax.js').Node} Node */
@@ -36,9 +36,15 @@ export function definitionOf(node) {
   return {
     name: maker.startsWith('@openai/') ? name?.replace(/[^a-zA-Z\d]/g, '_') : name,
     parameters: fieldsOf(option('schema', 'inputSchema', 'parameters')),
-    takesContext: !isFunction(body) || body.params.length > 1 || maker.startsWith('@mastra/'),
+    takesContext: !isFunction(body) || takesContext(body),
   };
 }
+
+/** @type {(body: Node) => boolean} Before version 1, Mastra passes the arguments as `context`, within the real context. */
+const takesContext = (body) =>
+  body.params.length > 1 ||
+  body.params[0]?.type === 'RestElement' ||
+  within(body).some(({ name }) => name === 'context');
 
 /** @type {(schema: Node) => string[] | null} */
 function fieldsOf(schema) {
