@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Iterator
 from dataclasses import asdict, dataclass
 
 from manes._failure import Denied, Invalid, Malformed, OverBudget, Unavailable
+from manes._program.own import crossing
 
 from manes_outside import channel
 
@@ -47,7 +48,7 @@ class Answer:
 
 def send(request: Request) -> Answer:
     """Sends a request under the agent's grants and budgets."""
-    answer = channel.request(asdict(request) | {"body": base64.b64encode(request.body).decode()})
+    answer = channel.request(asdict(request) | {"body": crossing.readable(request.body)})
     if "error" in answer:
         kinds = {kind.__name__: kind for kind in FAILURES}
         raise kinds.get(answer["error"], TimeoutError)(answer["message"])

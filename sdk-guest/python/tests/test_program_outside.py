@@ -31,6 +31,17 @@ def test_values_keep_their_types(own):
     assert ran.calls[0][1]["amount"] == 1.5
 
 
+def test_the_host_can_find_a_credential_in_bytes():
+    data = crossing.encode(b"\xffword")
+    assert "word" in str(data)
+    assert crossing.decode(data, {}.get) == b"\xffword"
+
+
+def test_an_argument_cannot_show_the_rules_another_value():
+    with pytest.raises(ValueError, match="further fields"):
+        typed.read({"amount": 1, "$": "dict", "v": [["amount", 9999]]}, dict)
+
+
 def test_an_argument_cannot_choose_its_class():
     with pytest.raises(crossing.CannotCross):
         typed.read({"$": "object", "class": "manes.tools:Output", "v": [{"text": ""}, []]}, dict)

@@ -149,6 +149,7 @@ def _compile(python: Path, packages: list[Package]) -> None:
         if file.suffix == ".py" and not (file.parent / "__pycache__").exists()
     ]
     if lacking:
+        print(f"compiling {len(lacking)} modules for the outside process, once")
         command = [str(python), "-I", "-S", "-m", "compileall", "-qq", "-i", "-"]
         subprocess.run(
             command, input=b"\n".join(map(bytes, lacking)), capture_output=True, check=False

@@ -146,7 +146,7 @@ def _call(name: str, arguments: dict[str, Any]) -> dict[str, Any]:
 
 def _send(request: dict[str, Any]) -> dict[str, Any]:
     headers = [(name, value) for name, value in request["headers"]]
-    parts: Any = request | {"headers": headers, "body": base64.b64decode(request["body"])}
+    parts: Any = request | {"headers": headers, "body": bytes(*request["body"])}
     try:
         answer = exchange.send(exchange.Request(**parts))
         body = base64.b64encode(b"".join(answer)).decode()
