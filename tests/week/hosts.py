@@ -88,12 +88,18 @@ class Hosts:
 
     async def command(self, *arguments: str, codes: tuple[int, ...] = (0,), manifest: str = "") -> str:
         """Runs `manes` on the leader's machine. Only that machine gets the new manifest, if there is one."""
-        async with self.turn:
+
+        async def once() -> tuple[Host, subprocess.CompletedProcess[str]] | None:
             host = await self.leader()
             if manifest:
                 (host.folder / "manes.toml").write_text(manifest)
             options = {"cwd": host.folder, "env": host.variables, "input": "", "capture_output": True, "text": True}
             ran = await asyncio.to_thread(subprocess.run, [host.program, *arguments], timeout=PATIENCE_S, **options)
+            # On a busy machine, a command can give up at its greeting, before it has asked for anything.
+            return None if "retry later, or stop it" in ran.stderr else (host, ran)
+
+        async with self.turn:
+            host, ran = await until("a host that answers commands", once)
         report = f"`manes {' '.join(arguments)}` on {host.name} exits with {ran.returncode}:\n{ran.stdout}{ran.stderr}"
         with (self.cluster.folder / "commands.log").open("a") as log:
             print(report, file=log)
