@@ -175,7 +175,7 @@ fn agents_are_shown_with_their_grants_and_failed_events() {
         "csv.question",
         "capabilities = [\"manes:table/table\"]",
         "Dead letters",
-        "manes requeue",
+        "manes retry",
     ] {
         assert!(page.contains(words), "{words} is not in: {page}");
     }

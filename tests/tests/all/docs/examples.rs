@@ -44,7 +44,7 @@ const EXAMPLES: [(&str, Needs, i32); 68] = [
     ("manes dead", Needs::Nothing, 0),
     ("manes deploy", Needs::Host, 0),
     ("manes retry", Needs::Host, 0),
-    ("manes rollback", Needs::Host, 1), // there is only one version
+    ("manes rollback", Needs::Host, 0),
     ("manes dismiss", Needs::Nothing, 2), // `manes requeue` needs the only dead letter
     ("manes doctor", Needs::Nothing, 0),
     ("manes emit", Needs::Host, 0),

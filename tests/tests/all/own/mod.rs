@@ -22,7 +22,7 @@ outside.reads = ["h*", "p*", "reach"]
 "#;
 
 /// A built project whose section continues with `more`. `None` if this machine cannot run it.
-fn shop(more: &str) -> Option<Desk> {
+pub(crate) fn shop(more: &str) -> Option<Desk> {
     let desk = Desk::new(&format!("{AGENT}{more}"));
     tools::install(&desk).then_some(())?;
     fs::create_dir(desk.folder().join("granted")).unwrap();

@@ -2,6 +2,7 @@
 
 use super::Service;
 use crate::cli::cmd::until;
+use crate::dashboard::{check_accessibility, check_console, open};
 use crate::front_door::{client, start};
 use crate::users::listed;
 use serde_json::json;
@@ -155,4 +156,24 @@ fn a_letter_lists_its_tasks_and_the_arguments_that_a_person_has_set() {
         r#"{"note":0,"order":"B2"}"#
     );
     assert_eq!(letters[1]["writes"][0]["certain"], false);
+}
+
+#[test]
+fn the_dashboard_shows_the_writes_of_a_letter_and_retries_it() {
+    let service = Service::new("shop/refund");
+    let up = service.desk.up();
+    let Some(mut browser) = open(&up) else { return };
+    service.after_refund.set(400);
+    let flow = service.emit("A1");
+    service.ended(&flow);
+    service.after_refund.set(0);
+    browser.click("Agents");
+    browser.until("document.querySelector('manes-letters')?.textContent.includes('shop/refund')");
+    check_accessibility(&mut browser, "dead letters");
+    browser.click("Retry all");
+    until("the answer", || {
+        (service.ended(&flow)["status"] == "done").then_some(())
+    });
+    assert_eq!(service.refunds(), 1);
+    check_console(&mut browser);
 }

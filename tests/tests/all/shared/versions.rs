@@ -4,6 +4,7 @@ use super::server::NatsServer;
 use super::{manes, manifest, two_machines};
 use crate::cli::cmd::until;
 use crate::models::mock::{Mock, Reply};
+use crate::own::shop;
 use std::fs;
 
 #[test]
@@ -48,4 +49,35 @@ fn a_standby_deploys_for_all_hosts_and_says_when_it_could_not_lead() {
     });
     assert_eq!(ask(), "scripted\n");
     manes(&second, &ledger).arg("verify").ok();
+}
+
+#[test]
+fn outside_code_reaches_each_host_that_has_its_interpreter() {
+    let Some(project) = shop("") else { return };
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, "");
+    manes(&project, &ledger).arg("deploy").ok();
+    let hosts = || manes(&first, &ledger).arg("hosts").json();
+    let standby = || manes(&second, &ledger).args(["up", "--json"]);
+    let without_node = standby().env("PATH", second.folder()).start();
+    until("the refusal", || {
+        hosts()[1]["refusals"]
+            .to_string()
+            .contains("lacks node")
+            .then_some(())
+    });
+    drop(without_node);
+    let _standby = standby().start();
+    until("a ready standby", || {
+        (hosts()[1]["cannot_lead"] == false).then_some(())
+    });
+    leader.terminate();
+    until("the new leader", || {
+        (hosts()[0]["leads"] == true).then_some(())
+    });
+    let ran = manes(&first, &ledger)
+        .args(["run", "shop", r#"{"name":"pid"}"#])
+        .ok();
+    assert!(ran.stdout.trim().parse::<u32>().is_ok(), "{}", ran.stdout);
 }
