@@ -26,7 +26,7 @@ def load(plan: dict[str, Any], copy: Path) -> None:
     """Runs the top level of the outside code."""
     environment.fill()
     hooks.after_import("dotenv.main", _adapt_dotenv)
-    if (tables := Path(sys.prefix, "share/manes/tiktoken/tables")).is_dir():
+    if (tables := Path(sys.prefix, "lib/manes/tiktoken/tables")).is_dir():
         hooks.after_import("tiktoken", lambda tiktoken: for_tiktoken.adapt(tiktoken, tables))
     changes = {str(copy / name): each for name, each in plan["edits"].items()}
     texts = {path: Path(path).read_text("utf-8") for path in changes}

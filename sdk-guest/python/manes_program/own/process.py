@@ -133,7 +133,7 @@ def _copy_tables(site: Path) -> None:
     """Puts tiktoken's tables where the process can read them. Without them, it needs an `http` grant."""
     with contextlib.suppress(OSError):
         for name, file in tokens.files(site, store.cache(store.manes_home())).items():
-            if not (target := site.parents[2] / "share/manes" / name).exists():
+            if not (target := site.parents[2] / "lib/manes" / name).exists():
                 target.parent.mkdir(parents=True, exist_ok=True)
                 Path(shutil.copy(file, target.with_suffix(".part"))).rename(target)
 
