@@ -398,9 +398,17 @@ fn named_data(manifest: &Manifest) -> impl Iterator<Item = PathBuf> {
         .values()
         .flat_map(|server| server.directories.iter().flatten())
         .filter(|folder| folder.is_writable());
-    granted
-        .chain(scripts)
-        .chain(of_servers.map(|folder| manifest.resolve(&folder.host)))
+    let outside = manifest
+        .agent
+        .values()
+        .flat_map(|agent| &agent.outside)
+        .flat_map(|outside| &outside.directories)
+        .filter(|folder| folder.is_writable());
+    granted.chain(scripts).chain(
+        of_servers
+            .chain(outside)
+            .map(|folder| manifest.resolve(&folder.host)),
+    )
 }
 
 /// True if the folder is a ledger. The manifest can put the ledger anywhere.

@@ -72,7 +72,15 @@ impl World {
     fn start(&self, script: &str) -> Child {
         let mut command = Command::new("python3");
         command
-            .args(["-Sc", &[include_str!("prelude.py"), script].concat()])
+            .args([
+                "-Sc",
+                &[
+                    include_str!("prelude.py"),
+                    "import errno, os, time\nfrom socket import *\n",
+                    script,
+                ]
+                .concat(),
+            ])
             .args(self.ports.map(|port| port.to_string()))
             .args([libc::SYS_socket, libc::SYS_seccomp].map(|number| number.to_string()))
             .envs(self.broker.variables())

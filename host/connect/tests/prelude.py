@@ -1,7 +1,11 @@
 """Runs before each script. All ports belong to listeners of the test."""
 
-import ctypes, errno, os, signal, struct, sys, threading, time
-from socket import *
+import ctypes
+import signal
+import struct
+import sys
+import threading
+from socket import AF_INET, create_connection, inet_aton, socket
 
 signal.alarm(60)
 OPEN, OPEN6, NAMED, SLOW, OTHER, DNS, SYS_SOCKET, SYS_SECCOMP = map(int, sys.argv[1:])

@@ -2,7 +2,6 @@
 
 use manes_engine::content::own::{self, BuiltTools};
 use manes_manifest::OutsideSection;
-use manes_manifest::did_you_mean::suggest;
 use manes_policy::budget::Budget;
 use manes_policy::grants::Grants;
 use manes_policy::wildcard::matches_text;
@@ -22,11 +21,8 @@ pub(crate) fn check(
     let names = || built.tools.iter().map(|tool| tool.name.as_str());
     for (name, rule) in own::rules(&grants.tools).filter(|(name, _)| !name.contains('*')) {
         let Some(tool) = built.tools.iter().find(|tool| tool.name == name) else {
-            // A library may create the tool at run time. The SDK warns if it does not.
-            match suggest(name, names().filter(|other| !has_rule(other))).as_str() {
-                "" => continue,
-                hint => return Err(format!("its program defines no tool {name}{hint}")),
-            }
+            // The build has checked the name. A library may create the tool at run time.
+            continue;
         };
         if let Some(known) = &tool.parameters
             && let Some(unknown) = rule

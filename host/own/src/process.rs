@@ -9,7 +9,8 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
-use tokio::time::{Instant, timeout};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 /// The longest message. The agent's limit for outcomes is usually lower.
 const LINE_BYTES_MAX: u64 = 64 << 20;
@@ -79,7 +80,13 @@ impl Process {
                 .read_line(&mut line)
                 .await
         };
-        if timeout(self.time_left, exchanging).await.is_err() {
+        // A thread measures real time. It also holds the virtual clock of `manes test`, which would skip ahead while the process works.
+        let ((_working, ended), time_left) = (std::sync::mpsc::channel::<()>(), self.time_left);
+        let is_late = tokio::select! {
+        _answered = exchanging => false,
+        _over = spawn_blocking(move || ended.recv_timeout(time_left)) => true,
+        };
+        if is_late {
             return Err("it took too long, and its process was ended; raise `timeout_s` in `outside` if it needs more time".to_owned());
         }
         self.time_left = self.time_left.saturating_sub(began.elapsed());

@@ -1,6 +1,7 @@
 // The events that wait for people, and the dead letters with their buttons to retry them.
-import { LitElement, html } from './vendor/lit.js';
+import { html } from './vendor/lit.js';
 import { post, store } from './api.js';
+import { Base } from './page.js';
 import { inert } from './value.js';
 import { many, short } from './words.js';
 
@@ -28,7 +29,7 @@ function table(title, about, letters, action) {
       <tbody>${letters.map(row)}</tbody></table></div>`;
 }
 
-class Letters extends LitElement {
+class Letters extends Base {
   static properties = { decisions: { type: Array }, dead: { type: Array }, refusals: { state: true }, isBusy: { state: true } };
 
   constructor() {

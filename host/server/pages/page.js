@@ -9,7 +9,7 @@ const RELOAD_FACTOR = 10;
  * The minified library has no types, and those that a checker infers from it are too narrow.
  * @type {new () => HTMLElement & { requestUpdate(): void, updateComplete: Promise<boolean>, connectedCallback(): void, disconnectedCallback(): void }}
  */
-const Base = /** @type {never} */ (LitElement);
+export const Base = /** @type {never} */ (LitElement);
 
 /** @template T */
 export class Page extends Base {

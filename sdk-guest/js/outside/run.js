@@ -59,6 +59,8 @@ async function ask(request) {
 /** @param {{ tool: string, arguments: object, describe: boolean }} message It throws only before the function runs. */
 async function answer({ tool: name, arguments: data, describe: isQuestion }) {
   const { callables, describe } = await (loading ??= loadExports(plan));
+  // The trial of a deployment only imports the code.
+  if (isQuestion && !name) return { value: null };
   if (isQuestion && plan.variables.includes(name))
     return outcomeOf(
       () => describe(name),

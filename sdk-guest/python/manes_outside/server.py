@@ -63,6 +63,8 @@ class Server:
         except BaseException as error:
             return {"refused": f"the import of the outside code has failed: {self._explain(error)}"}
         if message.get("describe"):
+            if not name:
+                return _value(None, [])
             if name not in self._descriptions:
                 return {"refused": f"`outside` names no variable {name}"}
             return _value(self._descriptions[name], []) | {"text": self._descriptions[name]["kind"]}

@@ -9,7 +9,9 @@ use crate::sources::program::OUTPUT;
 use crate::toolchain::{LackingCompiler, Toolchain};
 use anyhow::{Context as _, Result, bail};
 use manes_engine::content::own::{BuiltTools, SEPARATOR};
+use manes_manifest::did_you_mean::suggest;
 use manes_policy::wildcard::matches_text;
+use serde::Deserialize;
 use serde_json::json;
 use std::io::Write as _;
 use std::os::fd::AsFd as _;
@@ -80,10 +82,9 @@ pub(super) async fn build(
     if build.is_agent {
         let found =
             std::fs::read(output.with_extension("own")).context("the build listed no tools")?;
-        let built = BuiltTools {
-            wanted,
-            ..serde_json::from_slice(&found)?
-        };
+        let Found { built, functions } = serde_json::from_slice(&found)?;
+        let built = BuiltTools { wanted, ..built };
+        check_rules(&target.name, &built, &functions)?;
         report_unruled(&target.name, &built)?;
         text.extend(
             target
@@ -121,6 +122,41 @@ fn report_unruled(agent: &str, built: &BuiltTools) -> std::io::Result<()> {
                 "{agent}: without a rule in `tools`, {meaning}: {}",
                 names.join(", ")
             )?;
+        }
+    }
+    Ok(())
+}
+
+/// What the SDK has found in the sources.
+#[derive(Deserialize)]
+struct Found {
+    #[serde(flatten)]
+    built: BuiltTools,
+    /// The names of all functions, each of which a rule can make a tool.
+    #[serde(default)]
+    functions: Vec<String>,
+}
+
+/// Refuses a misspelt name in a rule, which would leave its tool unlimited. Any other name may belong to a library.
+fn check_rules(agent: &str, built: &BuiltTools, functions: &[String]) -> Result<()> {
+    let (rules, tools) = (
+        &built.wanted.rules,
+        built.tools.iter().map(|tool| &tool.name),
+    );
+    for rule in rules
+        .iter()
+        .filter(|rule| !rule.contains('*') && tools.clone().all(|tool| tool != *rule))
+    {
+        let unruled = tools
+            .clone()
+            .chain(functions)
+            .filter(|name| !rules.contains(*name));
+        match suggest(rule, unruled.map(String::as_str)).as_str() {
+            "" => writeln!(
+                std::io::stderr(),
+                "{agent}: the sources define no own/{rule}, so its rule holds only if a library creates that tool"
+            )?,
+            hint => bail!("the program defines no tool {rule}{hint}"),
         }
     }
     Ok(())

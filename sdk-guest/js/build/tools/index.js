@@ -14,7 +14,7 @@ import { buildProcess } from './process.js';
 
 /**
  * @typedef {object} OwnTools
- * @property {{ tools: object[], process: object | null }} forHost
+ * @property {{ tools: object[], process: object | null, functions?: string[] }} forHost
  * @property {import('../../program/source.js').Program['own']} forGuest
  * @property {Map<string, string>} standIns The code in place of the outside modules, by their paths.
  * @property {string[]} modules The files of the outside code.
@@ -71,6 +71,7 @@ async function examine(tools, source, rules, names) {
     forHost: {
       tools: [...listed(moved, true), ...listed([...staying, ...functions], false)],
       process,
+      functions: inside.flatMap(({ nodes }) => nodes).flatMap((node) => functionName(node) ?? []),
     },
     forGuest: {
       rules,

@@ -37,6 +37,8 @@ def run(module: str, function: str, event: Event) -> Draft | None:
     asyncio.set_event_loop(asyncio.new_event_loop())
     if settings.get("only_load"):
         _load(module, function, event)
+        if own := sys.modules.get("manes._program.own.setup"):
+            own.try_process()
         return None
     _steady_cache_key(event)
     thread = kept.Thread()

@@ -80,6 +80,7 @@ class Plan:
             return None
         return {
             "rules": self._patterns,
+            "has_process": bool(self._division),
             "known": sorted({each.name for each in [*self._inside, *self._outside]}),
             "functions": self._abouts,
             "edits": {self._path(file): self.edits[file] for file in sorted(self.edits)},
@@ -97,7 +98,9 @@ class Plan:
             if listed.setdefault(each.name, entry) != entry:
                 listed[each.name]["parameters"] = None
         packed = self._division and process.pack(self._division, installed, self._abouts)
-        return {"tools": list(listed.values()), "process": packed}
+        nodes = (node for each in self._sources.outlines.values() for node in ast.walk(each.tree))
+        names = {node.name for node in nodes if isinstance(node, Function)}
+        return {"tools": list(listed.values()), "process": packed, "functions": sorted(names)}
 
     def _about(self, function: Candidate, is_outside: bool) -> dict[str, Any]:
         return {

@@ -111,6 +111,20 @@ fn a_function_in_the_sandbox_gets_rules_and_appears_in_streams() {
             .stderr
             .contains("no argument amuont")
     );
+    desk.write_manifest(&AGENT.replace("own/refund", "own/refnd"));
+    assert!(
+        manes(&desk, "deploy")
+            .run()
+            .stderr
+            .contains("defines no tool refnd")
+    );
+    desk.write_manifest(AGENT);
+    fs::write(
+        desk.folder().join("outside.js"),
+        concat!(include_str!("outside.js"), "readFileSync('private');"),
+    )
+    .unwrap();
+    manes(&desk, "deploy").refuses(1, &["fails at its import", "EACCES"]);
     up.terminate();
 }
 

@@ -6,21 +6,30 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from manes._program import activation, hooks
-from manes._program.own import edits, for_langchain, functions, objects, rules
+from manes._program.own import calls, edits, for_langchain, functions, objects, rules
 
 variable = objects.variable
 
 _functions: list[dict[str, Any]] = []
+_has_process = False
 
 
 def install(plan: dict[str, Any], texts: Mapping[str, str]) -> None:
     """Prepares the import of the program's files."""
+    global _has_process
+    _has_process = plan["has_process"]
     _functions[:] = plan["functions"]
     rules.names[:] = plan["rules"]
     rules.seen.update(plan["known"])
     edits.install(sys.modules[__name__], texts, plan["edits"])
     hooks.after_import("langchain_core.tools", for_langchain.adapt)
     activation.at_end.append(_warn_of_idle_rules)
+
+
+def try_process() -> None:
+    """Lets the outside process import its code, which a description without a name does."""
+    if _has_process:
+        calls.ask(":describe", {})
 
 
 def function(key: int) -> Callable[[Any], Any]:
