@@ -97,7 +97,7 @@ def test_without_its_tables_tiktoken_fails_only_when_it_is_used(site, monkeypatc
 def test_a_changed_tiktoken_is_noticed(monkeypatch):
     monkeypatch.setattr(for_tiktoken, "import_module", lambda name: SimpleNamespace())
     with pytest.raises(AttributeError, match="load_tiktoken_bpe"):
-        for_tiktoken._adapt(SimpleNamespace(__file__="/tiktoken/__init__.py"))
+        for_tiktoken.adapt(SimpleNamespace(__file__="/tiktoken/__init__.py"))
 
 
 def test_fastuuid_makes_different_ids():

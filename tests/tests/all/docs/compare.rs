@@ -93,6 +93,8 @@ fn plain(line: &str) -> String {
     };
     let shown = |index: usize| match parts[index] {
         _ if measured(index) => "N",
+        // A slow machine needs seconds where the page shows milliseconds.
+        "s" if index > 0 && measured(index - 1) => "ms",
         word if is_time(word) => "T",
         word => word,
     };
