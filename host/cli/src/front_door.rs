@@ -38,6 +38,9 @@ pub(crate) fn check(args: &ListenArgs, manifest: &Manifest) -> anyhow::Result<()
     if args.listen.is_none() && !manifest.webhook.is_empty() {
         print_note!("no webhook reaches this host, because it has no --listen");
     }
+    if args.listen.is_none() && !manifest.sign_in.is_empty() {
+        print_note!("nobody can sign in at this host, because it has no --listen");
+    }
     if let Some(address) = args
         .listen
         .filter(|_| args.public_url.is_none() && !manifest.notify.is_empty())

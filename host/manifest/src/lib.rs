@@ -3,6 +3,7 @@
 //! Unknown keys are errors. Relative paths start at the manifest's own folder, so a manifest means
 //! the same in every working directory.
 
+mod chat;
 mod code;
 mod component;
 mod confinement;
@@ -25,6 +26,7 @@ mod recorded;
 mod role;
 mod schema;
 mod services;
+mod sign_in;
 mod storable;
 pub mod text;
 pub mod text_file;
@@ -40,6 +42,7 @@ pub use services::{
     SecretSection, SecretValue, VariableValue,
 };
 
+pub use chat::ChatSection;
 pub use code::CodeSection;
 pub use confinement::ProgramDirectory;
 pub use documents::DocumentsSection;
@@ -54,6 +57,7 @@ pub use program::setting::only_loading;
 pub use project::{Project, SCRIPT, TOOLS_FILE};
 pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
+pub use sign_in::SignInSection;
 pub use toolboxes::MCP_FUNCTION;
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 
@@ -127,6 +131,11 @@ pub struct Manifest {
     #[serde(deserialize_with = "times::retain")]
     #[schemars(with = "Option<String>", extend("examples" = ["30d"]))]
     pub retain: Option<std::time::Duration>,
+    /// How long a thread stays after its last turn. `manes up` then [erases](retention.md#threads) its memory and the content of
+    /// its flows for good. Without this key, the memory of threads stays, also with `retain`.
+    #[serde(deserialize_with = "times::retain_threads")]
+    #[schemars(with = "Option<String>", extend("examples" = ["90d"]))]
+    pub retain_threads: Option<std::time::Duration>,
     /// How long an event [waits out an outage](recovery.md#outages) of a model or a service before it becomes a dead letter. Without
     /// this key, it gets only the `attempts` of its agent, which take about two minutes. An agent with `attempts = 1` is never retried.
     #[serde(deserialize_with = "times::retry_for")]
@@ -208,6 +217,11 @@ pub struct Manifest {
     /// [Notifications](approvals.md#notifications) about new questions, by the name of the group in `[people.NAME]`.
     #[schemars(transform = schema::named)]
     pub notify: BTreeMap<String, NotifySection>,
+    /// Identity providers by name. The front door accepts their JWTs as chat tokens: see [signing in](sign-in.md).
+    #[schemars(transform = schema::named)]
+    pub sign_in: BTreeMap<String, SignInSection>,
+    /// Settings for [chats](chat.md) with customers.
+    pub chat: ChatSection,
     /// The manifest's folder. Relative paths start here.
     #[serde(skip)]
     pub folder: PathBuf,
@@ -724,6 +738,7 @@ impl Manifest {
         self.check_once()?;
         self.check_memory()?;
         self.check_front_door()?;
+        self.check_sign_in()?;
         self.check_components()
             .and_then(|()| self.check_services())
             .and_then(|()| self.check_apis())

@@ -10,6 +10,10 @@ pub(crate) fn retain<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, 
     parse(deserializer, "\"30d\"; without `retain`, nothing is erased")
 }
 
+pub(crate) fn retain_threads<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
+    parse(deserializer, "\"90d\"; without this key, threads stay")
+}
+
 pub(crate) fn retry_for<'de, D: Deserializer<'de>>(deserializer: D) -> Parsed<'de, D> {
     parse(deserializer, "\"1h\"")
 }

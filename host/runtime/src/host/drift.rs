@@ -133,6 +133,10 @@ fn compare(
         ("results", ours.results != theirs.results),
         ("cloudevents", ours.cloudevents != theirs.cloudevents),
         ("retain", ours.retain != theirs.retain),
+        (
+            "retain_threads",
+            ours.retain_threads != theirs.retain_threads,
+        ),
         ("retry_for", ours.retry_for != theirs.retry_for),
         ("keep_alive", ours.keep_alive != theirs.keep_alive),
         ("budget", ours.budget != theirs.budget),
@@ -150,6 +154,8 @@ fn compare(
         ("schedule", ours.schedule != theirs.schedule),
         ("webhook", ours.webhook != theirs.webhook),
         ("notify", ours.notify != theirs.notify),
+        ("sign_in", ours.sign_in != theirs.sign_in),
+        ("chat", ours.chat != theirs.chat),
         ("unstreamed", ours.unstreamed != theirs.unstreamed),
         ("expose", ours.expose != theirs.expose),
     ];

@@ -32,7 +32,8 @@ pub(super) fn page() -> anyhow::Result<String> {
         keys(
             &serde_json::json!({
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
-                "budget": top["budget"], "unstreamed": top["unstreamed"], "retain": top["retain"]
+                "budget": top["budget"], "unstreamed": top["unstreamed"], "retain": top["retain"],
+                "retain_threads": top["retain_threads"]
             }),
             &[]
         )
@@ -47,6 +48,8 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("people", "`[people.NAME]`"),
         ("notify", "`[notify.GROUP]`"),
         ("webhook", "`[webhook.NAME]`"),
+        ("sign_in", "`[sign_in.NAME]`"),
+        ("chat", "`[chat]`"),
         ("schedule", "`[schedule.NAME]`"),
         ("model", "`[model.NAME]`"),
         ("flow", "`[flow.\"TOPIC\"]`"),
@@ -61,7 +64,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         let section = match name {
             "step" => &top["workflow"]["additionalProperties"]["properties"]["steps"]["items"],
             "outside" => &top["agent"]["additionalProperties"]["properties"][name],
-            "code" | "memory" => &top[name],
+            "chat" | "code" | "memory" => &top[name],
             _ => &top[name]["additionalProperties"],
         };
         let about = top[name]["description"].as_str().unwrap_or_default();

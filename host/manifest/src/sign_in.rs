@@ -1,0 +1,113 @@
+//! `[sign_in.NAME]`: the identity providers whose JWTs the front door accepts.
+
+use super::{Manifest, check_name};
+use manes_policy::topic::Pattern;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::net::IpAddr;
+
+/// `[sign_in.NAME]`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SignInSection {
+    /// The claim `iss` of the tokens, exactly. The host finds the keys at this address through OpenID Connect Discovery.
+    #[schemars(length(min = 1), extend("examples" = ["https://login.example.com/"]))]
+    pub issuer: String,
+    /// The value that the claim `aud` must contain.
+    #[schemars(length(min = 1), extend("examples" = ["https://agents.example.com"]))]
+    pub audience: String,
+    /// The topics on which the users may chat.
+    #[schemars(length(min = 1), extend("examples" = [["support"]]))]
+    pub topics: Vec<Pattern>,
+    /// The address of the public keys (JWKS), for an issuer without discovery.
+    #[serde(default)]
+    #[schemars(extend("examples" = ["https://login.example.com/jwks.json"]))]
+    pub keys_url: Option<String>,
+    /// The text before the claim `sub` in the name of the user. No two issuers can have the same one.
+    #[serde(default)]
+    #[schemars(extend("examples" = ["partner:"]))]
+    pub user_prefix: String,
+    /// The most requests of each user per minute.
+    #[serde(default = "rate_default")]
+    #[schemars(range(min = 1))]
+    pub rate: u32,
+}
+
+const fn rate_default() -> u32 {
+    600
+}
+
+impl SignInSection {
+    /// Checks an address from which keys come. Whoever can change its answers can be any user.
+    ///
+    /// # Errors
+    /// The rule that the address breaks.
+    pub fn check_address(address: &str) -> Result<(), &'static str> {
+        let uri: http::Uri = address.parse().unwrap_or_default();
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        match uri.scheme_str() {
+            _ if uri.authority().is_some_and(|it| it.as_str().contains('@')) => {
+                Err("the address cannot have a user or a password")
+            }
+            Some("https") => Ok(()),
+            Some("http") if is_local => Ok(()),
+            _ => Err("the address must begin with https://, or with http:// for localhost"),
+        }
+    }
+
+    fn check(&self) -> Result<(), (&'static str, String)> {
+        for (key, is_empty) in [
+            ("issuer", self.issuer.is_empty()),
+            ("audience", self.audience.is_empty()),
+            ("topics", self.topics.is_empty()),
+        ] {
+            if is_empty {
+                return Err((key, format!("`{key}` cannot be empty")));
+            }
+        }
+        if self.rate == 0 {
+            return Err(("rate", "the rate must be at least 1".to_owned()));
+        }
+        let is_plain = |c: char| c.is_ascii_graphic() && c != '*';
+        if self.user_prefix.len() > 64 || !self.user_prefix.chars().all(is_plain) {
+            let why = "write at most 64 characters of ASCII, without spaces and `*`";
+            return Err(("user_prefix", why.to_owned()));
+        }
+        match &self.keys_url {
+            Some(url) => Self::check_address(url).map_err(|why| ("keys_url", why.to_owned())),
+            None => Self::check_address(&self.issuer)
+                .map_err(|why| ("issuer", format!("{why}; other issuers need `keys_url`"))),
+        }
+    }
+
+    /// True if both sections trust the same keys for the same issuer, so that a subject is the same person in both.
+    #[must_use]
+    pub fn has_issuer_of(&self, other: &Self) -> bool {
+        self.issuer == other.issuer && self.keys_url == other.keys_url
+    }
+}
+
+impl Manifest {
+    pub(super) fn check_sign_in(&self) -> Result<(), (Vec<String>, String)> {
+        for (index, (name, section)) in self.sign_in.iter().enumerate() {
+            let at = |key| ["sign_in", name, key].map(str::to_owned).to_vec();
+            check_name(name).map_err(|why| (at("issuer"), why))?;
+            section.check().map_err(|(key, why)| (at(key), why))?;
+            for (earlier, other) in self.sign_in.iter().take(index) {
+                if section.issuer == other.issuer && section.audience == other.audience {
+                    let why = format!("[sign_in.{earlier}] has the same issuer and audience");
+                    return Err((at("audience"), why));
+                }
+                if !section.has_issuer_of(other) && section.user_prefix == other.user_prefix {
+                    let why = format!(
+                        "the issuers of [sign_in.{earlier}] and [sign_in.{name}] could name the same user; give the new one \
+                         a prefix of its own, as in user_prefix = \"partner:\""
+                    );
+                    return Err((at("user_prefix"), why));
+                }
+            }
+        }
+        Ok(())
+    }
+}
