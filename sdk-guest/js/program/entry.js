@@ -9,7 +9,6 @@ import { filled, inputOf, messagesField, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
 import { runContext } from './lending.js';
 import { collected } from './result.js';
-import { exchange } from './own/exchange.js';
 import { settings } from './settings.js';
 import { compiled, evaluate, isScript, program } from './source.js';
 
@@ -29,10 +28,9 @@ export async function entryOf(root) {
   return program.parameter === 'none' ? entry() : entry({ configurable: runContext() });
 }
 
-/** @type {(own: object) => Promise<void>} Fails if the program could not start. It calls neither the entry nor its factory. */
+/** @type {(own: { tryProcess: () => unknown }) => Promise<void>} Fails if the program could not start. It calls neither the entry nor its factory. */
 export async function tryLoading(own) {
-  // A description without a name lets the outside process import its code.
-  if (program.own.outside.length > 0) exchange(':describe', {});
+  if (program.own.outside.length > 0) own.tryProcess();
   if (isScript()) return void compiled();
   const entry = await entryOf((await evaluate(own)).entry);
   if (typeof entry === 'function' || (settings().route && entry?.fetch)) return;

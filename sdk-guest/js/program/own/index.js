@@ -7,6 +7,9 @@ export { errorClass } from './exceptions.js';
 export { outsideFunction, outsideValue } from './imports.js';
 export { noticeOption, noticeTool, noticeTools } from './tools.js';
 
+/** A description without a name lets the outside process import its code. */
+export const tryProcess = () => exchange(':describe', {});
+
 /**
  * Runs the body of a plain function if its rules allow it. They do not see arguments that are no data, such as a client.
  *
