@@ -1,17 +1,24 @@
 // Lends graphs what LangGraph's server would, lets them handle events, and lets `interrupt` ask people.
 
 import { warnOnce } from '../program/activation.js';
-import { conversation, newMessages } from '../program/input.js';
+import { graphRequest } from '../program/graph-request.js';
+import { conversation, newMessages, textOf } from '../program/input.js';
 import { runContext, threadPrefix } from '../program/lending.js';
 import { settings } from '../program/settings.js';
 import { caughtUp, isDue } from './catching-up.js';
 import { lendSaver } from './graph-saver.js';
 import { lendStore } from './graph-store.js';
+import { serve } from './graph-turn.js';
 import { ask, people, TO_ASK } from './people.js';
+
+/** @param {string} stop A client that gets the state can answer by itself. */
+function warnUnasked(stop) {
+  if (!graphRequest().state) warnOnce(`${stop}, and nobody is asked; ${TO_ASK}`);
+}
 
 /** `interrupt` calls this before it stops a graph. */
 export function noteInterrupt() {
-  if (!people()) warnOnce(`\`interrupt\` stops the graph, and nobody is asked; ${TO_ASK}`);
+  if (!people()) warnUnasked('`interrupt` stops the graph');
 }
 
 /** @type {(question: any, answer: unknown) => unknown} LangChain's middleware wants a decision for each action. */
@@ -45,7 +52,7 @@ const stops = ({ interruptBefore, interruptAfter }) =>
 /** @type {(next: string[], state: any) => boolean} Asks whether a graph that has stopped may go on. */
 function mayContinue(next, state) {
   const group = people();
-  if (!group) warnOnce(`the graph stops before ${next.join(', ')}, and nobody is asked; ${TO_ASK}`);
+  if (!group) warnUnasked(`the graph stops before ${next.join(', ')}`);
   const last = state?.messages?.at(-1);
   const about = last ? { message: last.content, tool_calls: last.tool_calls } : { state };
   return group !== undefined && ask(group, { next, ...about }) === true;
@@ -144,9 +151,13 @@ export function adaptGraphs(
         event.extensions.maneshistory && (await this.checkpointer?.getTuple?.(config));
       input = { messages: knowsHistory ? newMessages(data) : conversation(event, data) };
     }
-    let state = await runnable.invoke(input, config);
     // With a lasting checkpointer of its own, the program continues the graph itself, in a later event.
     const isInMemory = this.checkpointer?.constructor === MemorySaver;
+    if ('manesgraph' in event.extensions) {
+      const turn = { graph: this, runnable, input, config, text: textOf(event), Command };
+      return serve(stops(this) && isInMemory ? { ...turn, mayContinue } : turn);
+    }
+    let state = await runnable.invoke(input, config);
     while (stops(this) && isInMemory && !(state?.__interrupt__?.length > 0)) {
       const { next } = await this.getState(config);
       if (next.length === 0) break;

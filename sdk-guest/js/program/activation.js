@@ -2,7 +2,11 @@
 
 import { log } from '../index.js';
 
-/** @type {{ event?: import('../index.js').Event, hasActed?: boolean, keepsUnfinished?: boolean }} Only a program has the event here. */
+/**
+ * Only a program has the event here. `extensions` are the attributes of its result.
+ *
+ * @type {{ event?: import('../index.js').Event, hasActed?: boolean, keepsUnfinished?: boolean, extensions?: Record<string, string> }}
+ */
 export const activation = {};
 
 /** @type {Set<string>} */

@@ -74,7 +74,8 @@ function handle(libraries, event) {
     if (prints) reviewScript(event, result, scriptExports, hasStored());
     warnOfLostTurns();
     warnOfIdleRules();
-    return [sent(draftOf(`${event.topic}.done`, result))];
+    const { extensions = {} } = activation;
+    return [sent({ ...draftOf(`${event.topic}.done`, result), extensions })];
   } catch (error) {
     if (error instanceof Error && !isFailure(error)) log.debug(String(error.stack));
     throw failureOf(error);

@@ -1,6 +1,7 @@
 // Says where a framework may keep its state in the memory of the host, and warns if it will be forgotten.
 
 import { activation, warnOnce } from './activation.js';
+import { clientSettings } from './graph-request.js';
 import { settings } from './settings.js';
 import { program } from './source.js';
 
@@ -37,8 +38,9 @@ export function storePrefix() {
   return undefined;
 }
 
-/** Returns the agent's `config` with the thread and the user of the event. */
+/** Returns the agent's `config` with the client's settings, and the thread and the user of the event. */
 export function runContext() {
   const { flow, thread = flow, user } = activation.event ?? {};
-  return { ...settings().config, thread_id: thread, ...(user && { user_id: user, userId: user }) };
+  const chosen = { ...settings().config, ...clientSettings() };
+  return { ...chosen, thread_id: thread, ...(user && { user_id: user, userId: user }) };
 }

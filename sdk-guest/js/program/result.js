@@ -48,7 +48,7 @@ export function draftOf(topic, value) {
  * @param {string} key
  * @param {any} value
  */
-function plain(key, value) {
+export function plain(key, value) {
   // The JSON of a LangChain message describes a call of its constructor.
   if (isMessage(this[key])) return { type: this[key].toDict().type, ...value.kwargs };
   if (value instanceof Map) return Object.fromEntries(value);

@@ -1,6 +1,7 @@
 """What a graph borrows. These tests are skipped without LangGraph."""
 
 import itertools
+import json
 
 import pytest
 from manes import Denied, Reject, testing, tools
@@ -226,3 +227,87 @@ f = StateGraph(State).add_node("a", lambda _: {}).add_edge("__start__", "a")
 """
     assert ask(program, {"messages": ["a"]}, thread="a", extensions=FAILED) == '{"messages":["a"]}'
     assert "forgets a failed turn" in testing.log()[-1].message
+
+
+SERVED = """
+from langgraph.config import get_stream_writer
+from langgraph.types import interrupt
+class State(MessagesState):
+    city: object
+    notes: object
+def single(node, **options):
+    return StateGraph(State).add_node("only", node).add_edge("__start__", "only").compile(**options)
+say = lambda *values: {"messages": [("ai", " ".join(map(str, values)))]}
+"""
+
+
+@pytest.fixture
+def serve(ask, run):
+    def serve(graph, text="a", setting=None, extensions=None, **asked):
+        attributes = {"manesgraph": json.dumps({"state": True, **asked}), **(extensions or {})}
+        program, setting = f"{HEAD}{SERVED}f = {graph}", GRANTED | (setting or {})
+        draft = run(program, text, "f", setting, thread="a", extensions=attributes)
+        return draft.data, json.loads(draft.extensions.get("manesstate", "null"))
+
+    return serve
+
+
+def test_a_client_gets_the_state_and_only_the_messages_of_its_turn(serve):
+    graph = "single(lambda state: get_stream_writer()(7) or say(len(state['messages'])))"
+    serve(graph, input={"city": "Oslo"})
+    answer, state = serve(graph, extensions=FAILED, modes=["custom"])
+    [message] = state.pop("messages")
+    assert (answer, message["type"], message["content"]) == ("5", "ai", "5") and message["id"]
+    assert state.pop("steps") == [["custom", 7]]
+    assert state == {"values": {"city": "Oslo"}, "interrupts": [], "next": []}
+    assert serve("single(lambda _: {})", state=False) == ("", None)
+    assert "answer is empty" in testing.log()[-1].message
+
+
+def test_a_client_chooses_neither_the_user_nor_the_thread_nor_the_input_of_the_manifest(serve):
+    chosen = dict.fromkeys(["tone", "user_id", "thread_id", "langgraph_auth_user"], "x")
+    graph = f"single(lambda s, config: say(s['city'], *map(config['configurable'].get, {chosen})))"
+    setting = {"config": {"tone": "dry"}, "input": {"messages": "{text}", "city": "Oslo"}}
+    answer, _ = serve(graph, setting=setting, configurable=chosen, input={"city": "x"})
+    assert answer == "Oslo x None a None"
+
+
+@pytest.mark.parametrize("value", ["yes", False, None, {}, {"seat": 1}])
+def test_a_client_answers_interrupts(serve, value):
+    graph = "single(lambda _: say(interrupt('Sure?'), interrupt({'n': 2})))"
+    assert serve(graph)[0] == "Sure?"
+    answer, state = serve(graph, resume=value)
+    [question] = state["interrupts"]
+    assert (answer, question["value"], state["next"]) == ('{"n":2}', {"n": 2}, ["only"])
+    answer, state = serve(graph, resume={question["id"]: 3})
+    assert (answer, state["interrupts"], state["next"]) == (f"{value} 3", [], [])
+    assert testing.log() == []
+    with pytest.raises(Reject, match="does not wait"):
+        serve(graph, resume=value)
+
+
+def test_a_client_continues_after_a_static_interrupt(serve):
+    graph = "single(lambda _: say('done'), interrupt_before=['only'])"
+    answer, state = serve(graph)
+    assert (answer, state["next"], testing.log()) == ("", ["only"], [])
+    assert serve(graph, "", proceed=True)[0] == "done"
+
+
+@pytest.mark.parametrize("asked", [{"resume": True}, {"proceed": True}])
+def test_a_client_cannot_answer_for_people(serve, monkeypatch, asked):
+    graph = "single(lambda _: say(interrupt('Fraud?')))"
+    serve(graph)
+    graphs.interrupts._people.cache_clear()
+    monkeypatch.setattr(tools, "available", lambda: [tools.Tool("people/staff", "", {})])
+    monkeypatch.setattr(tools, "call", lambda *_: tools.Output("", {"answer": "no"}))
+    with pytest.raises(Reject, match="cannot answer"):
+        serve(graph, **asked)
+    answer, state = serve(graph, modes=["updates"])
+    assert answer == "no" and "Fraud" not in str(state)
+
+
+@pytest.mark.parametrize("notes", ["b'x'", "float('nan')", "'é' * 300_000"])
+def test_a_part_of_the_state_that_cannot_be_sent_is_named(serve, notes):
+    answer, state = serve(f"single(lambda _: say('done') | dict(city='Oslo', notes={notes}))")
+    assert (answer, state["values"]) == ("done", {"city": "Oslo"})
+    assert state["left_out"] == ["values.notes"] and "values.notes" in testing.log()[-1].message

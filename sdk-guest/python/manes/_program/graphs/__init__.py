@@ -1,4 +1,4 @@
-"""A graph of LangGraph as the entry of a program. The other modules need LangGraph for their import."""
+"""A graph of LangGraph as the entry of a program. Most other modules need LangGraph for their import."""
 
 import asyncio
 import dataclasses
@@ -10,12 +10,15 @@ from typing import Any
 
 from manes._event import Event
 from manes._program import activation, settings, turn, values
+from manes._program.graphs import request
 
 
 def adapt() -> None:
     """Lets all graphs ask people and keep their state. Call it after LangGraph has been imported."""
     from manes._program.graphs import interrupts, lending
 
+    # The snapshot has to contain this module.
+    __import__("manes._program.graphs.served")
     interrupts.adapt(sys.modules["langgraph.pregel"].Pregel)
     lending.install()
 
@@ -30,12 +33,13 @@ def config_of(event: Event) -> dict[str, Any]:
     """Returns the config that a graph and its factory get."""
     user = {"user_id": event.user, "langgraph_auth_user_id": event.user} if event.user else {}
     thread = {"thread_id": event.thread or event.flow}
-    return {"configurable": {**(settings.get("config") or {}), **user, **thread}}
+    chosen = {**(settings.get("config") or {}), **request.configurable()}
+    return {"configurable": {**chosen, **user, **thread}}
 
 
 async def invoke(graph: Any, event: Event) -> Any:
     """Runs a graph. If it keeps messages, a text is a user's message and gets a text as answer."""
-    from manes._program.graphs import interrupts, lending
+    from manes._program.graphs import interrupts, lending, served
 
     graph = lending.lend(graph if hasattr(graph, "checkpointer") else graph.compile())
     given, config = turn.data(event), config_of(event)
@@ -47,6 +51,9 @@ async def invoke(graph: Any, event: Event) -> Any:
         given = {"messages": _messages(values.conversation(history, given))}
     graph = interrupts.pausable(graph)
     options = {"config": config, **_context(graph, config)}
+    if request.ATTRIBUTE in event.extensions:
+        run = functools.partial(_run, graph, **options)
+        return await served.serve(graph, run, given, config, event)
     state = await _run(graph, given, **options)
     while await interrupts.may_continue(graph, config):
         state = await _run(graph, None, **options)

@@ -19,7 +19,7 @@ from langgraph.types import Command  # type: ignore[import-not-found]
 from manes import tools
 from manes._failure import Denied, Reject
 from manes._program import activation, turn, values
-from manes._program.graphs import catching_up
+from manes._program.graphs import catching_up, request
 
 _NOBODY = (
     'nobody is asked; to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
@@ -84,7 +84,7 @@ async def may_continue(graph: Any, config: Any) -> bool:
         return False
     nodes = ", ".join(state.next)
     if not _people():
-        activation.warn_once(f"the graph has stopped before {nodes}, and {_NOBODY}")
+        _warn_unasked(f"the graph has stopped before {nodes}")
         return False
     shown = state.values
     if isinstance(shown, dict) and shown.get("messages"):
@@ -92,6 +92,17 @@ async def may_continue(graph: Any, config: Any) -> bool:
     if _ask({"continue_with": state.next, "state": shown}) is not True:
         raise Reject(f"the graph has stopped before {nodes}, and people have not let it continue")
     return True
+
+
+def has_people() -> bool:
+    """Returns whether interrupts are questions to people of the host."""
+    return bool(_people())
+
+
+def _warn_unasked(stop: str) -> None:
+    """A client that gets the state can answer by itself."""
+    if not request.options().get("state"):
+        activation.warn_once(f"{stop}, and {_NOBODY}")
 
 
 def _is_static(graph: Any) -> bool:
@@ -123,7 +134,7 @@ def _warn_of_unasked_interrupts() -> None:
     def init(error: Any, interrupts: Any = ()) -> None:
         own_init(error, interrupts)
         if interrupts and not _people():
-            activation.warn_once(f"`interrupt` stops the graph, and {_NOBODY}")
+            _warn_unasked("`interrupt` stops the graph")
 
     GraphInterrupt.__init__ = init
 
