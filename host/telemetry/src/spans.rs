@@ -3,6 +3,7 @@
 //! A span's id is the beginning of a record's hash, so every export of a record gives the same span. The trace
 //! id is the id of the flow.
 
+use manes_engine::content::own;
 use manes_engine::recorded::bodies::{CallBody, EndBody};
 use manes_format::cbor::Item;
 use manes_format::ids::{Digest, FlowId};
@@ -258,9 +259,13 @@ fn call_span(
         Some(TOOLS) if id.as_ref().is_some_and(|id| id.name == "call") => {
             let tool = args.and_then(|args| first_text(&args));
             let tool = tool.or_else(|| envelope.target.clone()).unwrap_or_default();
-            attributes.push(text("gen_ai.operation.name", "execute_tool"));
-            attributes.push(text("gen_ai.tool.name", tool.clone()));
-            (SpanKind::Internal, format!("execute_tool {tool}"))
+            if own::is_step(&tool) {
+                (SpanKind::Internal, tool)
+            } else {
+                attributes.push(text("gen_ai.operation.name", "execute_tool"));
+                attributes.push(text("gen_ai.tool.name", tool.clone()));
+                (SpanKind::Internal, format!("execute_tool {tool}"))
+            }
         }
         _ => (SpanKind::Internal, function),
     };
