@@ -129,8 +129,7 @@ fn structured(body: &EventContent) -> Option<(BTreeMap<String, String>, EventCon
 pub(crate) fn write(event: &Event) -> String {
     let content = &event.content;
     let mut attributes: Map<String, Value> = content
-        .extensions
-        .iter()
+        .public_extensions()
         .map(|(name, value)| (name.clone(), json!(value)))
         .collect();
     let known = json!({

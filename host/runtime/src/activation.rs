@@ -15,6 +15,7 @@ use crate::attempt_record::root_event;
 use crate::forked::ForkRecords;
 use crate::open_activations::OpenActivation;
 use crate::replaced::ActiveGrants;
+use crate::turns::Turn;
 use crate::unfinished::{self, FailedTurn};
 use crate::{prior_attempts, undoing};
 use commit::Commit;
@@ -22,6 +23,7 @@ use futures_util::FutureExt as _;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::content::event::{Event, HISTORY};
+use manes_engine::content::pictures::{Picture, references};
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::{
     AttemptContext, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
@@ -80,6 +82,8 @@ pub struct AttemptTask {
     pub event: Entry,
     /// The messages about the failed turns of its thread.
     pub unfinished: Option<String>,
+    /// The attachments to which its requests to models can refer.
+    pub files: Vec<Picture>,
     pub activation: ActivationId,
     /// Number of the attempt.
     pub attempt: u64,
@@ -135,7 +139,13 @@ impl AttemptTask {
         let event = ledger.read(work.index, 1)?.pop();
         let event = event.ok_or_else(|| ledger.stop_reason())?;
         let is_root = event.envelope.hops.unwrap_or_default() == 0;
-        let root = match is_root || !deployment.need_evidence() {
+        let own = Turn::of(&event);
+        let is_in_chat = || {
+            own.as_ref().is_some_and(|own| {
+                own.event.thread.is_some() || !references(&own.text()).is_empty()
+            })
+        };
+        let root = match is_root || !(deployment.need_evidence() || is_in_chat()) {
             true => None,
             false => {
                 // The index has only durable records, and this event may be newer.
@@ -152,6 +162,14 @@ impl AttemptTask {
                     .and_then(|first| first.into_iter().next())
             }
         };
+        let turn = if is_root {
+            own
+        } else {
+            root.as_ref().and_then(Turn::of)
+        };
+        let files = turn
+            .as_ref()
+            .map(|turn| turn.files(|position| ledger.read(position, 1)));
         // For a resumed attempt, this includes the writes of its own capabilities, because their
         // instances start from the beginning.
         let mut written: Vec<u64> = work.earlier.iter().chain(&work.writes).copied().collect();
@@ -173,11 +191,14 @@ impl AttemptTask {
                 .first()
                 .and_then(unfinished::in_start),
             (None, Some(fork)) => fork.attempt.first().and_then(unfinished::in_start),
-            (None, None) => unfinished::describe(ledger, &order.failed_turns)?,
+            (None, None) => {
+                unfinished::describe(ledger, &deployment.name, &order.failed_turns, turn.as_ref())?
+            }
         };
         Ok(Self {
             fork,
             unfinished,
+            files: files.transpose()?.unwrap_or_default(),
             event,
             activation: work.id,
             attempt: work.attempt,
@@ -186,7 +207,7 @@ impl AttemptTask {
             begun,
             shared: order.shared.clone(),
             changes: MemoryChanges::default(),
-            root,
+            root: root.filter(|_| deployment.need_evidence()),
             may_have_started: order.may_have_started,
             was_dropped: order.was_dropped,
             is_restored: order.is_restored,
@@ -325,6 +346,7 @@ pub async fn execute(
         kept,
         ..task.subject(deployment, &event)
     };
+    subject.kept.pictures.extend(task.files);
     let has_budgets = !subject.budgets.is_empty();
     let _sharing = has_budgets.then(|| subject.shared.spending.share(subject.flow));
     let since = system.clock.monotonic_ns();

@@ -35,6 +35,7 @@ pub mod router;
 pub mod schedules;
 mod task_calls;
 mod trial;
+pub mod turns;
 mod undoing;
 mod unfinished;
 pub mod versions;

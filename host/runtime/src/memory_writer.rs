@@ -35,6 +35,20 @@ impl MemoryWriter {
         user: Option<UserId>,
         principal: String,
     ) -> Result<(), MemoryError> {
+        self.write_after(None, changes, flow, user, principal)
+            .await
+            .map(drop)
+    }
+
+    /// Like [`MemoryWriter::write`], in one append with the record `first`. Returns the position of that append.
+    pub(crate) async fn write_after(
+        self,
+        first: Option<Record>,
+        changes: BTreeMap<String, MemoryChange>,
+        flow: Option<FlowId>,
+        user: Option<UserId>,
+        principal: String,
+    ) -> Result<Option<u64>, MemoryError> {
         let changes = self.memory.prepare(changes, user).await?;
         let now = self.system.clock.now_ns();
         let record = |body: &MemoryBody| {
@@ -47,11 +61,15 @@ impl MemoryWriter {
             };
             Record::new(envelope, Some((self.system.salt(), body.encode())), true)
         };
-        let records: Vec<Record> = changes.bodies().iter().map(record).collect();
+        let records: Vec<Record> = first
+            .into_iter()
+            .chain(changes.bodies().iter().map(record))
+            .collect();
+        let mut position = None;
         if !records.is_empty() {
-            self.ledger.append(records.clone()).await?;
+            position = Some(self.ledger.append(records.clone()).await?.first);
         }
         changes.apply(&records);
-        Ok(())
+        Ok(position)
     }
 }

@@ -1,17 +1,20 @@
-//! Tells an agent about the turns of its thread that have failed or were cancelled.
+//! Tells an agent about the turns of its thread that have failed or were cancelled, and about the writes of those that an edit has replaced.
 //!
 //! An agent's memory changes only when an attempt succeeds, but its writes stay. So the host describes such turns from their
 //! records, as messages for a model. The description is an input of the next attempt, and the body of its start record.
 
+use crate::turns;
 use manes_engine::content::event::{Event, UNFINISHED};
 use manes_engine::recorded::ends::was_content_refused;
 use manes_engine::recorded::writes::{self, Write};
 use manes_format::cbor::Item;
 use manes_format::ids::ActivationId;
+use manes_format::ids::FlowId;
 use manes_format::record::{EndStatus, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// The most bytes of a message, and of the arguments and results of one turn together.
@@ -29,19 +32,31 @@ pub struct FailedTurn {
     pub(crate) has_written: bool,
 }
 
-/// The messages about these turns, as JSON. A turn whose content was erased is left out.
+/// The messages for an agent in the turn `current`, as JSON. A turn whose content was erased is left out.
 pub(crate) fn describe(
     ledger: &dyn Ledger,
+    agent: &str,
     failed: &[FailedTurn],
+    current: Option<&turns::Turn>,
 ) -> Result<Option<String>, LedgerError> {
+    let mut found = Found {
+        ledger,
+        agent,
+        turns: BTreeMap::new(),
+        listed: Vec::new(),
+    };
+    if let Some(current) = current {
+        found.add_marked(current)?;
+    }
+    for turn in failed.iter().rev() {
+        found.add_failed(turn)?;
+    }
     let mut pairs = Vec::new();
     let mut was_refused = false;
-    for turn in failed.iter().rev() {
-        if let Some(turn) = Turn::read(ledger, turn)? {
-            // A text that a model refuses, for its content or its size, would make every later turn fail too.
-            was_refused |= turn.was_refused;
-            pairs.push(turn.messages(!was_refused));
-        }
+    for turn in found.turns.into_values().rev() {
+        // A text that a model refuses, for its content or its size, would make every later turn fail too.
+        was_refused |= turn.was_refused;
+        pairs.push(turn.messages(!was_refused));
     }
     pairs.reverse();
     Ok((!pairs.is_empty()).then(|| Json::from(pairs.concat()).to_string()))
@@ -61,52 +76,140 @@ pub(crate) fn added_to(mut event: Event, messages: Option<String>) -> Event {
     event
 }
 
+/// Collects turns, the newest first.
+struct Found<'a> {
+    ledger: &'a dyn Ledger,
+    agent: &'a str,
+    /// The turns by the positions of their events. Messages that had no event stand before the one that brought them.
+    turns: BTreeMap<(u64, usize), Turn>,
+    /// The flows about which a later edit has decided.
+    listed: Vec<FlowId>,
+}
+
+impl Found<'_> {
+    fn add_failed(&mut self, failed: &FailedTurn) -> Result<(), LedgerError> {
+        let turn = self.turn_at(failed.event)?;
+        let Some(turn) = turn.filter(|turn| !self.listed.contains(&turn.event.flow)) else {
+            return Ok(());
+        };
+        // The index contains only durable records.
+        let durable = *self.ledger.durable().borrow();
+        let mut positions = self.ledger.positions(&RecordQuery::Flow(turn.event.flow))?;
+        let root = positions.first().copied().unwrap_or(failed.event);
+        positions.retain(|position| *position < durable);
+        positions.extend(durable..=failed.end);
+        let mut records = self.ledger.read_each(&positions)?;
+        records.retain(|record| record.envelope.activation == Some(failed.activation));
+        let mut read = Turn::of(turn.text(), &records);
+        read.was_refused &= !failed.has_written;
+        self.turns.insert((failed.event, usize::MAX), read);
+        // What the host has told this turn was lost with it.
+        self.turn_at(root)?
+            .map_or(Ok(()), |root| self.add_marked(&root))
+    }
+
+    fn add_marked(&mut self, root: &turns::Turn) -> Result<(), LedgerError> {
+        let Some(mark) = &root.mark else {
+            return Ok(());
+        };
+        for (place, text) in mark.unanswered.iter().enumerate() {
+            self.turns
+                .insert((root.position, place), Turn::of(text.clone(), &[]));
+        }
+        let Some(branch) = &mark.branch else {
+            return Ok(());
+        };
+        for position in branch.withdrawn.iter().chain(&branch.failed) {
+            let turn = self.turn_at(*position)?;
+            let Some(turn) = turn.filter(|turn| turn.event.thread == root.event.thread) else {
+                continue;
+            };
+            self.listed.push(turn.event.flow);
+            for records in self.activations(turn.event.flow)? {
+                let mut read = Turn::of(turn.text(), &records);
+                let has_written = read.writes.as_ref().is_none_or(|writes| !writes.is_empty());
+                read.was_refused &= !has_written;
+                read.is_withdrawn = branch.withdrawn.contains(position);
+                if let Some(first) = records
+                    .first()
+                    .filter(|_| has_written || !read.is_withdrawn)
+                {
+                    self.turns.entry((first.index, 0)).or_insert(read);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn turn_at(&self, position: u64) -> Result<Option<turns::Turn>, LedgerError> {
+        Ok(self
+            .ledger
+            .read(position, 1)?
+            .first()
+            .and_then(turns::Turn::of))
+    }
+
+    /// The records of each activation of the agent in a flow.
+    fn activations(&self, flow: FlowId) -> Result<Vec<Vec<Entry>>, LedgerError> {
+        let mut all = BTreeMap::<_, Vec<Entry>>::new();
+        for record in self
+            .ledger
+            .read_each(&self.ledger.positions(&RecordQuery::Flow(flow))?)?
+        {
+            if let Some(activation) = record.envelope.activation {
+                all.entry(activation.0).or_default().push(record);
+            }
+        }
+        let is_own = |records: &Vec<Entry>| {
+            records
+                .first()
+                .and_then(|first| first.envelope.agent.as_deref())
+                == Some(self.agent)
+        };
+        Ok(all.into_values().filter(is_own).collect())
+    }
+}
+
 struct Turn {
     message: String,
     /// `None` if the records are unreadable.
     writes: Option<Vec<Write>>,
     was_cancelled: bool,
+    /// True if an edit has replaced it.
+    is_withdrawn: bool,
     /// True if a model has refused its content before it wrote anything.
     was_refused: bool,
 }
 
 impl Turn {
-    fn read(ledger: &dyn Ledger, turn: &FailedTurn) -> Result<Option<Self>, LedgerError> {
-        let event = ledger.read(turn.event, 1)?.pop();
-        let Some(event) =
-            event.and_then(|entry| Event::from_record(&entry.envelope, entry.body.as_deref()?))
-        else {
-            return Ok(None);
-        };
-        // The index contains only durable records.
-        let durable = *ledger.durable().borrow();
-        let mut positions = ledger.positions(&RecordQuery::Flow(event.flow))?;
-        positions.retain(|position| *position < durable);
-        positions.extend(durable..=turn.end);
-        let mut records = ledger.read_each(&positions)?;
-        records.retain(|record| record.envelope.activation == Some(turn.activation));
+    /// Reads the records of one activation.
+    fn of(message: String, records: &[Entry]) -> Self {
         let end = records
             .iter()
             .rfind(|record| record.envelope.kind() == RecordKind::End);
         let status = end.and_then(|end| EndStatus::from_number(end.envelope.status?));
-        Ok(Some(Self {
-            message: event.content.data.to_text(),
-            writes: writes::of(&records).ok(),
+        Self {
+            message,
+            writes: writes::of(records).ok(),
             was_cancelled: status == Some(EndStatus::Cancelled),
-            was_refused: !turn.has_written && records.iter().any(was_content_refused),
-        }))
+            is_withdrawn: false,
+            was_refused: records.iter().any(was_content_refused),
+        }
     }
 
     /// Without `has_texts`, the messages quote neither the user nor any result.
     fn messages(self, has_texts: bool) -> [Json; 2] {
         let message = match has_texts {
-            true => clipped(&serde_json::from_str(&self.message).unwrap_or(self.message), TEXT_BYTES),
+            _ if self.is_withdrawn => "[The user has replaced this message.]".to_owned(),
+            true => clipped(&self.message, TEXT_BYTES),
             false => "[This message is left out, because a model has refused a request that contained it. The user may have to repeat it.]".to_owned(),
         };
-        let end = if self.was_cancelled {
-            "was cancelled"
+        let end = if self.is_withdrawn {
+            "no longer counts"
+        } else if self.was_cancelled {
+            "was cancelled before I answered"
         } else {
-            "failed"
+            "failed before I answered"
         };
         let done = match self.writes.as_deref() {
             Some([]) => "It changed nothing.".to_owned(),
@@ -115,7 +218,7 @@ impl Turn {
         };
         [
             json!({ "role": "user", "content": message }),
-            json!({ "role": "assistant", "content": format!("[This turn {end} before I answered. {done}]") }),
+            json!({ "role": "assistant", "content": format!("[This turn {end}. {done}]") }),
         ]
     }
 }

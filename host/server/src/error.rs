@@ -61,7 +61,8 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::NotLoaded { .. }
         | HostError::NoAgent { .. } => ErrorCode::NotFound,
         HostError::Conflict { .. } => ErrorCode::Conflict,
-        HostError::InUse { .. }
+        HostError::Edit(_)
+        | HostError::InUse { .. }
         | HostError::WouldStop { .. }
         | HostError::Ended { .. }
         | HostError::AlreadyInState { .. }

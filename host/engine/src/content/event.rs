@@ -1,5 +1,6 @@
 //! Events, in the form that agents receive and emit, and in the form that records hold.
 
+use super::turn::{FILES, Follows, TURN, TurnMark};
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, UserId};
@@ -184,6 +185,27 @@ impl EventContent {
         }
     }
 
+    /// The extension attributes without those that only the host reads.
+    pub fn public_extensions(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.extensions
+            .iter()
+            .filter(|(name, _)| ![TURN, FILES].contains(&name.as_str()))
+    }
+
+    /// The extension attributes that are equal in all tries of one request, whatever has happened in its thread between them.
+    #[must_use]
+    pub fn repeated_extensions(&self) -> Vec<(&String, &String)> {
+        let derived: &[&str] = match TurnMark::of(&self.extensions).map(|mark| mark.follows) {
+            None => &[],
+            Some(Follows::NewThread) => &[TURN, THREAD],
+            Some(_) => &[TURN, HISTORY],
+        };
+        self.extensions
+            .iter()
+            .filter(|(name, _)| !derived.contains(&name.as_str()))
+            .collect()
+    }
+
     /// The size in bytes, with the attributes.
     #[must_use]
     pub fn bytes(&self) -> usize {
@@ -359,7 +381,10 @@ impl Event {
     /// conflicting one, so the time does not count.
     #[must_use]
     pub fn same_content(&self, other: &Self) -> bool {
-        (&self.topic, &self.content) == (&other.topic, &other.content)
+        let (own, others) = (&self.content, &other.content);
+        (&self.topic, &own.content_type, &own.data)
+            == (&other.topic, &others.content_type, &others.data)
+            && own.repeated_extensions() == others.repeated_extensions()
     }
 
     /// The event as the guest receives it.
@@ -385,7 +410,11 @@ impl Event {
                 EventData::Text(text) => Payload::Text(text.clone()),
                 EventData::Bytes(bytes) => Payload::Binary(bytes.clone()),
             },
-            extensions: self.content.extensions.clone().into_iter().collect(),
+            extensions: self
+                .content
+                .public_extensions()
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect(),
         }
     }
 }

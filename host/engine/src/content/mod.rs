@@ -10,3 +10,4 @@ pub mod thoughts;
 pub mod time;
 pub(crate) mod tool_result;
 pub mod tool_schema;
+pub mod turn;

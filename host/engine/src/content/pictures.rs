@@ -1,4 +1,4 @@
-//! Pictures that tools have returned, on their way to a model.
+//! Pictures that tools have returned, and files that users have attached, on their way to a model.
 //!
 //! The result of a tool is a text, and has only a reference in the place of a picture. The picture itself is in the
 //! notes of the call. If the agent passes the text to a model, the host adds the picture. So agents need no code for
@@ -12,10 +12,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The note of a call that lists its pictures.
 pub const PICTURES: &str = "pictures";
-/// The beginning of a reference.
-const REFERENCE: &str = "(a picture, #";
+/// The beginnings of references.
+const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
-/// A picture.
+/// A picture, or another attached file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Picture {
     pub media_type: String,
@@ -33,7 +33,13 @@ impl Picture {
     /// The text that stands for the picture.
     #[must_use]
     pub fn reference(&self) -> String {
-        format!("{REFERENCE}{})", self.id())
+        let [picture, file] = REFERENCES;
+        let start = if self.media_type.starts_with("image/") {
+            picture
+        } else {
+            file
+        };
+        format!("{start}{})", self.id())
     }
 }
 
@@ -45,7 +51,12 @@ impl Pictures {
     /// Adds the pictures in the notes of a call.
     pub(crate) fn add(&self, notes: &Json) {
         let listed = notes.get(PICTURES).map(Vec::<Picture>::deserialize);
-        for picture in listed.and_then(Result::ok).unwrap_or_default() {
+        self.extend(listed.and_then(Result::ok).unwrap_or_default());
+    }
+
+    /// Adds pictures or attachments.
+    pub fn extend(&self, pictures: Vec<Picture>) {
+        for picture in pictures {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             known.insert(picture.id(), picture);
         }
@@ -64,8 +75,12 @@ impl Pictures {
 #[must_use]
 pub fn references(text: &str) -> Vec<&str> {
     let mut seen = HashSet::new();
-    let ids = text.split(REFERENCE).skip(1);
-    let ids = ids.filter_map(|rest| Some(rest.split_once(')')?.0));
+    let ids = text.match_indices("(a ").filter_map(|(at, _)| {
+        REFERENCES
+            .iter()
+            .find_map(|start| text.get(at..)?.strip_prefix(start))
+    });
+    let ids = ids.filter_map(|rest| Some(rest.split('(').next()?.split_once(')')?.0));
     ids.filter(|id| seen.insert(*id)).collect()
 }
 

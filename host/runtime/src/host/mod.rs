@@ -1,13 +1,16 @@
 //! The host: combines a ledger, an engine, the deployments, and the router.
 
 mod approvals;
+mod chats;
 mod components;
 mod dependencies;
 mod deploying;
 mod drift;
+mod edits;
 mod folder_grants;
 mod forget;
 mod forks;
+mod idle_threads;
 mod leading;
 mod loading;
 mod memory;

@@ -19,7 +19,9 @@ use crate::router::{
 };
 use crate::workers::WorkerSessions;
 use manes_engine::content::event::{Event, EventContent};
+use manes_engine::content::turn::TURN;
 use manes_engine::interface::WitError;
+use manes_engine::journal::MemoryChange;
 use manes_engine::limits::{EVENT_BYTES_MAX, LimitKey};
 use manes_engine::providers::host_providers;
 use manes_engine::providers::script::StubScript;
@@ -33,6 +35,7 @@ use manes_ledger::{Ledger, LedgerError};
 use manes_memory::{Memory, MemoryError};
 use manes_policy::topic::{Topic, TopicError};
 use manes_system::System;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, Weak};
@@ -56,6 +59,8 @@ pub enum HostError {
     Ledger(#[from] LedgerError),
     #[error(transparent)]
     Router(#[from] RouterError),
+    #[error("the thread cannot continue from that message, because {0}")]
+    Edit(&'static str),
     #[error(
         "{role} {name}: its component {path} cannot be read: {source}; build it first, or name \
          another file"
@@ -285,6 +290,7 @@ pub struct Host {
     pub(super) decisions: Mutex<()>,
     /// Shared from the lookup of an event's user until the event is durable. So no event follows the record that forgets its user.
     pub(super) arrivals: Arc<tokio::sync::RwLock<()>>,
+    pub(super) threads: super::chats::ThreadLocks,
     /// Locked while a user is erased.
     pub(super) forgetting: Mutex<()>,
     pub(super) commands: mpsc::Sender<RouterCommand>,
@@ -389,6 +395,7 @@ impl Host {
             submissions: Arc::default(),
             decisions: Mutex::default(),
             arrivals: Arc::default(),
+            threads: super::chats::ThreadLocks::default(),
             forgetting: Mutex::default(),
             commands,
             workers,
@@ -520,8 +527,20 @@ impl Host {
     /// Like [`Host::submit`]. With `known`, the event is refused if that user was forgotten.
     pub(crate) async fn submit_for(
         &self,
+        mut submission: Submission,
+        known: Option<UserId>,
+    ) -> Result<SubmissionReceipt, HostError> {
+        submission.content.extensions.remove(TURN);
+        self.submit_restoring(submission, known, BTreeMap::new())
+            .await
+    }
+
+    /// Like [`Host::submit_for`], and changes entries of the memory in the same append.
+    pub(super) async fn submit_restoring(
+        &self,
         submission: Submission,
         known: Option<UserId>,
+        restored: BTreeMap<String, MemoryChange>,
     ) -> Result<SubmissionReceipt, HostError> {
         match self.check(&submission).await {
             // A repeated event needs no place in a queue.
@@ -563,13 +582,13 @@ impl Host {
                 content,
             };
             submissions
-                .record(&context, event.with_audience(&audience), &id)
+                .record(&context, event.with_audience(&audience), restored, &id)
                 .await
         });
         work.await.unwrap_or(Err(HostError::Stopped))
     }
 
-    async fn check(&self, submission: &Submission) -> Result<(), HostError> {
+    pub(super) async fn check(&self, submission: &Submission) -> Result<(), HostError> {
         let topic: Topic =
             submission
                 .topic

@@ -3,10 +3,13 @@
 
 use super::{HostError, Submission, SubmissionReceipt};
 use crate::activation::HostContext;
+use crate::memory_writer::MemoryWriter;
 use manes_engine::content::event::{Event, USER};
+use manes_engine::journal::MemoryChange;
 use manes_format::ids::{EventKey, LedgerId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
+use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::OnceCell;
@@ -33,7 +36,7 @@ impl PendingSubmissions {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Appends the event, unless it was submitted before. This must not be cancelled halfway, so
+    /// Appends the event with the `restored` entries of the memory, unless it was submitted before. This must not be cancelled halfway, so
     /// run it in its own task.
     ///
     /// # Errors
@@ -42,6 +45,7 @@ impl PendingSubmissions {
         &self,
         context: &HostContext,
         event: Event,
+        restored: BTreeMap<String, MemoryChange>,
         id: &str,
     ) -> Result<SubmissionReceipt, HostError> {
         let pending = self.with(|pending| pending.entry(event.key).or_default().clone());
@@ -51,12 +55,23 @@ impl PendingSubmissions {
                 if let Some(index) = find(&*context.ledger, event.key)? {
                     return Ok::<u64, HostError>(index);
                 }
-                let appended = context
-                    .ledger
-                    .append(vec![event.record(context.system.salt(), None)])
-                    .await?;
+                let record = event.record(context.system.salt(), None);
+                let position = match restored.is_empty() {
+                    true => Some(context.ledger.append(vec![record]).await?.first),
+                    false => {
+                        MemoryWriter::of(context)
+                            .write_after(
+                                Some(record),
+                                restored,
+                                Some(event.flow),
+                                event.user,
+                                event.source.clone(),
+                            )
+                            .await?
+                    }
+                };
                 new = true;
-                Ok(appended.first)
+                position.ok_or(HostError::Stopped)
             })
             .await
             .copied();

@@ -4,6 +4,7 @@ use super::message::AttemptId;
 use crate::activation::{AttemptOrder, AttemptTask, BegunAttempt};
 use crate::forked::ForkRecords;
 use bytes::Bytes;
+use manes_engine::content::pictures::Picture;
 use manes_engine::journal::{MemoryChanges, SharedState};
 use manes_format::ids::Digest;
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
@@ -18,6 +19,7 @@ pub(super) struct TaskMessage {
     pub(super) attempt: AttemptId,
     event: EntryMessage,
     unfinished: Option<String>,
+    files: Vec<Picture>,
     generation: u64,
     earlier: Vec<EntryMessage>,
     begun: Option<(EntryMessage, Vec<EntryMessage>)>,
@@ -44,6 +46,7 @@ impl TaskMessage {
             },
             event: EntryMessage::new(&task.event),
             unfinished: task.unfinished.clone(),
+            files: task.files.clone(),
             generation: task.generation,
             earlier: entries(&task.earlier),
             begun: begun.map(|begun| (EntryMessage::new(&begun.start), entries(&begun.calls))),
@@ -90,6 +93,7 @@ impl TaskMessage {
             fork,
             event: self.event.entry()?,
             unfinished: self.unfinished,
+            files: self.files,
             activation: self.attempt.activation,
             attempt: self.attempt.number,
             generation: self.generation,

@@ -8,6 +8,7 @@ use super::write::{exact, put, texts};
 use crate::exit::usage;
 use anyhow::Context as _;
 use manes_engine::content::event::{Event, THREAD, USER};
+use manes_engine::content::turn::TURN;
 use manes_engine::deploy::DeploymentBody;
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::BASE;
@@ -235,6 +236,7 @@ fn root_table(event: &Event, environment: &RecordedEnvironment) -> Table {
         table.insert("content-type", value(&event.content.content_type));
     }
     let mut extensions = event.content.extensions.clone();
+    extensions.remove(TURN);
     for (key, attribute) in [("user", USER), ("thread", THREAD)] {
         table.extend(extensions.remove(attribute).map(|name| (key, value(name))));
     }

@@ -1,0 +1,86 @@
+//! What the host records about the message of a chat: its place in its thread, and its attachments. Agents get neither.
+
+use super::pictures::Picture;
+use manes_format::ids::Digest;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The extension attribute with a [`TurnMark`], as JSON. Only the host sets it.
+pub const TURN: &str = "manesturn";
+/// The extension attribute with the attachments, as a JSON list of [`Picture`].
+pub const FILES: &str = "manesfiles";
+
+/// The place of a message in its thread. A turn is named by the position of its first event.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TurnMark {
+    /// The id that the client has given to the message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The size of the user's own text, if references to attachments follow it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text_bytes: Option<usize>,
+    pub follows: Follows,
+    /// The user's messages right before this one that never reached the thread.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<String>,
+    /// Set if the message replaces turns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Branch>,
+    /// The earlier turns whose attachments models still get, the newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<u64>,
+}
+
+/// What a client has said about the turn before its message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Follows {
+    /// The newest turn of the thread.
+    #[default]
+    Latest,
+    /// Nothing: the host has chosen a random name for a new thread.
+    NewThread,
+    /// This turn, or the beginning of the thread.
+    Turn(Option<u64>),
+    /// The client has sent its conversation. Each hash covers the user's texts up to one of its last messages, and the last
+    /// hash includes the new one.
+    Messages(Vec<Digest>),
+}
+
+/// The point from which an edited or regenerated message continues.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Branch {
+    /// The last turn that still counts.
+    pub after: Option<u64>,
+    /// The turns that no longer count. Their writes do.
+    pub withdrawn: Vec<u64>,
+    /// The failed turns that still count, and that the restored memory lacks.
+    pub failed: Vec<u64>,
+}
+
+impl TurnMark {
+    /// The mark among the extension attributes of an event.
+    #[must_use]
+    pub fn of(extensions: &BTreeMap<String, String>) -> Option<Self> {
+        serde_json::from_str(extensions.get(TURN)?).ok()
+    }
+
+    /// The hashes of the client's conversation without this message, and with it.
+    #[must_use]
+    pub fn hashes(&self) -> Option<[Digest; 2]> {
+        match &self.follows {
+            Follows::Messages(hashes) => hashes.last_chunk().copied(),
+            _ => None,
+        }
+    }
+}
+
+/// The attachments among the extension attributes of an event.
+#[must_use]
+pub fn files(extensions: &BTreeMap<String, String>) -> Vec<Picture> {
+    extensions
+        .get(FILES)
+        .and_then(|json| serde_json::from_str(json).ok())
+        .unwrap_or_default()
+}

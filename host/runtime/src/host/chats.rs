@@ -1,0 +1,228 @@
+//! The messages of chats, which can replace or withdraw earlier turns of their threads.
+
+use super::edits::{self, Place};
+use super::submissions::is_recorded;
+use super::{Host, HostError, Submission, SubmissionReceipt};
+use crate::query;
+use crate::router::RouterCommand;
+use crate::turns::{TURNS_MAX, Turn, line, turns};
+use manes_engine::content::event::{HISTORY, THREAD, USER};
+use manes_engine::content::turn::{TURN, TurnMark};
+use manes_format::ids::{FlowId, ThreadId};
+use manes_ledger::{Ledger, LedgerError};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::Mutex as AsyncMutex;
+use tokio::time::timeout;
+
+/// The number of earlier turns whose attachments a turn gets.
+const TURNS_WITH_FILES: usize = 10;
+/// Time limit for a cancelled turn to end.
+const ENDING: Duration = Duration::from_secs(30);
+/// The number of the newest turns among which a message looks for an open question.
+const WAITING_MAX: usize = 20;
+
+/// Lets the messages of one thread find their places one after the other.
+#[derive(Debug, Default)]
+pub(super) struct ThreadLocks(Mutex<HashMap<String, Weak<AsyncMutex<()>>>>);
+
+impl ThreadLocks {
+    fn of(&self, user: Option<&str>, thread: &str) -> Arc<AsyncMutex<()>> {
+        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if locks.len() == locks.capacity() {
+            locks.retain(|_, lock| lock.strong_count() > 0);
+        }
+        let known = locks.entry(format!("{user:?}{thread}")).or_default();
+        let lock = known.upgrade().unwrap_or_default();
+        *known = Arc::downgrade(&lock);
+        lock
+    }
+}
+
+impl Host {
+    /// The id of a thread. `None` if the ledger does not know its user.
+    ///
+    /// # Errors
+    /// The memory cannot be read.
+    pub async fn thread_id(
+        &self,
+        user: Option<&str>,
+        thread: &str,
+    ) -> Result<Option<ThreadId>, HostError> {
+        let user = self
+            .memory()
+            .entries()
+            .await?
+            .user(user.unwrap_or_default())?;
+        Ok(user.map(|user| user.key.thread(thread)))
+    }
+
+    /// Like [`Host::submit`], for an event with the client's part of a [`TurnMark`]. If the message follows an earlier turn than
+    /// the newest one, the host cancels the later turns, and restores the conversations that it keeps for agents.
+    ///
+    /// # Errors
+    /// As for [`Host::submit`], or [`HostError::Edit`].
+    pub async fn submit_turn(
+        &self,
+        mut submission: Submission,
+    ) -> Result<SubmissionReceipt, HostError> {
+        let extensions = &submission.content.extensions;
+        let (Some(mut mark), Some(thread)) = (TurnMark::of(extensions), extensions.get(THREAD))
+        else {
+            return self.submit(submission).await;
+        };
+        let user = extensions.get(USER).map(String::as_str);
+        let _one = self.threads.of(user, thread).lock_owned().await;
+        let (mut all, mut restored) = (Vec::new(), BTreeMap::new());
+        if let Some(thread) = self.thread_id(user, thread).await?
+            && !is_recorded(&self.context, &submission).await?
+        {
+            all = self.reading(move |ledger| turns(ledger, thread, 1)).await?;
+            if !all
+                .last()
+                .is_some_and(|newest| edits::continues(&mark, newest))
+            {
+                all = self
+                    .reading(move |ledger| turns(ledger, thread, TURNS_MAX))
+                    .await?;
+            }
+        }
+        let Place { after, is_edit } = edits::place(&all, &mut mark, &submission.submitter);
+        let before = line(&all, after).find(|turn| turn.mark.is_some());
+        mark.files = before
+            .into_iter()
+            .flat_map(Turn::turns_with_files)
+            .take(TURNS_WITH_FILES)
+            .collect();
+        if after.is_some() {
+            // The history of a client only begins a thread.
+            submission.content.extensions.remove(HISTORY);
+        }
+        if is_edit {
+            self.check(&submission).await?;
+            self.end_after(&all, after, &submission.submitter).await?;
+            let manifest = self.manifest();
+            let read = move |ledger: &_| {
+                Ok((
+                    edits::branch(ledger, &all, after)?,
+                    edits::restored(ledger, &manifest, &all, after)?,
+                ))
+            };
+            let (branch, entries) = self.reading(read).await?;
+            mark.branch = Some(branch);
+            restored = entries.ok_or(HostError::Edit(
+                "its state at that time was erased or changed; send a new message instead",
+            ))?;
+        }
+        submission
+            .content
+            .extensions
+            .insert(TURN.to_owned(), serde_json::json!(mark).to_string());
+        self.submit_restoring(submission, None, restored).await
+    }
+
+    /// Cancels the open turns after a position, and waits for their ends.
+    async fn end_after(
+        &self,
+        all: &[Turn],
+        after: Option<u64>,
+        sender: &str,
+    ) -> Result<(), HostError> {
+        let mut open = Vec::new();
+        // The newest one ends first, so that none begins because the one before it has ended.
+        let later = all
+            .iter()
+            .rev()
+            .take_while(|turn| Some(turn.position) > after);
+        for turn in later.clone() {
+            let flow = turn.event.flow;
+            if self
+                .ask(|reply| RouterCommand::IsOpen { flow, reply })
+                .await?
+            {
+                if turn.event.source != sender {
+                    return Err(HostError::Edit(
+                        "a later event of another client is still open",
+                    ));
+                }
+                open.push(flow);
+            }
+        }
+        for flow in open {
+            self.cancel_if_open(flow, sender).await?;
+        }
+        for turn in later {
+            let receipt = SubmissionReceipt {
+                key: turn.event.key,
+                flow: turn.event.flow,
+                index: turn.position,
+                new: false,
+            };
+            let ended = timeout(ENDING, self.flow_ended(&receipt)).await;
+            ended.map_err(|_| HostError::Edit("a later turn has not ended yet; try again"))??;
+        }
+        Ok(())
+    }
+
+    /// Like [`Host::cancel`], and accepts a flow that has ended.
+    ///
+    /// # Errors
+    /// The host has stopped.
+    pub async fn cancel_if_open(&self, flow: FlowId, principal: &str) -> Result<(), HostError> {
+        match self.cancel(flow, principal).await {
+            Err(HostError::Ended { .. }) => Ok(()),
+            cancelled => cancelled,
+        }
+    }
+
+    /// With `withdraw` in `[chat]`, cancels the earlier turns in the thread of a flow that have the same sender, and that wait for
+    /// an approval. Returns true if there were any.
+    ///
+    /// # Errors
+    /// The host has stopped.
+    pub async fn withdraw_before(&self, flow: FlowId) -> Result<bool, HostError> {
+        if !self.manifest().chat.withdraw {
+            return Ok(false);
+        }
+        let waiting = self
+            .reading(move |ledger| waiting_before(ledger, flow))
+            .await?;
+        for Turn { event, .. } in &waiting {
+            self.cancel_if_open(event.flow, &event.source).await?;
+        }
+        Ok(!waiting.is_empty())
+    }
+
+    async fn reading<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Arc<dyn Ledger>) -> Result<T, LedgerError> + Send + 'static,
+    ) -> Result<T, HostError> {
+        let ledger = self.ledger().clone();
+        let read = tokio::task::spawn_blocking(move || read(&ledger)).await;
+        Ok(read.map_err(|_| HostError::Stopped)??)
+    }
+}
+
+fn waiting_before(ledger: &Arc<dyn Ledger>, flow: FlowId) -> Result<Vec<Turn>, LedgerError> {
+    let mut waiting = Vec::new();
+    if let Some(new) = Turn::of_flow(ledger, flow)?
+        && let Some(thread) = new.event.thread
+    {
+        let is_earlier =
+            |turn: &Turn| turn.position < new.position && turn.event.source == new.event.source;
+        for turn in turns(ledger, thread, WAITING_MAX)?
+            .into_iter()
+            .filter(is_earlier)
+        {
+            let (_, letters) = query::dead_letters_of(ledger, turn.event.flow)?;
+            waiting.extend(
+                letters
+                    .iter()
+                    .any(|letter| letter.question.is_some())
+                    .then_some(turn),
+            );
+        }
+    }
+    Ok(waiting)
+}

@@ -1,0 +1,145 @@
+//! The turns of a thread, from the first events of its flows. Edits make them a tree, of which one line counts.
+
+use manes_engine::content::event::Event;
+use manes_engine::content::pictures::Picture;
+use manes_engine::content::turn::{self, FILES, TurnMark};
+use manes_format::ids::{FlowId, ThreadId};
+use manes_ledger::records::Records;
+use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
+
+/// The number of the newest turns that transcripts and edits reach.
+pub const TURNS_MAX: usize = 1000;
+/// The size of the newest attachments of a thread that a turn gets, in Base64.
+const FILES_BYTES_MAX: usize = 28 << 20;
+
+/// The beginning of a flow.
+#[derive(Debug, Clone)]
+pub struct Turn {
+    /// The position of its event.
+    pub position: u64,
+    /// The event, without its attachments.
+    pub event: Event,
+    /// `None` unless it is the message of a chat.
+    pub mark: Option<TurnMark>,
+    pub has_files: bool,
+}
+
+fn event_in(entry: &Entry) -> Option<Event> {
+    Event::from_record(&entry.envelope, entry.body.as_deref()?)
+}
+
+impl Turn {
+    /// `None` if the event was erased.
+    #[must_use]
+    pub fn of(root: &Entry) -> Option<Self> {
+        let mut event = event_in(root)?;
+        Some(Self {
+            position: root.index,
+            has_files: event.content.extensions.remove(FILES).is_some(),
+            mark: TurnMark::of(&event.content.extensions).filter(|_| event.hops == 0),
+            event,
+        })
+    }
+
+    /// The turn with which a flow begins.
+    ///
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn of_flow(records: &impl Records, flow: FlowId) -> Result<Option<Self>, LedgerError> {
+        let Some(first) = records
+            .positions(&RecordQuery::Flow(flow))?
+            .first()
+            .copied()
+        else {
+            return Ok(None);
+        };
+        Ok(records.window(first, 1)?.first().and_then(Self::of))
+    }
+
+    /// The message as its agent gets it. A JSON string loses its quotes.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let data = self.event.content.data.to_text();
+        serde_json::from_str(&data).unwrap_or(data)
+    }
+
+    /// The turns whose attachments this one gets, the newest first.
+    pub(crate) fn turns_with_files(&self) -> impl Iterator<Item = u64> {
+        let earlier = self.mark.iter().flat_map(|mark| &mark.files);
+        self.has_files
+            .then_some(self.position)
+            .into_iter()
+            .chain(earlier.copied())
+    }
+
+    /// Its own attachments, and the recent ones of its thread. `read` returns the record at a position.
+    ///
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn files(
+        &self,
+        read: impl Fn(u64) -> Result<Vec<Entry>, LedgerError>,
+    ) -> Result<Vec<Picture>, LedgerError> {
+        let (mut files, mut bytes) = (Vec::new(), 0);
+        for position in self.turns_with_files() {
+            let event = read(position)?
+                .first()
+                .and_then(event_in)
+                .filter(|event| event.thread == self.event.thread);
+            for file in event
+                .iter()
+                .flat_map(|event| turn::files(&event.content.extensions))
+            {
+                bytes += file.data.len();
+                if bytes > FILES_BYTES_MAX {
+                    return Ok(files);
+                }
+                files.push(file);
+            }
+        }
+        Ok(files)
+    }
+}
+
+/// The `last` turns of a thread in their order, without forks and erased ones.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn turns(
+    records: &impl Records,
+    thread: ThreadId,
+    last: usize,
+) -> Result<Vec<Turn>, LedgerError> {
+    let positions = records.positions(&RecordQuery::Tagged(Tag::Thread(thread)))?;
+    let mut turns = Vec::new();
+    // One at a time, because attachments are large.
+    for position in positions.iter().skip(positions.len().saturating_sub(last)) {
+        let turn = records.window(*position, 1)?.first().and_then(Turn::of);
+        turns.extend(turn.filter(|turn| turn.event.original.is_none()));
+    }
+    Ok(turns)
+}
+
+/// The turns that count at a position, the newest first.
+pub fn line(turns: &[Turn], mut position: Option<u64>) -> impl Iterator<Item = &Turn> {
+    turns.iter().rev().filter(move |turn| {
+        let counts = Some(turn.position) <= position;
+        if counts
+            && let Some(TurnMark {
+                branch: Some(branch),
+                ..
+            }) = &turn.mark
+        {
+            position = branch.after;
+        }
+        counts
+    })
+}
+
+/// The turn that another one follows.
+#[must_use]
+pub fn parent(turns: &[Turn], turn: &Turn) -> Option<u64> {
+    line(turns, Some(turn.position))
+        .nth(1)
+        .map(|parent| parent.position)
+}
