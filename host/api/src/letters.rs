@@ -49,6 +49,9 @@ pub struct DeadLetter {
     /// What the activation has changed outside, or may have changed. It is empty while a call waits for an approval.
     #[serde(default)]
     pub writes: Vec<WriteView>,
+    /// The messages around the request for which the activation waits, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conversation: Vec<MessageView>,
 }
 
 /// A call that changes something outside.
@@ -194,4 +197,15 @@ pub struct PersonSignature {
     pub key: PublicKey,
     /// The signature as hex digits. FORMAT.md defines the signed content.
     pub signature: String,
+}
+
+/// A message of a conversation.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct MessageView {
+    /// `user` or `assistant`.
+    pub role: String,
+    /// The first 2,000 characters.
+    pub text: String,
+    /// True if the message came after the request, so that no agent has read it yet.
+    pub later: bool,
 }

@@ -23,6 +23,10 @@ pub struct Scopes {
     pub approve: Vec<String>,
     /// True if it may read everything, and cancel, requeue, fork, pause and change the memory.
     pub operate: bool,
+    /// True for the token of a customer. It sees only its own messages, the answers, and that something waits. Without `users`,
+    /// it cannot name a user.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub chat: bool,
 }
 
 impl Scopes {
@@ -42,7 +46,7 @@ impl Scopes {
     #[must_use]
     pub fn has_user(&self, user: Option<&str>) -> bool {
         let matches = |name| self.users.iter().any(|pattern| matches_text(pattern, name));
-        self.users.is_empty() || user.is_some_and(matches)
+        (self.users.is_empty() && !(self.chat && user.is_some())) || user.is_some_and(matches)
     }
 
     /// The user of a token that is for exactly one. Its requests need not name the user.

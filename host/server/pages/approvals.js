@@ -11,7 +11,8 @@ import { clock, headline, many, short } from './words.js';
  * @typedef {{about: string, arguments: unknown, origins: Record<string, string | null>, people: Record<string, Group>, until: string,
  *   answers: {by: string}[], leaf: string}} Question
  * @typedef {{id: string, activation: string, agent: string, flow: string, user: string | null, source: string, request: string | null,
- *   time: string, message: string, question: Question | null}} Letter
+ *   time: string, message: string, question: Question | null, conversation?: Message[]}} Letter
+ * @typedef {{role: string, text: string, later: boolean}} Message
  */
 
 const NAME = 'manes-name';
@@ -49,6 +50,10 @@ export function askedCall({ answers, arguments: args, origins }, user) {
   return html`<dl class="arguments">${singleValues(args).filter(([path, text]) => path || text !== '{}').map(row)}</dl>
     ${answers.map((answer) => html`<p class="dim">Approved by ${inert(answer.by)}</p>`)}`;
 }
+
+/** @param {Message} message */
+const said = ({ role, text, later }) => html`<blockquote class=${role === 'user' ? '' : 'dim'}>${later
+  ? html`<b class="bad">Sent later, and not yet read by the agent:</b> ` : ''}${role === 'user' ? '' : 'Agent: '}${inert(text)}</blockquote>`;
 
 /** The fields of the arguments, if a person can change them. @param {Question} question */
 const fieldsOf = ({ arguments: args }) => (args && typeof args === 'object' && !Array.isArray(args) ? Object.entries(args) : []);
@@ -107,10 +112,11 @@ class Approvals extends Page {
 
   /** @param {Letter} letter */
   letter(letter) {
-    const { agent, flow, id, message, question, request, source, time, user } = letter;
+    const { agent, conversation, flow, id, message, question, request, source, time, user } = letter;
     const head = html`<p class="dim">${user === null ? 'Asked' : html`<b>${inert(user)}</b> asked`} through ${source}, ${clock(time)}
         ${readsAll() ? html` <a class="link" href="/flows/${short(flow)}">Flow</a>` : ''}</p>
-      ${request ? html`<blockquote>${inert(request.startsWith('{') ? request : headline(request))}</blockquote>` : ''}`;
+      ${conversation?.map(said)}
+      ${request && !conversation ? html`<blockquote>${inert(request.startsWith('{') ? request : headline(request))}</blockquote>` : ''}`;
     if (!question) {
       return html`<section class="question">${head}<h2>${agent} needs a decision</h2><p>${inert(message)}</p><p><code>manes answer ${short(id)}</code></p></section>`;
     }

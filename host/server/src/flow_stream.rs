@@ -119,7 +119,10 @@ impl FlowStream {
         let mut events = String::new();
         for flow in changed {
             let is_seen = |flow: &FlowSummary| self.client.sees(&flow.source, flow.user.as_deref());
-            let summary = query::flow_summary(ledger, flow)?.filter(is_seen);
+            let mut summary = query::flow_summary(ledger, flow)?.filter(is_seen);
+            summary
+                .iter_mut()
+                .for_each(|flow| self.client.sight.summary(flow));
             let json = summary.and_then(|summary| serde_json::to_string(&summary).ok());
             if let Some(json) = json {
                 // Writing into a String cannot fail.

@@ -53,6 +53,7 @@ pub(crate) async fn list(
     selection.since_ns = query.since_ns;
     selection.before = selection.before.into_iter().chain(query.before).min();
     selection.last = Some(last);
+    let sight = client.sight.clone();
     let matches = move |flow: &FlowSummary| {
         let has_text = |text: &String| {
             let data = flow.data.as_deref().unwrap_or_default();
@@ -71,13 +72,15 @@ pub(crate) async fn list(
             && query.waiting.is_none_or(|waiting| waiting == flow.waiting)
             && text.as_ref().is_none_or(has_text)
     };
-    state
-        .run(move |ledger| Ok(Json(query::select(ledger, &selection, matches)?)))
-        .await
+    let mut flows = state
+        .run(move |ledger| Ok(query::select(ledger, &selection, matches)?))
+        .await?;
+    flows.iter_mut().for_each(|flow| sight.summary(flow));
+    Ok(Json(flows))
 }
 
 /// The flows that a client may see, of a user and a thread, up to a time.
-async fn selection(
+pub(crate) async fn selection(
     state: &LedgerState,
     client: &Principal,
     mut user: Option<String>,
@@ -156,7 +159,7 @@ pub(crate) async fn show(
             cost,
             ..query::view(flow, &record)
         };
-        client.narrow(&mut view);
+        client.sight.flow(&mut view);
         Ok(Json(view))
     };
     state.run(read).await

@@ -36,16 +36,29 @@ pub(crate) async fn open_decisions(
     State(state): State<LedgerState>,
     client: Principal,
 ) -> Result<Json<Vec<DeadLetter>>, RouteError> {
-    let mut letters = state
-        .run(|ledger| Ok(query::waiting_for_answer(ledger)?))
-        .await?;
-    letters.retain(|letter| {
-        client.is_asked(letter) || client.sees(&letter.source, letter.user.as_deref())
-    });
-    if !client.may(Scopes::reads_all) {
-        letters.iter_mut().for_each(|letter| letter.writes.clear());
-    }
-    Ok(Json(letters))
+    let read = move |ledger: &_| {
+        let mut letters = query::waiting_for_answer(ledger)?;
+        letters.retain(|letter| {
+            client.is_asked(letter) || client.sees(&letter.source, letter.user.as_deref())
+        });
+        let reads_all = client.may(Scopes::reads_all);
+        for letter in &mut letters {
+            letter.writes.retain(|_| reads_all);
+            if reads_all || client.is_asked(letter) {
+                letter.conversation = query::conversation(ledger, letter.flow)?;
+            } else {
+                let flow = query::gather_without_bodies(ledger, letter.flow)?;
+                let agents: Vec<&str> = flow
+                    .attempts
+                    .iter()
+                    .map(|attempt| attempt.agent())
+                    .collect();
+                client.sight.letter(letter, &agents);
+            }
+        }
+        Ok(Json(letters))
+    };
+    state.run(read).await
 }
 
 pub(crate) async fn decide(

@@ -3,17 +3,19 @@
 use crate::error::RouteError;
 use crate::ids;
 use crate::json::header;
+use crate::sight::Sight;
 use axum::Extension;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 use http::request::Parts;
-use manes_api::{DeadLetter, ErrorCode, FlowView, Scopes};
+use manes_api::{DeadLetter, ErrorCode, Scopes};
 use manes_engine::content::event::Event;
 use manes_format::ids::FlowId;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery};
 use manes_runtime::host::Token;
+use manes_runtime::manifest::Manifest;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -25,9 +27,10 @@ pub(crate) const DASHBOARD: &str = "client/dashboard";
 pub struct Principal {
     /// The name that the ledger records, as in `client/cli`.
     pub(crate) name: Arc<str>,
-    /// The header `Manes-User`. A proxy that logs people in sets it, so it counts on every route, and more than the body.
+    /// The user who has signed in, or the header `Manes-User`. A proxy that logs people in sets it, so it counts on every route, and more than the body.
     user: Option<String>,
     rights: Rights,
+    pub(crate) sight: Sight,
 }
 
 #[derive(Debug, Clone)]
@@ -89,6 +92,7 @@ pub fn authenticated_as(principal: &str) -> Extension<Principal> {
         name: principal.into(),
         user: None,
         rights: Rights::All,
+        sight: Sight::All,
     })
 }
 
@@ -120,24 +124,42 @@ impl<S: Sync> FromRequestParts<S> for Principal {
     type Rejection = RouteError;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, RouteError> {
-        let client = parts
+        let client: Self = parts
             .extensions
             .get()
             .cloned()
             .ok_or_else(unauthenticated)?;
         Ok(Self {
-            user: header(&parts.headers, "Manes-User")?,
+            user: client.user.or(header(&parts.headers, "Manes-User")?),
             ..client
         })
     }
 }
 
 impl Principal {
-    pub(crate) fn of_token(token: Arc<Token>, turns: Arc<Semaphore>) -> Self {
+    pub(crate) fn of_token(
+        token: Arc<Token>,
+        turns: Arc<Semaphore>,
+        manifest: Arc<Manifest>,
+    ) -> Self {
         Self {
+            sight: match &token.view.scopes {
+                scopes if scopes.chat => Sight::Customer(manifest),
+                scopes if scopes.reads_all() => Sight::All,
+                _ => Sight::Application(manifest),
+            },
             name: format!("token/{}", token.view.name).into(),
             user: None,
             rights: Rights::Token(token, turns),
+        }
+    }
+
+    /// The same client as one user of the section `[sign_in.SECTION]`.
+    pub(crate) fn signed_in(self, section: &str, user: String) -> Self {
+        Self {
+            name: format!("sign-in/{section}").into(),
+            user: Some(user),
+            ..self
         }
     }
 
@@ -146,6 +168,8 @@ impl Principal {
             name: "stranger".into(),
             user: None,
             rights: Rights::Stranger,
+            // No route shows a flow to a stranger.
+            sight: Sight::All,
         }
     }
 
@@ -233,22 +257,6 @@ impl Principal {
             root.envelope.principal.as_deref().unwrap_or_default(),
             user.as_deref(),
         )
-    }
-
-    /// Removes what agents have done inside a flow, unless the client may read everything. Prompts, the memory and the logs can
-    /// have data of other users.
-    pub(crate) fn narrow(&self, flow: &mut FlowView) {
-        if self.may(Scopes::reads_all) {
-            return;
-        }
-        flow.workflow = None;
-        for event in flow.events.iter_mut().skip(1).filter(|event| !event.result) {
-            event.data = None;
-        }
-        for attempt in &mut flow.activations {
-            attempt.calls.clear();
-            attempt.stderr.clear();
-        }
     }
 
     /// Finds a flow and its root event. For this client, the flows that it may not see do not exist.

@@ -62,6 +62,9 @@ pub(crate) struct TokenCreateArgs {
     /// Submit events only for these users. `*` is a wildcard [default: any user]
     #[arg(long, value_name = "USER,…", value_delimiter = ',')]
     pub(crate) users: Vec<String>,
+    /// For a customer: see only the own messages, the answers, and that something waits. A user needs `--users`
+    #[arg(long)]
+    pub(crate) chat: bool,
     /// Read all flows, records and the memory, and use the whole dashboard
     #[arg(long)]
     pub(crate) read: bool,

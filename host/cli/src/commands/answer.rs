@@ -27,8 +27,11 @@ const OPEN_QUESTIONS: LetterList = LetterList {
 /// Lists the open questions, shows one, or records an answer.
 pub(crate) async fn answer(global: &Global, args: AnswerArgs) -> anyhow::Result<CommandExit> {
     let reader = context::reader(global)?;
-    let letters = query::waiting_for_answer(&reader)?;
+    let mut letters = query::waiting_for_answer(&reader)?;
     let (Some(id), Some(choice)) = (&args.id, args.answer) else {
+        for letter in &mut letters {
+            letter.conversation = query::conversation(&reader, letter.flow)?;
+        }
         return match &args.id {
             Some(id) if !global.json => show(&reader, find_letter(&letters, id, &OPEN_QUESTIONS)?),
             id => list_or_show(global, &letters, id.as_deref(), &OPEN_QUESTIONS),
@@ -162,6 +165,17 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
     print_line!("event       {}", render::plain(&letter.topic));
     if let Some(user) = &letter.user {
         print_line!("user        {}", render::plain(user));
+    }
+    for message in &letter.conversation {
+        let label = match (message.role.as_str(), message.later) {
+            (_, true) => "said LATER",
+            ("user", _) => "said",
+            _ => "was told",
+        };
+        print_line!(
+            "{label:<11} {}",
+            render::plain(&message.text.replace('\n', " "))
+        );
     }
     print_line!("flow        {}", letter.flow);
     print_line!("rule        {}", render::plain(&question.rule));

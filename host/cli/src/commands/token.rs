@@ -40,6 +40,7 @@ async fn create(global: &Global, args: TokenCreateArgs) -> anyhow::Result<()> {
         read,
         approve,
         operate,
+        chat,
         expires,
         rate,
     } = args;
@@ -49,6 +50,7 @@ async fn create(global: &Global, args: TokenCreateArgs) -> anyhow::Result<()> {
         read,
         approve,
         operate,
+        chat,
     };
     let request = TokenRequest {
         name,
@@ -75,6 +77,11 @@ async fn create(global: &Global, args: TokenCreateArgs) -> anyhow::Result<()> {
             "this token is not shown again; it expires on {}",
             day(reply.view.expires_ns)
         );
+        if chat && reply.view.scopes.only_user().is_none() {
+            print_note!(
+                "all who have this token can read each other's chats; give each customer their own, with --users NAME, or use [sign_in]"
+            );
+        }
     }
     Ok(())
 }
@@ -128,7 +135,11 @@ fn options(TokenView { scopes, rate, .. }: &TokenView) -> String {
         .into_iter()
         .filter(|(_, list)| !list.is_empty())
         .map(|(name, list)| format!("--{name} {} ", list.join(",")));
-    let flags = [("--read ", scopes.read), ("--operate ", scopes.operate)];
+    let flags = [
+        ("--chat ", scopes.chat),
+        ("--read ", scopes.read),
+        ("--operate ", scopes.operate),
+    ];
     let flags = flags
         .into_iter()
         .filter(|(_, is_set)| *is_set)

@@ -28,6 +28,12 @@ pub enum PublishGrantError {
 }
 
 impl PublishGrant {
+    /// The topics of the grant.
+    #[must_use]
+    pub const fn topic(&self) -> &Pattern {
+        &self.topic
+    }
+
     /// Whether the grant is about this topic.
     #[must_use]
     pub fn matches(&self, topic: &Topic) -> bool {

@@ -28,7 +28,9 @@ pub struct Token {
 }
 
 impl Token {
-    fn new(view: TokenView) -> Arc<Self> {
+    /// A token that is not revoked.
+    #[must_use]
+    pub fn new(view: TokenView) -> Arc<Self> {
         Arc::new(Self {
             view,
             is_revoked: watch::Sender::new(false),
@@ -207,6 +209,12 @@ impl Host {
             let why = "--users limits only the events that a token submits, so it needs --topics, and cannot stand beside \
                        --read or --operate";
             return Err(why.to_owned());
+        }
+        if scopes.chat && (scopes.reads_all() || !scopes.approve.is_empty()) {
+            return Err(
+                "--chat is for customers, so it cannot stand beside --read, --approve or --operate"
+                    .to_owned(),
+            );
         }
         for user in &scopes.users {
             super::users::check_name(user).map_err(|error| error.to_string())?;

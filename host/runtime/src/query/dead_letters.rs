@@ -280,5 +280,6 @@ fn letter(end: &Record) -> DeadLetter {
         record: end.index,
         question: None,
         writes: Vec::new(),
+        conversation: Vec::new(),
     }
 }

@@ -2,7 +2,9 @@
 
 mod agents;
 mod arguments;
+mod conversation;
 mod dead_letters;
+mod end;
 mod gather;
 mod open_work;
 mod progress;
@@ -17,9 +19,11 @@ mod usage;
 mod view;
 
 pub use agents::{deployed, deployed_with, deployments};
+pub use conversation::conversation;
 pub use dead_letters::{
     dead, dead_letter, dead_letters_of, flows_with_letters, waiting_for_answer,
 };
+pub use end::end;
 pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_around, gather_from,
     gather_without_bodies, resolve,

@@ -9,6 +9,7 @@ pub use cursor::Cursor;
 
 use super::arguments::ArgumentReader;
 use super::questions;
+use crate::manifest::Manifest;
 use cursor::{MESSAGES_MAX, Sent};
 use manes_api::RunEvent;
 use manes_engine::content::own::{self, Step};
@@ -35,6 +36,10 @@ pub struct FlowProgress {
     /// What the client had of a message that has only one record, because an earlier attempt made its call.
     begun: BTreeMap<u64, Sent>,
     unstreamed: Vec<String>,
+    /// Workflows pass the text of agents on to tools and people.
+    workflows: Vec<String>,
+    /// True if an unstreamed agent has begun.
+    has_unstreamed: bool,
     /// The first activation. Its messages are the reply to the user.
     first: Option<ActivationId>,
     attempts: HashMap<ActivationId, Attempt>,
@@ -76,10 +81,11 @@ struct Message {
 impl FlowProgress {
     /// A stream for a client that has the events up to `cursor`. It leaves out the texts and tools of the agents in `unstreamed`.
     #[must_use]
-    pub fn new(cursor: Option<Cursor>, unstreamed: Vec<String>) -> Self {
+    pub fn new(cursor: Option<Cursor>, manifest: &Manifest) -> Self {
         Self {
             resumed: cursor,
-            unstreamed,
+            unstreamed: manifest.unstreamed.clone(),
+            workflows: manifest.workflow.keys().cloned().collect(),
             ..Self::default()
         }
     }
@@ -128,7 +134,20 @@ impl FlowProgress {
         }
     }
 
-    fn emit(&mut self, event: RunEvent) {
+    fn emit(&mut self, mut event: RunEvent) {
+        let passes_on = |agent: &String| self.has_unstreamed && self.workflows.contains(agent);
+        match &mut event {
+            RunEvent::Tool {
+                agent,
+                arguments,
+                result,
+                ..
+            } if passes_on(agent) => (*arguments, *result) = ("{}".to_owned(), None),
+            RunEvent::Approval {
+                agent, arguments, ..
+            } if passes_on(agent) => *arguments = serde_json::json!({}),
+            _ => {}
+        }
         if self.resumed.is_none() {
             self.events.push((self.cursor(), event));
         }
@@ -183,6 +202,7 @@ impl FlowProgress {
             RecordKind::Event if self.next == 0 => Some(RunEvent::Start { flow: record.flow? }),
             RecordKind::Start => {
                 self.first = self.first.or(record.activation);
+                self.has_unstreamed |= self.unstreamed.contains(&agent());
                 let attempt = Attempt {
                     agent: agent(),
                     number: record.attempt?,

@@ -59,6 +59,7 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
     let question = view(asked);
     DeadLetter {
         writes: Vec::new(),
+        conversation: Vec::new(),
         id: asked.leaf,
         activation: envelope.activation.unwrap_or_default(),
         agent: envelope.agent.clone().unwrap_or_default(),
