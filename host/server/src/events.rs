@@ -11,7 +11,7 @@ use http::{HeaderMap, StatusCode};
 use manes_api::{
     ErrorCode, FlowOutcome, ForkRequest, RequeueRequest, Scopes, SubmitReply, SubmitRequest,
 };
-use manes_engine::content::event::{EventContent, EventData, HISTORY, RECIPIENT, THREAD, USER};
+use manes_engine::content::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
 use manes_engine::recorded::bodies::CallBody;
 use manes_format::ids::{ActivationId, hex};
 use manes_policy::topic::Topic;
@@ -19,6 +19,7 @@ use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
 use manes_runtime::router::Routes;
 use manes_system::System;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -27,7 +28,10 @@ const DENIED: u64 = 1;
 /// Maximum number of denied calls, and of refused calls, of each attempt in an outcome.
 const CALLS_MAX: usize = 5;
 /// The longest name of a thread. Each event of its flows repeats the name.
-const THREAD_BYTES_MAX: usize = 256;
+pub(crate) const THREAD_BYTES_MAX: usize = 256;
+
+/// The extension attribute with options for a graph, as JSON. With it, a graph answers with a text and never with its state.
+pub(crate) const GRAPH: &str = "manesgraph";
 
 /// The longest id in the header `Idempotency-Key`.
 const KEY_BYTES_MAX: usize = 255;
@@ -51,17 +55,13 @@ pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Rou
     }
 }
 
-/// Checks and records an event of a client. `history` has the earlier messages that a chat client has sent.
+/// Checks and records an event of a client.
 pub(crate) async fn record(
-    host: &Host,
+    host: &Arc<Host>,
     client: &Principal,
     request: SubmitRequest,
-    history: Option<String>,
 ) -> Result<Submitted, RouteError> {
-    check(host, client, request, history)
-        .await?
-        .record(host)
-        .await
+    check(host, client, request).await?.record(host).await
 }
 
 /// An event that a client may submit.
@@ -71,8 +71,13 @@ pub(crate) struct Checked {
 }
 
 impl Checked {
-    pub(crate) async fn record(self, host: &Host) -> Result<Submitted, RouteError> {
-        let receipt = host.submit(self.submission).await?;
+    pub(crate) async fn record(self, host: &Arc<Host>) -> Result<Submitted, RouteError> {
+        let has_thread = self.submission.content.extensions.contains_key(THREAD);
+        let receipt = host.submit_turn(self.submission).await?;
+        if has_thread && host.manifest().chat.withdraw {
+            host.withdraw_before(receipt.flow).await?;
+            tokio::spawn(withdraw_later(host.clone(), receipt));
+        }
         let known = receipt.new.then(|| Subscriptions {
             results: host.manifest().results.clone(),
             routes: self.routes,
@@ -81,12 +86,24 @@ impl Checked {
     }
 }
 
+/// An earlier turn that still runs may ask people after this message has arrived.
+async fn withdraw_later(host: Arc<Host>, receipt: SubmissionReceipt) {
+    let withdrawing = async {
+        while host.flow_needs_answer(&receipt).await.is_ok()
+            && matches!(host.withdraw_before(receipt.flow).await, Ok(true))
+        {}
+    };
+    tokio::select! {
+        _ = host.flow_ended(&receipt) => {}
+        () = withdrawing => {}
+    }
+}
+
 /// The first half of [`record`].
 pub(crate) async fn check(
     host: &Host,
     client: &Principal,
     request: SubmitRequest,
-    history: Option<String>,
 ) -> Result<Checked, RouteError> {
     let malformed = |message| RouteError::new(ErrorCode::Malformed, message);
     let topic = request
@@ -98,13 +115,29 @@ pub(crate) async fn check(
     })?;
     let user = client.user_for(request.user);
     let what = if user.is_some() {
-        "act for this user"
+        "act for this user, which needs `--users`"
     } else {
         "submit events without a user"
     };
     client.check(what, |scopes| scopes.has_user(user.as_deref()))?;
     let routes = host.routes().await?;
     check_subscribed(host, client, &topic, &routes).await?;
+    let (agents, manifest) = (routes.subscribers(&topic), host.manifest());
+    let is_program = |name: &String| {
+        manifest
+            .agent
+            .get(name)
+            .is_some_and(|agent| agent.function.is_some())
+    };
+    let (is_customer, has_program) = (client.sight.is_customer(), agents.iter().any(is_program));
+    if is_customer {
+        client.check("choose the agent for an event", |_| request.to.is_none())?;
+        // An object would become the state of a graph, or the arguments of a function.
+        let is_text = || serde_json::from_str::<String>(&request.data).is_ok();
+        client.check("send this agent other data than a JSON string", |_| {
+            !has_program || is_text()
+        })?;
+    }
     if let Some(to) = &request.to {
         check_recipient(&topic, to, &routes)?;
     }
@@ -124,7 +157,7 @@ pub(crate) async fn check(
         (RECIPIENT, request.to),
         (THREAD, thread),
         (USER, user),
-        (HISTORY, history),
+        (GRAPH, (is_customer && has_program).then(|| "{}".to_owned())),
     ];
     let submission = Submission {
         submitter: client.name.to_string(),
@@ -155,7 +188,7 @@ pub(crate) async fn submit(
         .unwrap_or_else(random_id);
     request.id = Some(id.clone());
     let wait_ms = request.wait_ms;
-    let Submitted { receipt, known } = record(&host, &client, request, None).await?;
+    let Submitted { receipt, known } = record(&host, &client, request).await?;
     let outcome = match wait(&host, &receipt, wait_ms).await {
         Err(HostError::Stopped) => {
             let message = format!(
@@ -169,9 +202,11 @@ pub(crate) async fn submit(
         Ok(None) => None,
         Ok(Some(ended)) => {
             let mut outcome = outcome(&host, &ledger, &receipt, known, ended).await?;
-            client.narrow(&mut outcome.flow);
+            client.sight.flow(&mut outcome.flow);
             // After a time limit, these lines describe the work of all agents.
-            if ended == WaitEnd::TimeLimit && !client.may(Scopes::reads_all) {
+            if client.sight.is_customer()
+                || (ended == WaitEnd::TimeLimit && !client.may(Scopes::reads_all))
+            {
                 outcome.waiting.clear();
             }
             Some(outcome)

@@ -1,6 +1,7 @@
 //! The first tries of the last hour by their content, so that `runs::retries` finds the flow of a retry.
 
 use manes_engine::content::event::{Event, EventContent, EventData};
+use manes_engine::content::turn::TurnMark;
 use manes_format::ids::Digest;
 use manes_ledger::{Ledger, LedgerError, RecordQuery};
 use manes_runtime::host::{HostError, SubmissionReceipt};
@@ -151,8 +152,9 @@ pub(crate) fn digest(sender: &str, topic: &str, content: &EventContent) -> Diges
         EventData::Text(text) => Some(text),
         _ => None,
     };
+    let follows = TurnMark::of(&content.extensions).map(|mark| mark.follows);
     Digest::of(
-        json!([sender, topic, text, content.extensions])
+        json!([sender, topic, text, content.repeated_extensions(), follows])
             .to_string()
             .as_bytes(),
     )

@@ -1,6 +1,7 @@
 //! The ledger and the host that the routes work on.
 
 use crate::error::RouteError;
+use crate::mcp_calls::McpCalls;
 use crate::principal::Principal;
 use crate::recent_requests::Requests;
 use crate::watches::Watches;
@@ -92,6 +93,7 @@ pub(crate) struct HostState {
     pub(crate) webhook_keys: Arc<Mutex<WebhookKeys>>,
     pub(crate) usage: Arc<Mutex<CountedUsage>>,
     pub(crate) requests: Arc<Requests>,
+    pub(crate) mcp_calls: McpCalls,
 }
 
 impl HostState {
@@ -104,6 +106,7 @@ impl HostState {
             webhook_keys: Arc::default(),
             usage: Arc::default(),
             requests: Arc::default(),
+            mcp_calls: McpCalls::default(),
             host,
             ledger,
         }

@@ -114,10 +114,11 @@ pub(super) fn check_chat(data: &[u8]) {
     if let Ok(chat) = Chat::read(&messages) {
         let last = messages.last().expect("a message");
         assert!(
-            last["role"] == "user" && (last["content"].is_array() || last["content"] == chat.text)
+            last["role"] != "assistant"
+                && (!last["content"].is_string() || last["content"] == chat.text)
         );
         let history: Vec<Value> =
-            serde_json::from_str(chat.history.as_deref().unwrap_or("[]")).expect("a list");
+            serde_json::from_str(chat.history(true).as_deref().unwrap_or("[]")).expect("a list");
         assert!(
             history.len() < messages.len()
                 && history.iter().all(|message| message["content"].is_string())

@@ -6,8 +6,8 @@ use super::places::Place;
 use super::request::{finish, is_for_strangers};
 use crate::error::RouteError;
 use crate::events::random_id;
-use crate::runs::openai;
-use crate::runs::retries::{FORWARDED, Try};
+use crate::runs::retries::FORWARDED;
+use crate::runs::{openai, responses};
 use crate::webhooks;
 use axum::body::Body;
 use axum::response::Response;
@@ -27,7 +27,12 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Largest body that is kept for another try. Its token is unchecked, so it gets no more memory than a head.
 const KEPT_BYTES_MAX: usize = crate::connection::HEAD_BYTES_MAX;
 /// The routes that record one event for each `Idempotency-Key`.
-const SUBMISSIONS: [&str; 3] = ["/v1/events", "/v1/runs", openai::COMPLETIONS];
+const SUBMISSIONS: [&str; 4] = [
+    "/v1/events",
+    "/v1/runs",
+    openai::COMPLETIONS,
+    responses::PATH,
+];
 
 pub(super) async fn answer(
     gateway: Gateway,
@@ -35,9 +40,8 @@ pub(super) async fn answer(
     place: Arc<Place>,
 ) -> Response {
     let uri = request.uri().clone();
-    let is_unkeyed = uri.path() == openai::COMPLETIONS
-        && !request.headers().contains_key("idempotency-key")
-        && Try::of(request.headers()).is_none();
+    let is_unkeyed = [openai::COMPLETIONS, responses::PATH].contains(&uri.path())
+        && !openai::may_retry(request.headers());
     let answered = forward(&gateway, request, place).await;
     let mut response = answered.unwrap_or_else(|error| finish(uri.path(), Err(error)));
     // The flow may have begun, and a retry that the leader cannot recognise would begin another one.

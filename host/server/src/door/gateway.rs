@@ -5,6 +5,7 @@
 
 use super::limits::Limits;
 use super::request::Entrance;
+use super::sign_in::Issuers;
 use crate::connection::HEAD_BYTES_MAX;
 use axum::Router;
 use axum::body::Body;
@@ -70,6 +71,7 @@ impl Gateway {
             host,
             api,
             limits: Limits::new(requests),
+            issuers: Issuers::default(),
         });
         LeaderDoor {
             _tenure: self.direct(Destination::Own(entrance.clone())),

@@ -21,6 +21,8 @@ use tokio::time::{Instant, timeout};
 const MINUTE: Duration = Duration::from_secs(60);
 /// Time limit for a body to arrive.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The largest request of a chat client, which repeats the attachments of all its messages.
+const CHAT_BYTES_MAX: usize = 64 << 20;
 /// The memory for the bodies of all tokens.
 const BODIES_BYTES_MAX: u64 = 512 << 20;
 /// The memory for the bodies of all strangers, in steps.
@@ -77,6 +79,12 @@ impl Limits {
         let busy = |message, wait| (RouteError::new(ErrorCode::Busy, message), wait);
         let now = Instant::now();
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        // Each user who signs in is a client.
+        if clients.len() == clients.capacity() {
+            clients.retain(|_, client| {
+                client.rested > now || Arc::strong_count(&client.stream_reads) > 1
+            });
+        }
         let client = clients.entry(name.clone()).or_insert_with(|| Client {
             rested: now,
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
@@ -105,13 +113,23 @@ impl Limits {
         &self,
         body: &mut Body,
         token: &TokenView,
+        has_files: bool,
     ) -> Result<(Bytes, Vec<QuotaShare>), RouteError> {
         let take = || {
             self.bodies_of_tokens
                 .take(&token.name, STEP_BYTES as u64)
                 .ok()
         };
-        read_body(body, REQUEST_BYTES_MAX, take).await
+        read_body(
+            body,
+            if has_files {
+                CHAT_BYTES_MAX
+            } else {
+                REQUEST_BYTES_MAX
+            },
+            take,
+        )
+        .await
     }
 
     /// Reads the body of a stranger. Behind a proxy, strangers cannot be told apart, so the oldest unfinished body gives way to a

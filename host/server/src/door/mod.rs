@@ -16,6 +16,7 @@ mod gateway;
 pub(crate) mod limits;
 mod places;
 mod request;
+mod sign_in;
 mod tls;
 
 pub use gateway::{Gateway, LeaderDoor, StandbyDoor};

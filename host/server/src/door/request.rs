@@ -2,22 +2,23 @@
 
 use super::limits::{Admitted, Limits, check_shape};
 use super::places::Place;
+use super::sign_in::{Issuers, SignedIn};
 use crate::connection::{call, failed};
 use crate::dashboard::{self, SignIn};
 use crate::error::RouteError;
 use crate::principal::Principal;
-use crate::runs::openai;
+use crate::runs::{Dialect, openai};
 use crate::{openapi, webhooks};
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
 use http::{Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
-use manes_api::ErrorCode;
+use manes_api::{ApiError, ErrorCode, Scopes, TokenView};
 use manes_engine::content::time::rfc3339;
 use manes_runtime::host::{Host, Token};
 use std::sync::Arc;
@@ -29,12 +30,16 @@ use tokio_util::sync::CancellationToken;
 const GRACE: Duration = Duration::from_secs(5);
 /// The time for which the rest of a refused body is discarded, so that its client gets to read the refusal.
 const DISCARDING: Duration = Duration::from_secs(2);
+/// The time for which an answer goes on after its JWT has expired. Some providers issue them for one minute.
+const OVERTIME_NS: u64 = 15 * 60 * 1_000_000_000;
+const ENDED: &str = "the token was revoked or has expired";
 
 /// What all requests share.
 pub(super) struct Entrance {
     pub(super) host: Arc<Host>,
     pub(super) api: Router,
     pub(super) limits: Limits,
+    pub(super) issuers: Issuers,
 }
 
 impl Entrance {
@@ -93,7 +98,17 @@ impl Entrance {
         body: &mut Body,
         place: Option<Arc<Place>>,
     ) -> Result<Response, RouteError> {
-        let token = self.token(&head.headers).await?;
+        let dialect = Dialect::of(head.uri.path());
+        let secret = secret(&head.headers)?;
+        // No token of the host has a dot.
+        let signed_in = match secret.contains('.') && !self.host.manifest().sign_in.is_empty() {
+            true => Some(self.issuers.check(&self.host, secret).await?),
+            false => None,
+        };
+        let token = match &signed_in {
+            Some(user) => chat_token(user, self.host.now_ns()),
+            None => self.token(secret).await?,
+        };
         let Admitted {
             open,
             queries,
@@ -105,10 +120,18 @@ impl Entrance {
             }
         };
         let place = place.map(Place::keep);
-        head.extensions
-            .insert(Principal::of_token(token.clone(), stream_reads));
+        let client = Principal::of_token(token.clone(), stream_reads, self.host.manifest());
+        let sight = client.sight.clone();
+        head.extensions.insert(match signed_in {
+            Some(SignedIn { section, user, .. }) => client.signed_in(&section, user),
+            None => client,
+        });
+        let has_files = dialect.is_some_and(|dialect| dialect != Dialect::Native);
         let answer = async {
-            let (body, memory) = self.limits.read_of_token(body, &token.view).await?;
+            let (body, memory) = self
+                .limits
+                .read_of_token(body, &token.view, has_files)
+                .await?;
             check_shape(&body).map_err(|why| RouteError::new(ErrorCode::TooLarge, why))?;
             let _turn = match head.method {
                 Method::GET | Method::HEAD => queries.acquire().await.ok(),
@@ -122,9 +145,17 @@ impl Entrance {
         let mut ended = Box::pin(ended(token.clone(), self.host.now_ns()));
         let (response, memory) = tokio::select! {
             answer = answer => answer?,
-            () = &mut ended => return Err(unauthenticated("the token was revoked or has expired")),
+            () = &mut ended => return Err(unauthenticated(ENDED)),
         };
-        let (mut head, body) = response.into_parts();
+        let (mut head, mut body) = response.into_parts();
+        if sight.is_customer()
+            && let Some(error) = head.extensions.remove::<ApiError>()
+        {
+            let error = sight.error(error);
+            body = serde_json::json!(error).to_string().into();
+            head.headers.remove(header::CONTENT_LENGTH);
+            head.extensions.insert(error);
+        }
         if let Some(bytes) = body
             .size_hint()
             .exact()
@@ -134,26 +165,29 @@ impl Entrance {
                 .entry(header::CONTENT_LENGTH)
                 .or_insert(bytes.into());
         }
-        let held = (open, place, memory);
-        let parts = body.into_data_stream().take_until(ended).inspect(move |_| {
-            let _until_the_last_part = &held;
+        // Many clients take a stream that just ends for a whole answer.
+        let is_stream = head
+            .headers
+            .get(header::CONTENT_TYPE)
+            .is_some_and(|kind| kind == "text/event-stream");
+        let rest = (
+            body.into_data_stream().take_until(ended),
+            (open, place, memory),
+        );
+        let parts = stream::unfold(rest, move |(mut parts, held)| async move {
+            let part = parts.next().await.or_else(|| {
+                let dialect = parts.take_result().and(dialect).filter(|_| is_stream)?;
+                Some(Ok(dialect.error_frame(&unauthenticated(ENDED).0).into()))
+            });
+            Some((part?, (parts, held)))
         });
         Ok(Response::from_parts(head, Body::from_stream(parts)))
     }
 
-    async fn token(&self, headers: &HeaderMap) -> Result<Arc<Token>, RouteError> {
-        let value = headers
-            .get(header::AUTHORIZATION)
-            .and_then(|value| value.to_str().ok()?.split_once(' '));
-        let Some((_, secret)) = value.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
-        else {
-            return Err(unauthenticated(
-                "send the header `Authorization: Bearer TOKEN`; `manes token create` prints a token",
-            ));
-        };
+    async fn token(&self, secret: &str) -> Result<Arc<Token>, RouteError> {
         let token = self
             .host
-            .token(secret.trim())
+            .token(secret)
             .await?
             .ok_or_else(|| unauthenticated("the token is unknown, or was revoked"))?;
         match token.view.expires_ns {
@@ -164,6 +198,38 @@ impl Entrance {
             _ => Ok(token),
         }
     }
+}
+
+/// The token of a request. LangGraph's clients send it as `X-Api-Key`.
+fn secret(headers: &HeaderMap) -> Result<&str, RouteError> {
+    let text = |name| headers.get(name)?.to_str().ok();
+    let bearer = text("authorization")
+        .and_then(|value| value.split_once(' '))
+        .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    let secret = bearer
+        .map(|(_, secret)| secret)
+        .or_else(|| text("x-api-key"));
+    secret.map(str::trim).ok_or_else(|| {
+        unauthenticated(
+            "send the header `Authorization: Bearer TOKEN`; `manes token create` prints a token",
+        )
+    })
+}
+
+/// The rights and limits of a user who has signed in. [`Principal::signed_in`] narrows them to that user.
+fn chat_token(user: &SignedIn, now_ns: u64) -> Arc<Token> {
+    Token::new(TokenView {
+        name: format!("{}:{}", user.section, user.user),
+        scopes: Scopes {
+            topics: user.topics.clone(),
+            users: vec!["*".to_owned()],
+            chat: true,
+            ..Scopes::default()
+        },
+        rate: user.rate,
+        created_ns: now_ns,
+        expires_ns: user.expires_ns.saturating_add(OVERTIME_NS),
+    })
 }
 
 /// The answer to a request that needs no host.
@@ -182,7 +248,7 @@ pub(super) fn is_for_strangers(path: &str) -> bool {
 
 /// Adds the headers of the front door, and gives an error the form that the clients of this route expect.
 pub(super) fn finish(path: &str, answered: Result<Response, RouteError>) -> Response {
-    let is_openai = path == openai::COMPLETIONS || path == openai::MODELS;
+    let is_openai = Dialect::of(path).is_some_and(Dialect::is_openai);
     let response = answered.unwrap_or_else(RouteError::into_response);
     with_headers(if is_openai {
         openai::with_error_body(response)
@@ -207,7 +273,7 @@ fn preflight(request: &HeaderMap) -> Response {
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (
             header::ACCESS_CONTROL_ALLOW_METHODS,
-            "GET, POST, PUT, DELETE",
+            "GET, POST, PUT, PATCH, DELETE",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "7200"),
     ];

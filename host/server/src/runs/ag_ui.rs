@@ -1,17 +1,18 @@
 //! AG-UI, the protocol of ready chat pages.
 
-use super::chat::{Chat, Replies, frames, malformed};
+use super::chat::{Replies, frames, malformed};
 use super::follow::{Part, Run};
-use super::{Protocol, event, stream};
+use super::messages::Chat;
+use super::sending::Sending;
+use super::{Protocol, retries, stream};
 use crate::error::RouteError;
-use crate::events;
 use crate::json::Json;
 use crate::principal::Principal;
 use crate::state::HostState;
 use crate::stream::Events;
 use axum::extract::{Path, State};
 use http::HeaderMap;
-use manes_api::{RunEnd, RunEvent, RunRequest};
+use manes_api::{ApiError, RunEnd, RunEvent};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -25,7 +26,7 @@ pub(crate) struct AgUiInput {
     thread_id: String,
     /// The id of the event. The same id starts nothing new.
     run_id: String,
-    /// The conversation. Its last message is a text of the user, and becomes the data of the event.
+    /// The conversation. Its last message is the user's, and becomes the data of the event.
     messages: Vec<Value>,
     /// Its key `user` names the user.
     #[serde(default)]
@@ -39,36 +40,32 @@ pub(crate) async fn run(
     headers: HeaderMap,
     Json(input): Json<AgUiInput>,
 ) -> Result<Events<Value>, RouteError> {
-    let Chat { text, .. } = Chat::read(&input.messages).map_err(malformed)?;
+    let chat = Chat::read(&input.messages)?;
     let user = match input.forwarded_props.get("user") {
         None | Some(Value::Null) => None,
         Some(Value::String(name)) => Some(name.clone()),
         Some(_) => return Err(malformed("`forwardedProps.user` needs a text")),
     };
-    let thread = Some(input.thread_id.clone());
-    let mut event = event(
-        RunRequest {
-            topic,
-            data: text.into(),
-            user,
-            thread,
-            to: None,
-        },
-        &headers,
-    )?;
-    // Clients need only keep the ids of one thread apart.
-    event
-        .id
-        .get_or_insert_with(|| json!([input.thread_id, input.run_id]).to_string());
-    let submitted = events::record(&state.host, &client, event, None).await?;
+    let message = Sending {
+        chat,
+        topic,
+        user,
+        thread: Some(input.thread_id.clone()),
+        // Clients need only keep the ids of one thread apart.
+        id: Some(json!([input.thread_id, input.run_id]).to_string()),
+        has_instructions: true,
+        ..Sending::default()
+    };
+    let cancels = client.sight.is_customer() && !retries::has_key(&headers);
+    let run = message.send(state, client, &headers).await?;
     let protocol = AgUi {
-        prefix: submitted.receipt.flow.to_string(),
+        prefix: run.flow().to_string(),
         earlier: Value::from(input.messages).to_string(),
         thread: input.thread_id,
         run: input.run_id,
         ..AgUi::default()
     };
-    Ok(stream(Run::new(state, client, submitted, None), protocol))
+    Ok(stream(run.cancel_on_leaving(cancels), protocol))
 }
 
 #[derive(Debug, Default)]
@@ -234,15 +231,23 @@ impl Protocol for AgUi {
         let events = match part {
             Ok(Part::Events(events)) => self
                 .replies
-                .of(run, events)
+                .of(run.reply(), events)
                 .into_iter()
                 .flat_map(|event| self.events(event))
                 .collect(),
             Ok(Part::WaitsForPeople) => Vec::new(),
-            Err(RouteError(error)) => {
-                vec![json!({ "type": "RUN_ERROR", "message": error.message, "code": error.code })]
-            }
+            Err(RouteError(error)) => return error_frame(&error),
         };
         frames(events.iter().map(Value::to_string))
     }
+}
+
+pub(super) fn error_frame(error: &ApiError) -> String {
+    frames(
+        [
+            json!({ "type": "RUN_ERROR", "message": error.message, "code": error.code })
+                .to_string(),
+        ]
+        .into_iter(),
+    )
 }

@@ -1,92 +1,26 @@
-//! The messages that a chat client sends, and the part of a run that it shows.
+//! The part of a run that a chat client shows.
 
-use super::follow::Run;
 use crate::error::RouteError;
 use manes_api::{ErrorCode, RunEnd, RunEvent};
 use manes_runtime::query::Cursor;
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
 
-/// The size of the newest earlier messages that an event gets.
-const HISTORY_BYTES_MAX: usize = 256 << 10;
 /// The mark for protocols that cannot take text back.
 pub(super) const WITHDRAWN: &str = "[The text above is withdrawn.]";
+pub(super) const WAITING: &str = "[This request waits for a person.]";
 /// The id of the message with the results. No record of a call has this position.
 const RESULT: u64 = 0;
-
-/// The messages of a request.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Chat {
-    /// The last message.
-    pub text: String,
-    /// The earlier texts, as a JSON list of `role` and `content`. `None` if there are none.
-    pub history: Option<String>,
-}
-
-/// The text of a message, in the form that OpenAI and AG-UI share. `None` if it has another part.
-fn text(message: &Json) -> Option<String> {
-    let part = |part: &Json| {
-        Some(
-            part.get("text")
-                .filter(|_| part.get("type") == Some(&json!("text")))?
-                .as_str()?
-                .to_owned(),
-        )
-    };
-    match message.get("content")? {
-        Json::String(text) => Some(text.clone()),
-        Json::Array(parts) => Some(
-            parts
-                .iter()
-                .map(part)
-                .collect::<Option<Vec<_>>>()?
-                .join("\n"),
-        ),
-        _ => None,
-    }
-}
-
-fn role(message: &Json) -> Option<&str> {
-    message.get("role")?.as_str()
-}
-
-impl Chat {
-    /// Reads the messages of OpenAI's chat completions or of AG-UI.
-    ///
-    /// # Errors
-    /// The last message is not a text of the user.
-    pub fn read(messages: &[Json]) -> Result<Self, &'static str> {
-        let (last, earlier) = messages
-            .split_last()
-            .filter(|(last, _)| role(last) == Some("user"))
-            .ok_or("the last message needs the role `user`")?;
-        let mut bytes = 0;
-        let entries = earlier.iter().rev().filter_map(|message| {
-            let role = role(message)
-                .filter(|role| matches!(*role, "system" | "developer" | "user" | "assistant"))?;
-            let text = text(message)?;
-            let valid = text.rsplit_once(WITHDRAWN).filter(|_| role == "assistant");
-            let text = valid.map_or(text.as_str(), |(_, valid)| valid.trim_start());
-            Some(json!({ "role": role, "content": text }).to_string())
-        });
-        let fits = |entry: &String| {
-            bytes += entry.len() + 1;
-            bytes < HISTORY_BYTES_MAX
-        };
-        let mut entries: Vec<String> = entries.take_while(fits).collect();
-        entries.reverse();
-        Ok(Self {
-            text: text(last)
-                .ok_or("agents get only text, and the last message has other content or none")?,
-            history: (!entries.is_empty()).then(|| format!("[{}]", entries.join(","))),
-        })
-    }
-}
 
 /// Server-sent events that have nothing but data.
 pub(super) fn frames(data: impl Iterator<Item = String>) -> String {
     data.map(|data| ["data: ", &data, "\n\n"].concat())
         .collect()
+}
+
+/// A server-sent event with a name.
+pub(super) fn named_frame(name: &str, data: &Json) -> String {
+    format!("event: {name}\ndata: {data}\n\n")
 }
 
 pub(super) fn malformed(why: &str) -> RouteError {
@@ -102,7 +36,11 @@ pub(super) struct Replies {
 
 impl Replies {
     /// The events for the user. Text that these events withdraw again is left out.
-    pub(super) fn of(&mut self, run: &Run, events: Vec<(Cursor, RunEvent)>) -> Vec<RunEvent> {
+    pub(super) fn of(
+        &mut self,
+        reply: Option<(u64, &str)>,
+        events: Vec<(Cursor, RunEvent)>,
+    ) -> Vec<RunEvent> {
         let mut withdrawn_at = HashMap::new();
         for (place, (_, event)) in events.iter().enumerate() {
             if let RunEvent::Withdraw { messages } = event {
@@ -123,7 +61,10 @@ impl Replies {
                     !messages.is_empty()
                 }
                 RunEvent::End(end) => {
-                    kept.extend(result(run.reply(), end));
+                    kept.extend(result(
+                        reply.filter(|(message, _)| self.shown.contains(message)),
+                        end,
+                    ));
                     true
                 }
                 _ => true,

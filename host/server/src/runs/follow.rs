@@ -6,21 +6,20 @@ use crate::principal::Principal;
 use crate::state::HostState;
 use crate::stream::PULSE;
 use crate::watches::{Subject, Watch};
-use manes_api::{ErrorCode, RunEnd, RunEvent, RunResult};
-use manes_engine::content::event::{Event, EventContent};
+use manes_api::{ErrorCode, RunEnd, RunEvent};
+use manes_engine::content::event::Event;
 use manes_engine::provider::BoxFuture;
-use manes_engine::recorded::ends::was_over_budget;
 use manes_engine::shared::live_text::DraftReader;
 use manes_format::ids::FlowId;
-use manes_format::record::EndStatus;
 use manes_ledger::records::Records as _;
-use manes_ledger::{Entry, Ledger, RecordQuery};
-use manes_runtime::attempt_record::AttemptRecord;
-use manes_runtime::host::{HostError, SubmissionReceipt};
+use manes_ledger::{Ledger, RecordQuery};
+use manes_runtime::host::{Host, HostError, SubmissionReceipt};
 use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord, Subscriptions};
+use serde_json::Value;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
+use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 /// A part of the stream ends after the record that exceeds this size, because a slow client keeps its part in memory.
@@ -35,6 +34,13 @@ pub(super) enum Part {
     Events(Vec<(Cursor, RunEvent)>),
     /// The flow cannot continue without people. Only a run that [stops for people](Run::stop_for_people) has this part.
     WaitsForPeople,
+}
+
+impl Part {
+    /// True after an error, a wait for people, and the end.
+    pub(super) fn is_last(part: &Result<Self, RouteError>) -> bool {
+        !matches!(part, Ok(Self::Events(events)) if !matches!(events.last(), Some((_, RunEvent::End(_)))))
+    }
 }
 
 /// A flow that a client follows.
@@ -52,6 +58,10 @@ pub(super) struct Run {
     /// True if the ledger may have further records of the flow.
     is_behind: bool,
     stops_for_people: bool,
+    /// True while dropping this value cancels the flow.
+    cancels: bool,
+    /// See [`graph_state`]. It is known at the end.
+    graph_state: Value,
 }
 
 impl Run {
@@ -64,7 +74,7 @@ impl Run {
     ) -> Self {
         let host = state.host.clone();
         Self {
-            progress: FlowProgress::new(cursor, host.manifest().unstreamed.clone()),
+            progress: FlowProgress::new(cursor, &host.manifest()),
             watch: state.watches.watch(Subject::Flow(receipt.flow)),
             drafts: host.text().map(|text| text.reader(receipt.flow)),
             ended: Box::pin(async move {
@@ -76,6 +86,8 @@ impl Run {
             has_ended: false,
             is_behind: true,
             stops_for_people: false,
+            cancels: false,
+            graph_state: Value::Null,
             state,
             client,
             receipt,
@@ -89,6 +101,22 @@ impl Run {
         self
     }
 
+    /// With `cancels`, or if the manifest says so, the flow is cancelled if its client leaves before the last part.
+    pub(super) fn cancel_on_leaving(mut self, cancels: bool) -> Self {
+        self.cancels = cancels
+            || (self.client.sight.is_customer() && self.state.host.manifest().chat.cancel_on_close);
+        self
+    }
+
+    /// Lets the flow go on without its client.
+    pub(super) fn leave(mut self) {
+        self.cancels = false;
+    }
+
+    pub(super) const fn graph_state(&self) -> &Value {
+        &self.graph_state
+    }
+
     pub(super) const fn flow(&self) -> FlowId {
         self.receipt.flow
     }
@@ -100,6 +128,16 @@ impl Run {
 
     /// Waits for the next part.
     pub(super) async fn next(&mut self) -> Result<Part, RouteError> {
+        let mut part = self.next_of_all().await;
+        self.cancels &= !Part::is_last(&part);
+        let sight = &self.client.sight;
+        if let Ok(Part::Events(events)) = &mut part {
+            events.retain_mut(|(_, event)| sight.event(event));
+        }
+        part.map_err(|RouteError(error)| sight.error(error).into())
+    }
+
+    async fn next_of_all(&mut self) -> Result<Part, RouteError> {
         let mut pulse = pin!(sleep(PULSE));
         loop {
             let is_closed = self.state.ledger.ledger.durable().has_changed().is_err();
@@ -133,14 +171,14 @@ impl Run {
                 () = drafts => {}
                 () = self.watch.woken() => self.is_behind = true,
                 () = &mut self.ended => (self.has_ended, self.is_behind) = (true, true),
-                Ok(()) = self.state.host.flow_needs_answer(&self.receipt), if asks => return Ok(Part::WaitsForPeople),
+                Ok(()) = needs_people(&self.state.host, &self.receipt), if asks => return Ok(Part::WaitsForPeople),
                 () = &mut pulse => return Ok(Part::Events(Vec::new())),
             }
         }
     }
 
     /// Waits for the end of the flow. Returns `None` if it waits for people.
-    pub(super) async fn finish(mut self) -> Result<Option<RunEnd>, RouteError> {
+    pub(super) async fn finish(&mut self) -> Result<Option<RunEnd>, RouteError> {
         (self.drafts, self.stops_for_people) = (None, true);
         while let Part::Events(mut events) = self.next().await? {
             if let Some((_, RunEvent::End(end))) = events.pop() {
@@ -196,82 +234,58 @@ impl Run {
                 );
                 return Err(RouteError::new(ErrorCode::Stopping, message));
             }
-            Ok(end(flow, record, tokens))
+            Ok((graph_state(&record), query::end(flow, record, tokens)))
         };
-        self.state
+        let (graph_state, end) = self
+            .state
             .ledger
             .run_in_turn(&self.client, &self.state.run_turns, read)
-            .await
+            .await?;
+        self.graph_state = graph_state;
+        Ok(end)
     }
 }
 
-fn end(flow: FlowId, mut record: FlowRecord, [input_tokens, output_tokens]: [u64; 2]) -> RunEnd {
-    let [_, cost] = query::used(&record);
-    let without_budget = record
-        .attempts
-        .iter()
-        .filter(|attempt| has_lacked_budget(attempt));
-    let without_budget: Vec<u64> = without_budget.map(|attempt| attempt.start.index).collect();
-    record
-        .attempts
-        .iter_mut()
-        .for_each(|attempt| attempt.calls.clear());
-    let view = query::view(flow, &record);
-    let results = record
+impl Drop for Run {
+    fn drop(&mut self) {
+        if self.cancels
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let (host, flow, name) = (
+                self.state.host.clone(),
+                self.flow(),
+                self.client.name.clone(),
+            );
+            runtime.spawn(async move {
+                if let Err(error) = host.cancel_if_open(flow, &name).await {
+                    tracing::warn!(%flow, "a client has left, and its flow cannot be cancelled: {error}");
+                }
+            });
+        }
+    }
+}
+
+/// Resolves when a flow waits for people, and not just behind a question that it withdraws.
+async fn needs_people(host: &Host, receipt: &SubmissionReceipt) -> Result<(), HostError> {
+    while host.manifest().chat.withdraw {
+        host.flow_needs_answer(receipt).await?;
+        if !host.withdraw_before(receipt.flow).await? {
+            break;
+        }
+    }
+    // Another request may just have withdrawn the question.
+    host.flow_needs_answer(receipt).await
+}
+
+/// The state that a graph has attached to its result, if its client has asked for it. Otherwise null.
+pub(super) fn graph_state(flow: &FlowRecord) -> Value {
+    let mut results = flow
         .events
         .iter()
-        .filter(|event| record.answers.contains(&event.leaf));
-    let texts: Vec<String> = results.filter_map(text).collect();
-    let unrouted = || {
-        let (event, why) = view.unrouted().next().filter(|_| texts.is_empty())?;
-        Some(format!(
-            "the flow has no result, and its event on {} is unrouted: {why}",
-            event.topic
-        ))
-    };
-    let erased = || {
-        view.results()
-            .any(|result| result.erased)
-            .then(|| "the results were erased".to_owned())
-    };
-    let code = match view
-        .failures()
-        .any(|failed| without_budget.contains(&failed.record))
-    {
-        true => ErrorCode::OverBudget,
-        false => ErrorCode::Refused,
-    };
-    let error = view.failure().or_else(unrouted).or_else(erased);
-    RunEnd {
-        code: error.is_some().then_some(code),
-        error,
-        text: texts.join("\n\n"),
-        results: view
-            .results()
-            .map(|event| RunResult {
-                topic: event.topic.clone(),
-                data: event.data.clone(),
-            })
-            .collect(),
-        input_tokens,
-        output_tokens,
-        cost,
-    }
-}
-
-/// True if an attempt has failed after a budget had refused one of its calls.
-fn has_lacked_budget(attempt: &AttemptRecord) -> bool {
-    attempt.status() != Some(EndStatus::Done) && attempt.calls.iter().any(was_over_budget)
-}
-
-/// A result as a text for people.
-fn text(result: &Entry) -> Option<String> {
-    let EventContent {
-        content_type, data, ..
-    } = Event::from_record(&result.envelope, result.body.as_deref()?)?.content;
-    let data = std::str::from_utf8(data.as_bytes()).ok()?;
-    let unquoted = serde_json::from_str(data)
-        .ok()
-        .filter(|_| content_type.contains("json"));
-    Some(unquoted.unwrap_or_else(|| data.to_owned()))
+        .filter(|event| flow.answers.contains(&event.leaf));
+    let state = results.find_map(|result| {
+        let event = Event::from_record(&result.envelope, result.body.as_deref()?)?;
+        serde_json::from_str(event.content.extensions.get("manesstate")?).ok()
+    });
+    state.unwrap_or_default()
 }

@@ -3,9 +3,10 @@
 use super::chat::frames;
 use super::chat::malformed;
 use super::follow::Run;
-use super::{event, topics};
+use super::{event, retries, topics};
 use crate::error::RouteError;
 use crate::events;
+use crate::json::header;
 use crate::principal::Principal;
 use crate::state::HostState;
 use crate::stream::{Events, PULSE};
@@ -21,10 +22,13 @@ use manes_api::{RunEnd, RunRequest, SubmitRequest};
 use manes_engine::provider::BoxFuture;
 use manes_mcp::{ServedTool, ToolServer};
 use manes_runtime::manifest::ExposeSection;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::timeout;
+
+/// From this revision on, a client cancels a call by closing its response. Before, it sends a notification.
+const CLOSING_CANCELS: &str = "2026-07-28";
 
 pub(crate) async fn serve(
     State(state): State<HostState>,
@@ -44,7 +48,24 @@ pub(crate) async fn serve(
         }));
     }
     sections.retain(|_, section| client.may(|scopes| scopes.has_topic(&section.topic)));
+    let (head, body) = request.into_parts();
+    let body = body.collect().await.unwrap_or_default().to_bytes();
+    let message: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let thread = header(&head.headers, "Manes-Thread")?;
+    let name =
+        |id: Option<&Value>| json!([*client.name, client.user_for(None), thread, id]).to_string();
+    if message
+        .get("method")
+        .is_some_and(|method| method == "notifications/cancelled")
+        && let Some(flow) = state
+            .mcp_calls
+            .only(&name(message.pointer("/params/requestId")))
+    {
+        state.host.cancel_if_open(flow, &client.name).await?;
+    }
+    let request = Request::from_parts(head, Body::from(body));
     let tools = RunTools {
+        call: name(message.get("id")),
         state,
         client,
         headers: request.headers().clone(),
@@ -96,6 +117,8 @@ struct RunTools {
     state: HostState,
     client: Principal,
     headers: HeaderMap,
+    /// The name under which its client can cancel the call.
+    call: String,
     sections: BTreeMap<String, ExposeSection>,
     /// True if the tools are plain topics. Their text becomes a JSON string, like the message of a chat.
     is_chat: bool,
@@ -123,14 +146,23 @@ impl RunTools {
             },
             ..event(request, &self.headers)?
         };
-        let submitted = events::record(&self.state.host, &self.client, event, None).await?;
-        let run = Run::new(self.state.clone(), self.client.clone(), submitted, None);
+        let submitted = events::record(&self.state.host, &self.client, event).await?;
+        self.state.mcp_calls.add(
+            self.call.clone(),
+            self.state.host.clone(),
+            submitted.receipt,
+        );
+        let revision = header(&self.headers, "MCP-Protocol-Version")?;
+        let cancels =
+            revision.as_deref() >= Some(CLOSING_CANCELS) && !retries::has_key(&self.headers);
+        let mut run = Run::new(self.state.clone(), self.client.clone(), submitted, None)
+            .cancel_on_leaving(cancels);
         let flow = run.flow();
         let ended = tokio::select! {
             ended = timeout(Duration::from_secs(section.timeout_s), run.finish()) => ended,
-            // The connection has ended, which need not be the wish of the client. So the flow goes on.
             () = cancelled => return Ok(Err(String::new())),
         };
+        run.leave();
         Ok(match ended.ok().transpose()? {
             Some(Some(RunEnd {
                 error: Some(why), ..

@@ -1,17 +1,18 @@
 //! OpenAI's chat completions and list of models. A model is a topic.
 
-use super::chat::{Chat, Replies, WITHDRAWN, frames, malformed};
+use super::chat::{Replies, WAITING, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
-use super::{Protocol, event, keep_alive, retries, stream, topics};
+use super::messages::Chat;
+use super::sending::Sending;
+use super::{Protocol, keep_alive, retries, stream, topics};
 use crate::error::RouteError;
-use crate::events;
 use crate::json::Json;
 use crate::principal::Principal;
 use crate::state::HostState;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode};
-use manes_api::{ApiError, ErrorCode, ModelList, ModelView, RunEnd, RunEvent, RunRequest};
+use manes_api::{ApiError, ErrorCode, ModelList, ModelView, RunEnd, RunEvent};
 use manes_format::ids::FlowId;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -22,16 +23,22 @@ use tokio::time::timeout;
 pub(crate) const COMPLETIONS: &str = "/v1/chat/completions";
 pub(crate) const MODELS: &str = "/v1/models";
 /// OpenAI's clients give up after ten minutes, and then report an error or send their request again.
-const WAIT_MAX: Duration = Duration::from_secs(9 * 60);
-const WAITING: &str = "[This request waits for a person.]";
-const UNFINISHED: &str = "[This request is not finished yet.]";
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(9 * 60);
+pub(super) const UNFINISHED: &str = "[This request is not finished yet.]";
+
+pub(super) const NO_CALLS: &str = "an agent has the tools of its manifest, and cannot call those of a client; remove `tool_choice`";
+
+/// True if this value of `tool_choice` demands a call of the client's tools.
+pub(super) fn demands_call(choice: &Value) -> bool {
+    !(choice.is_null() || choice == "auto" || choice == "none")
+}
 
 /// A request of OpenAI's chat completions. Other keys, such as `temperature`, are ignored, because the manifest sets them.
 #[derive(Debug, Deserialize, JsonSchema)]
 pub(crate) struct ChatRequest {
     /// The topic.
     model: String,
-    /// The conversation. Its last message is a text of the user, and becomes the data of the event.
+    /// The conversation. Its last message is the user's, and becomes the data of the event.
     messages: Vec<Value>,
     /// The user for whom the flow runs.
     user: Option<String>,
@@ -45,8 +52,11 @@ pub(crate) struct ChatRequest {
     stream_options: Option<Map<String, Value>>,
     /// Only 1 is possible.
     n: Option<u64>,
-    /// Only an empty list is possible, because an agent has the tools of its manifest.
+    /// The agent does not call these, because it has the tools of its manifest.
     tools: Option<Vec<Value>>,
+    /// With `tools`, only `auto` and `none` are possible.
+    #[serde(default)]
+    tool_choice: Value,
     /// Only the type `text` is possible.
     response_format: Option<Map<String, Value>>,
 }
@@ -56,10 +66,10 @@ impl ChatRequest {
     fn check(&self) -> Result<(), &'static str> {
         if self.n.is_some_and(|n| n != 1) {
             Err("a flow has one answer, so `n` must be 1")
-        } else if self.tools.as_ref().is_some_and(|tools| !tools.is_empty()) {
-            Err(
-                "an agent has the tools of its manifest, and cannot call those of a client; remove `tools`",
-            )
+        } else if self.tools.as_ref().is_some_and(|tools| !tools.is_empty())
+            && demands_call(&self.tool_choice)
+        {
+            Err(NO_CALLS)
         } else if self
             .response_format
             .as_ref()
@@ -107,6 +117,21 @@ pub(crate) async fn models(
     }))
 }
 
+pub(crate) async fn model(
+    state: State<HostState>,
+    client: Principal,
+    Path(id): Path<String>,
+) -> Result<Json<ModelView>, RouteError> {
+    let Json(ModelList { data, .. }) = models(state, client).await?;
+    let found = data.into_iter().find(|model| model.id == id).map(Json);
+    found.ok_or_else(|| {
+        RouteError::new(
+            ErrorCode::NotFound,
+            "no such topic; GET /v1/models lists them",
+        )
+    })
+}
+
 pub(crate) async fn complete(
     State(state): State<HostState>,
     client: Principal,
@@ -115,29 +140,21 @@ pub(crate) async fn complete(
 ) -> Result<Response, RouteError> {
     request.check().map_err(malformed)?;
     let thread = request.thread().map_err(malformed)?;
-    let Chat { text, history } = Chat::read(&request.messages).map_err(malformed)?;
+    let chat = Chat::read(&request.messages)?;
     drop(request.messages);
     let user = request.user.or(request.safety_identifier);
-    let event = event(
-        RunRequest {
-            topic: request.model.clone(),
-            data: text.into(),
-            user,
-            thread,
-            to: None,
-        },
-        &headers,
-    )?;
-    // The host has the earlier turns of a thread itself.
-    let history = history.filter(|_| event.thread.is_none());
-    let event = events::check(&state.host, &client, event, history).await?;
-    let counted = retries::Try::of(&headers);
-    let submitted = match counted {
-        Some(this) => retries::record(&state, event, this).await?,
-        None => event.record(&state.host).await?,
+    let message = Sending {
+        chat,
+        topic: request.model.clone(),
+        user,
+        thread,
+        has_instructions: true,
+        ..Sending::default()
     };
+    let cancels = client.sight.is_customer() && !retries::has_key(&headers);
+    let run = message.send(state.clone(), client, &headers).await?;
     let completion = Completion {
-        flow: submitted.receipt.flow,
+        flow: run.flow(),
         model: request.model,
         created: state.host.now_ns() / 1_000_000_000,
         has_usage: request
@@ -147,17 +164,23 @@ pub(crate) async fn complete(
         last: None,
     };
     let interval = state.host.manifest().keep_alive;
-    let run = Run::new(state, client, submitted, None);
     if request.stream == Some(true) {
-        return Ok(stream::<Value>(run.stop_for_people(), completion).into_response());
+        return Ok(
+            stream::<Value>(run.stop_for_people().cancel_on_leaving(cancels), completion)
+                .into_response(),
+        );
     }
-    // The flow goes on after an error of the host, so a request that the host cannot recognise would start it twice.
-    let may_retry = counted.is_some() || headers.contains_key("idempotency-key");
+    let may_retry = may_retry(&headers);
     let answer = async move { with_error_body(whole_answer(run, &completion, may_retry).await) };
     Ok(keep_alive::respond(interval, answer).await)
 }
 
-async fn whole_answer(run: Run, completion: &Completion, may_retry: bool) -> Response {
+/// A flow goes on after an error of the host, so a request that the host cannot recognise would start it twice.
+pub(crate) fn may_retry(headers: &HeaderMap) -> bool {
+    retries::Try::of(headers).is_some() || headers.contains_key("idempotency-key")
+}
+
+async fn whole_answer(mut run: Run, completion: &Completion, may_retry: bool) -> Response {
     let answer = match timeout(WAIT_MAX, run.finish()).await {
         Ok(Ok(Some(RunEnd {
             error: Some(why),
@@ -175,7 +198,7 @@ async fn whole_answer(run: Run, completion: &Completion, may_retry: bool) -> Res
 }
 
 /// An error with the keys that OpenAI's clients read, beside those of this API.
-fn error_body(error: &ApiError) -> Value {
+pub(super) fn error_body(error: &ApiError) -> Value {
     let ApiError { code, message } = error;
     json!({ "code": code, "message": message, "error": { "message": message, "type": code, "code": code, "param": null } })
 }
@@ -284,7 +307,7 @@ impl Protocol for Completion {
     fn write(&mut self, run: &Run, part: Result<Part, RouteError>) -> String {
         let (chunks, is_last) = match part {
             Ok(Part::Events(events)) => {
-                let events = self.replies.of(run, events);
+                let events = self.replies.of(run.reply(), events);
                 let is_last = matches!(events.last(), Some(RunEvent::End(_)));
                 (
                     events

@@ -28,6 +28,12 @@ const LATE_MAX: Duration = Duration::from_secs(60);
 /// A flow is open if the router has not reported its end in this time.
 const END_CHECK: Duration = Duration::from_secs(1);
 
+/// True if the client has chosen an `Idempotency-Key`, with which it can come back for its answer.
+pub(super) fn has_key(headers: &HeaderMap) -> bool {
+    let key = headers.get("idempotency-key");
+    key.is_some_and(|key| !key.as_bytes().starts_with(FORWARDED.as_bytes()))
+}
+
 /// What a client says about its try.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Try {
@@ -39,8 +45,7 @@ pub(crate) struct Try {
 impl Try {
     /// `None` if the client does not count its tries, or has a key of its own.
     pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
-        let key = headers.get("idempotency-key");
-        if key.is_some_and(|key| !key.as_bytes().starts_with(FORWARDED.as_bytes())) {
+        if has_key(headers) {
             return None;
         }
         let number = |name| headers.get(name)?.to_str().ok()?.parse::<f64>().ok();

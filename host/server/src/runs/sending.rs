@@ -1,0 +1,115 @@
+//! Turns the message of a chat client into an event.
+
+use super::chat::malformed;
+use super::follow::Run;
+use super::messages::Chat;
+use super::{event, retries};
+use crate::error::RouteError;
+use crate::events::{self, GRAPH, random_id};
+use crate::json::header;
+use crate::principal::Principal;
+use crate::state::HostState;
+use http::HeaderMap;
+use manes_api::RunRequest;
+use manes_engine::content::event::{EventData, HISTORY};
+use manes_engine::content::turn::{FILES, Follows, TURN, TurnMark};
+use serde_json::{Value, json};
+
+/// A message, in the terms that all protocols share.
+#[derive(Debug, Default)]
+pub(super) struct Sending {
+    pub(super) chat: Chat,
+    pub(super) topic: String,
+    pub(super) user: Option<String>,
+    pub(super) thread: Option<String>,
+    /// `None` if the earlier messages show which turn this one follows.
+    pub(super) follows: Option<Follows>,
+    /// The id of the event, unless a header has one.
+    pub(super) id: Option<String>,
+    /// True if the protocol lets an application pass system messages on as they are, in the history.
+    pub(super) has_instructions: bool,
+    /// The options for a graph.
+    pub(super) graph: Option<Value>,
+    /// The data of the event, if it is not the text of the message.
+    pub(super) data: Option<Value>,
+}
+
+impl Sending {
+    /// Records the event, unless the request is a retry, and follows its flow.
+    pub(super) async fn send(
+        self,
+        state: HostState,
+        client: Principal,
+        headers: &HeaderMap,
+    ) -> Result<Run, RouteError> {
+        let Self {
+            mut chat,
+            topic,
+            user,
+            thread,
+            mut follows,
+            id,
+            has_instructions,
+            graph,
+            data,
+        } = self;
+        match header(headers, "Manes-History")?.as_deref() {
+            None => {}
+            // In a whole conversation, the number of a message serves as its id.
+            Some("whole") => chat.id = Some(format!("message-{}", chat.number())),
+            Some(_) => return Err(malformed("the header Manes-History can only be `whole`")),
+        }
+        let is_text = data.is_none();
+        let mut event = event(
+            RunRequest {
+                topic,
+                data: data.unwrap_or_else(|| "".into()),
+                user,
+                thread,
+                to: None,
+            },
+            headers,
+        )?;
+        event.id = event.id.or(id);
+        let was_named = event.thread.is_some();
+        follows.take_if(|follows| was_named && *follows == Follows::NewThread);
+        if follows == Some(Follows::NewThread) {
+            event.thread = Some(random_id());
+        }
+        let has_thread = event.thread.is_some();
+        let mut event = events::check(&state.host, &client, event).await?;
+        let instructs = has_instructions && !client.sight.is_customer();
+        if !instructs {
+            chat.attach_instructions();
+        }
+        let files = chat.take_files(!was_named)?;
+        let (unanswered, hashes) = chat.unanswered();
+        let mark = TurnMark {
+            id: chat.id.take(),
+            text_bytes: (!chat.references.is_empty()).then_some(chat.text.len()),
+            follows: follows.unwrap_or(Follows::Messages(hashes)),
+            unanswered,
+            ..TurnMark::default()
+        };
+        let extensions = [
+            (HISTORY, chat.history(instructs)),
+            (FILES, (!files.is_empty()).then(|| json!(files).to_string())),
+            (TURN, has_thread.then(|| json!(mark).to_string())),
+            (GRAPH, graph.map(|options| options.to_string())),
+        ];
+        let content = &mut event.submission.content;
+        content.extensions.extend(
+            extensions
+                .into_iter()
+                .filter_map(|(name, value)| Some((name.to_owned(), value?))),
+        );
+        if is_text {
+            content.data = EventData::Text(json!(chat.text + &chat.references).to_string());
+        }
+        let submitted = match retries::Try::of(headers) {
+            Some(this) => retries::record(&state, event, this).await?,
+            None => event.record(&state.host).await?,
+        };
+        Ok(Run::new(state, client, submitted, None))
+    }
+}
