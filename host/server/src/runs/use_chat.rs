@@ -1,0 +1,231 @@
+//! The stream of UI messages that `useChat` of Vercel's AI SDK reads. A chat is a thread.
+
+use super::chat::{Replies, WAITING, WITHDRAWN, frames};
+use super::follow::{Part, Run};
+use super::messages::Chat;
+use super::sending::Sending;
+use super::transcript::{Answer, Item, Transcript};
+use super::{Protocol, rejoin, retries, stream};
+use crate::error::RouteError;
+use crate::json::Json;
+use crate::principal::Principal;
+use crate::state::HostState;
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderMap, StatusCode};
+use manes_api::{ApiError, RunEnd, RunEvent};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// A request of `useChat`. Other keys are ignored.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct UseChatRequest {
+    /// The thread.
+    id: String,
+    /// The conversation. Its last message is the user's, and becomes the data of the event.
+    messages: Vec<Value>,
+    /// True if the turn goes on after the client has closed the stream.
+    #[serde(default)]
+    resumable: bool,
+}
+
+pub(crate) async fn send(
+    State(state): State<HostState>,
+    client: Principal,
+    Path(topic): Path<String>,
+    headers: HeaderMap,
+    Json(request): Json<UseChatRequest>,
+) -> Result<Response, RouteError> {
+    let message = Sending {
+        chat: Chat::read(&request.messages)?,
+        topic,
+        thread: Some(request.id),
+        ..Sending::default()
+    };
+    let cancels = !request.resumable && !retries::has_key(&headers);
+    Ok(respond(
+        message
+            .send(state, client, &headers)
+            .await?
+            .cancel_on_leaving(cancels),
+    ))
+}
+
+pub(crate) async fn resume(
+    State(state): State<HostState>,
+    client: Principal,
+    Path((_, thread)): Path<(String, String)>,
+) -> Result<Response, RouteError> {
+    let last = Transcript::read(&state, &client, &thread, false)
+        .await?
+        .exchanges
+        .pop();
+    Ok(match last.filter(|last| last.answer.end.is_none()) {
+        Some(open) => respond(rejoin(state, client, open.turn.event.flow.to_string(), None).await?),
+        None => StatusCode::NO_CONTENT.into_response(),
+    })
+}
+
+pub(crate) async fn messages(
+    State(state): State<HostState>,
+    client: Principal,
+    Path((_, thread)): Path<(String, String)>,
+) -> Result<Json<Vec<Value>>, RouteError> {
+    let transcript = Transcript::read(&state, &client, &thread, true).await?;
+    let mut messages = Vec::new();
+    for exchange in transcript.line(transcript.exchanges.last()) {
+        let files = transcript.files_of(exchange).into_iter().map(|file| {
+            json!({ "type": "file", "mediaType": file.media_type, "url": format!("data:{};base64,{}", file.media_type, file.data) })
+        });
+        let parts: Value = files
+            .chain([json!({ "type": "text", "text": exchange.text().0 })])
+            .collect();
+        messages.push(json!({ "id": exchange.id(), "role": "user", "parts": parts }));
+        // An open answer arrives through `resume`.
+        let Answer { items, end, .. } = &exchange.answer;
+        if end.is_some() && !items.is_empty() {
+            let parts: Value = items.iter().map(part).collect();
+            messages.push(
+                json!({ "id": exchange.turn.event.flow, "role": "assistant", "parts": parts }),
+            );
+        }
+    }
+    Ok(Json(messages))
+}
+
+fn part(item: &Item) -> Value {
+    match item {
+        Item::Text { text, .. } => json!({ "type": "text", "text": text }),
+        Item::Tool {
+            id,
+            name,
+            arguments,
+            result,
+        } => {
+            let (state, key, text) = outcome(result.as_ref());
+            json!({ "type": "dynamic-tool", "toolName": name, "toolCallId": id, "input": arguments, "state": state, key: text })
+        }
+    }
+}
+
+/// The state of a call that has ended, and the key and value of its result.
+fn outcome(result: Option<&Result<String, String>>) -> (&'static str, &'static str, &str) {
+    match result {
+        Some(Ok(text)) => ("output-available", "output", text),
+        Some(Err(why)) => ("output-error", "errorText", why),
+        None => ("output-error", "errorText", "the outcome is unknown"),
+    }
+}
+
+fn respond(run: Run) -> Response {
+    (
+        [("x-vercel-ai-ui-message-stream", "v1")],
+        stream::<Value>(run, UiMessage::default()),
+    )
+        .into_response()
+}
+
+pub(super) fn error_frame(error: &ApiError) -> String {
+    frames([json!({ "type": "error", "errorText": error.message }).to_string()].into_iter())
+}
+
+#[derive(Debug, Default)]
+struct UiMessage {
+    replies: Replies,
+    answer: Answer,
+    /// The id of the text that the client still extends.
+    open: Option<String>,
+    chunks: Vec<Value>,
+}
+
+impl UiMessage {
+    fn text(&mut self, id: &str, text: &str) {
+        if self.open.as_deref() != Some(id) {
+            self.close();
+            self.open = Some(id.to_owned());
+            self.chunks.push(json!({ "type": "text-start", "id": id }));
+        }
+        self.chunks
+            .push(json!({ "type": "text-delta", "id": id, "delta": text }));
+    }
+
+    fn close(&mut self) {
+        self.chunks.extend(
+            self.open
+                .take()
+                .map(|id| json!({ "type": "text-end", "id": id })),
+        );
+    }
+
+    fn note(&mut self, text: &str) {
+        self.text("note", text);
+        self.close();
+    }
+
+    fn add(&mut self, event: &RunEvent) {
+        match (self.answer.apply(event), event) {
+            (Some((Item::Text { id, .. }, _)), RunEvent::Text { text, .. }) => {
+                let id = id.clone();
+                self.text(&id, text);
+            }
+            (
+                Some((
+                    Item::Tool {
+                        id,
+                        name,
+                        arguments,
+                        result,
+                    },
+                    is_new,
+                )),
+                _,
+            ) => {
+                // Without `providerExecuted`, a page would try to run the tool itself.
+                self.chunks.extend(is_new.then(|| json!({
+                    "type": "tool-input-available", "toolCallId": id, "toolName": name, "input": arguments,
+                    "dynamic": true, "providerExecuted": true,
+                })));
+                let (state, key, text) = outcome(result.as_ref());
+                self.chunks.extend(result.is_some().then(|| json!({ "type": format!("tool-{state}"), "toolCallId": id, key: text, "dynamic": true })));
+            }
+            (_, RunEvent::Start { flow }) => self
+                .chunks
+                .push(json!({ "type": "start", "messageId": flow })),
+            (_, RunEvent::Message { .. }) => self.close(),
+            (_, RunEvent::Withdraw { .. }) => self.note(WITHDRAWN),
+            (_, RunEvent::Approval { .. }) => self.note(WAITING),
+            (
+                _,
+                RunEvent::End(RunEnd {
+                    error: Some(why), ..
+                }),
+            ) => self
+                .chunks
+                .push(json!({ "type": "error", "errorText": why })),
+            (_, RunEvent::End(_)) => self.chunks.push(json!({ "type": "finish" })),
+            _ => {}
+        }
+    }
+}
+
+impl Protocol for UiMessage {
+    fn write(&mut self, run: &Run, part: Result<Part, RouteError>) -> String {
+        match part {
+            Ok(Part::Events(events)) => self
+                .replies
+                .of(run.reply(), events)
+                .iter()
+                .for_each(|event| self.add(event)),
+            Ok(Part::WaitsForPeople) => {}
+            Err(RouteError(error)) => return error_frame(&error),
+        }
+        let done = self.answer.end.is_some().then(|| "[DONE]".to_owned());
+        frames(
+            self.chunks
+                .drain(..)
+                .map(|chunk| chunk.to_string())
+                .chain(done),
+        )
+    }
+}
