@@ -19,7 +19,7 @@ pub(crate) trait Input {
 
 impl<S> Input for State<S> {}
 impl<T> Input for Option<Extension<T>> {}
-impl Input for Path<String> {}
+impl<T> Input for Path<T> {}
 impl Input for Principal {}
 impl Input for HeaderMap {}
 

@@ -5,7 +5,7 @@ use crate::error::RouteError;
 use crate::json::Json;
 use crate::openapi::{self, Document, RouteInfo};
 use crate::principal::Access::{self, Decide, Operate, Public, Read, Socket, Token, Topics};
-use crate::runs::{self, ag_ui, mcp, openai};
+use crate::runs::{self, Dialect, ag_ui, langgraph, mcp, openai, responses, use_chat};
 use crate::state::{HostState, LedgerFolders, LedgerState};
 use crate::versions;
 use crate::{
@@ -87,11 +87,98 @@ fn client_routes() -> Vec<Route<HostState>> {
         post(openai::COMPLETIONS, Topics, openai::complete).headers(&[KEY, USER, THREAD])
             .about("A run in the form of OpenAI's chat completions."),
         get(openai::MODELS, Token, openai::models).about("The topics on which the client can submit events."),
+        get("/v1/models/{topic}", Token, openai::model).about("One of these topics."),
+        post(responses::PATH, Topics, responses::create).headers(&[KEY, USER, THREAD]).about("A run in the form of OpenAI's Responses."),
+        get("/v1/responses/{response}", Topics, responses::show).about("The current state of a response."),
+        post("/v1/responses/{response}/cancel", Topics, responses::cancel).about("Cancels the flow of a response."),
+        post("/v1/use-chat/{topic}", Topics, use_chat::send).headers(&[KEY, USER]).about("A run for `useChat` of Vercel's AI SDK."),
+        get("/v1/use-chat/{topic}/{thread}", Topics, use_chat::messages).about("The messages of a chat, for a page that is loaded again."),
+        get("/v1/use-chat/{topic}/{thread}/stream", Topics, use_chat::resume).about("The stream of a chat's open answer, or the status 204."),
         post("/v1/ag-ui/{topic}", Topics, ag_ui::run).headers(&[KEY, USER, THREAD]).about("A run in the form of AG-UI."),
         post("/v1/mcp", Topics, mcp::serve).headers(&[KEY, USER, THREAD])
             .about("The Model Context Protocol over Streamable HTTP, without sessions."),
         post("/v1/webhooks/{name}", Public, webhooks::deliver)
             .about("A delivery for `[webhook.NAME]`. It needs a valid signature, and is answered when its event is durable."),
+    ]
+}
+
+/// Routes for the clients of LangGraph Server.
+fn langgraph_routes() -> Vec<Route<HostState>> {
+    use langgraph::{runs, threads};
+    vec![
+        get("/v1/langgraph/info", Topics, langgraph::info).about("Shows that the host works."),
+        post(
+            "/v1/langgraph/assistants/search",
+            Topics,
+            langgraph::assistants,
+        )
+        .about("The topics of the client, as assistants."),
+        get(
+            "/v1/langgraph/assistants/{topic}",
+            Topics,
+            langgraph::assistant,
+        )
+        .about("One assistant."),
+        post("/v1/langgraph/threads", Topics, threads::create).about("Creates a thread."),
+        post("/v1/langgraph/threads/search", Topics, threads::search)
+            .about("The user's threads that contain a message."),
+        get("/v1/langgraph/threads/{thread}", Topics, threads::show).about("One thread."),
+        get(
+            "/v1/langgraph/threads/{thread}/state",
+            Topics,
+            threads::state,
+        )
+        .about("The newest state of a thread."),
+        post(
+            "/v1/langgraph/threads/{thread}/history",
+            Topics,
+            threads::history,
+        )
+        .about("The states after each message and each answer."),
+        post("/v1/langgraph/runs/stream", Topics, runs::stream_alone)
+            .about("Starts a run in a new thread, and streams it."),
+        post("/v1/langgraph/runs/wait", Topics, runs::wait_alone)
+            .about("Starts a run in a new thread, and returns its values."),
+        post(
+            "/v1/langgraph/threads/{thread}/runs/stream",
+            Topics,
+            runs::stream,
+        )
+        .about("Starts a run, and streams it until it ends or waits."),
+        post(
+            "/v1/langgraph/threads/{thread}/runs/wait",
+            Topics,
+            runs::wait,
+        )
+        .about("Starts a run, and returns its values."),
+        post("/v1/langgraph/threads/{thread}/runs", Topics, runs::create)
+            .about("Starts a run in the background."),
+        get("/v1/langgraph/threads/{thread}/runs", Topics, runs::list)
+            .about("The runs of a thread."),
+        get(
+            "/v1/langgraph/threads/{thread}/runs/{flow}",
+            Topics,
+            runs::show,
+        )
+        .about("One run."),
+        get(
+            "/v1/langgraph/threads/{thread}/runs/{flow}/stream",
+            Topics,
+            runs::join_stream,
+        )
+        .about("Streams a run from its beginning to its end."),
+        get(
+            "/v1/langgraph/threads/{thread}/runs/{flow}/join",
+            Topics,
+            runs::join,
+        )
+        .about("Waits for the end of a run, and returns its values."),
+        post(
+            "/v1/langgraph/threads/{thread}/runs/{flow}/cancel",
+            Topics,
+            runs::cancel,
+        )
+        .about("Cancels a run."),
     ]
 }
 
@@ -216,6 +303,7 @@ fn own_routes() -> Vec<Route<HostState>> {
 fn host_routes() -> impl Iterator<Item = Route<HostState>> {
     client_routes()
         .into_iter()
+        .chain(langgraph_routes())
         .chain(work_routes())
         .chain(own_routes())
 }
@@ -228,6 +316,7 @@ fn infos() -> impl Iterator<Item = RouteInfo> {
         .chain(info(ledger_routes()))
         .chain(info(work_routes()))
         .chain(info(own_routes()))
+        .chain(info(langgraph_routes()))
 }
 
 /// Method and path of all routes.
@@ -264,15 +353,25 @@ fn router<S: Clone + Send + Sync + 'static>(
 
 /// Adds the answers for unknown requests.
 fn finished(router: Router) -> Router {
-    let unknown = |_: principal::Principal| async {
-        RouteError::new(ErrorCode::NotFound, "this route does not exist")
-    };
-    let wrong_method = |_: principal::Principal| async {
-        RouteError::new(ErrorCode::WrongMethod, "this route has other methods")
+    let refuse = |code, why: &'static str| {
+        move |_: principal::Principal, uri: http::Uri| async move {
+            let is_langgraph = Dialect::of(uri.path()) == Some(Dialect::LangGraph);
+            RouteError::new(
+                code,
+                if is_langgraph {
+                    langgraph::UNSUPPORTED
+                } else {
+                    why
+                },
+            )
+        }
     };
     router
-        .fallback(unknown)
-        .method_not_allowed_fallback(wrong_method)
+        .fallback(refuse(ErrorCode::NotFound, "this route does not exist"))
+        .method_not_allowed_fallback(refuse(
+            ErrorCode::WrongMethod,
+            "this route has other methods",
+        ))
 }
 
 /// The complete API of a host. Each listener adds a layer that authenticates its clients: see

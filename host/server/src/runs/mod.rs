@@ -3,17 +3,25 @@
 //! | module | responsibility |
 //! |---|---|
 //! | `follow` | the events of a run, from its records and from the text of its models |
-//! | `chat` | the messages that a chat client sends, and the part of a run that it shows |
+//! | `messages`, `sending` | the messages that a chat client sends, and their event |
+//! | `chat` | the part of a run that a chat client shows |
+//! | `transcript` | the turns of a thread, as their streams have shown them |
 //! | `retries` | the flow to which the repeated request of a client belongs |
-//! | `openai`, `ag_ui`, `mcp` | the same run in three protocols |
+//! | `openai`, `responses`, `ag_ui`, `use_chat`, `langgraph`, `mcp` | the same run in each protocol |
 
 pub(crate) mod ag_ui;
-pub(crate) mod chat;
+mod chat;
 mod follow;
 mod keep_alive;
+pub(crate) mod langgraph;
 pub(crate) mod mcp;
+pub(crate) mod messages;
 pub(crate) mod openai;
+pub(crate) mod responses;
 pub(crate) mod retries;
+mod sending;
+mod transcript;
+pub(crate) mod use_chat;
 
 use crate::error::RouteError;
 use crate::events::{self, Submitted, idempotency_key};
@@ -26,13 +34,55 @@ use bytes::Bytes;
 use follow::{Part, Run};
 use futures_util::stream::unfold;
 use http::HeaderMap;
-use manes_api::{ErrorCode, RunEvent, RunRequest, Scopes, SubmitRequest};
+use manes_api::{ApiError, ErrorCode, RunEvent, RunRequest, Scopes, SubmitRequest};
+use manes_format::ids::FlowId;
 use manes_policy::topic::{Pattern, Topic};
 use manes_runtime::host::{Host, SubmissionReceipt};
 use manes_runtime::query::Cursor;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+
+/// The protocol of a route, for the front door.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    Native,
+    Completions,
+    Responses,
+    AgUi,
+    UseChat,
+    LangGraph,
+}
+
+impl Dialect {
+    pub(crate) fn of(path: &str) -> Option<Self> {
+        Some(match path.split('/').nth(2)? {
+            "runs" => Self::Native,
+            "chat" | "models" => Self::Completions,
+            "responses" => Self::Responses,
+            "ag-ui" => Self::AgUi,
+            "use-chat" => Self::UseChat,
+            "langgraph" => Self::LangGraph,
+            _ => return None,
+        })
+    }
+
+    pub(crate) const fn is_openai(self) -> bool {
+        matches!(self, Self::Completions | Self::Responses)
+    }
+
+    /// The event that ends a stream with an error.
+    pub(crate) fn error_frame(self, error: &ApiError) -> String {
+        match self {
+            Self::Native => chat::named_frame("error", &json!(error)),
+            Self::Completions => format!("data: {}\n\n", openai::error_body(error)),
+            Self::Responses => responses::error_frame(error),
+            Self::AgUi => ag_ui::error_frame(error),
+            Self::UseChat => use_chat::error_frame(error),
+            Self::LangGraph => langgraph::error_frame(error),
+        }
+    }
+}
 
 /// Writes the parts of a run in one protocol.
 trait Protocol: Send + 'static {
@@ -44,7 +94,7 @@ fn stream<T>(run: Run, protocol: impl Protocol) -> Events<T> {
     Events::new(unfold(Some((run, protocol)), |state| async {
         let (mut run, mut protocol) = state?;
         let part = run.next().await;
-        let continues = matches!(&part, Ok(Part::Events(events)) if !matches!(events.last(), Some((_, RunEvent::End(_)))));
+        let continues = !Part::is_last(&part);
         let mut text = protocol.write(&run, part);
         if text.is_empty() {
             // A comment keeps the connection open, and shows whether the client is still there.
@@ -70,7 +120,7 @@ impl Protocol for Native {
                     })
             }
             Ok(Part::WaitsForPeople) => String::new(),
-            Err(RouteError(error)) => format!("event: error\ndata: {}\n\n", json!(error)),
+            Err(RouteError(error)) => chat::named_frame("error", &json!(error)),
         }
     }
 }
@@ -109,7 +159,7 @@ pub(crate) async fn start(
         let message = "Last-Event-ID needs the Idempotency-Key of the first request; or use GET /v1/runs/FLOW";
         return Err(RouteError::new(ErrorCode::Malformed, message));
     }
-    let submitted = events::record(&state.host, &client, event, None).await?;
+    let submitted = events::record(&state.host, &client, event).await?;
     let cursor = cursor.filter(|_| !submitted.receipt.new);
     Ok(stream(Run::new(state, client, submitted, cursor), Native))
 }
@@ -120,7 +170,19 @@ pub(crate) async fn resume(
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Events<RunEvent>, RouteError> {
-    let cursor = cursor(&headers)?;
+    Ok(stream(
+        rejoin(state, client, id, cursor(&headers)?).await?,
+        Native,
+    ))
+}
+
+/// Follows a flow that began before this request.
+async fn rejoin(
+    state: HostState,
+    client: Principal,
+    id: String,
+    cursor: Option<Cursor>,
+) -> Result<Run, RouteError> {
     let seeker = client.clone();
     let (flow, root) = state
         .ledger
@@ -132,18 +194,25 @@ pub(crate) async fn resume(
         index: root.index,
         new: false,
     };
-    Ok(stream(
-        Run::new(
-            state,
-            client,
-            Submitted {
-                receipt,
-                known: None,
-            },
-            cursor,
-        ),
-        Native,
+    Ok(Run::new(
+        state,
+        client,
+        Submitted {
+            receipt,
+            known: None,
+        },
+        cursor,
     ))
+}
+
+/// Cancels a flow of the client, unless it has ended.
+async fn cancel(state: &HostState, client: &Principal, flow: FlowId) -> Result<(), RouteError> {
+    let owner = client.clone();
+    state
+        .ledger
+        .run(move |ledger| owner.find_own_flow(ledger, &flow.to_string()))
+        .await?;
+    Ok(state.host.cancel_if_open(flow, &client.name).await?)
 }
 
 /// The topics on which a client can submit events, as far as they have names without wildcards.
