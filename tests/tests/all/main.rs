@@ -13,6 +13,7 @@ mod capabilities;
 mod cli;
 #[path = "../../../host/ledger/src/conformance.rs"]
 mod conformance;
+mod conversations;
 mod csv;
 mod dashboard;
 mod divergence;

@@ -48,19 +48,25 @@ fn a_role_gets_the_earlier_messages_from_the_client_or_from_its_thread() {
                 .map(|message| message["content"].clone()),
         )
     };
-    assert_eq!(
-        seen(&request),
-        json!(["Help.", "q1\n\nplease", "a1", "{\"a\": 1}"])
-    );
+    let first = [
+        "Help.",
+        "(no text)",
+        "Welcome",
+        "q1\n\nplease",
+        "a1",
+        "{\"a\": 1}",
+    ];
+    assert_eq!(seen(&request), json!(first));
     request["metadata"] = json!({ "thread": "t" });
-    assert_eq!(seen(&request), json!(["Help.", "{\"a\": 1}"]));
+    request["tools"] = json!([{}]);
+    assert_eq!(seen(&request), json!(first));
     assert_eq!(
         seen(&request),
-        json!(["Help.", "{\"a\": 1}", "ok", "{\"a\": 1}"])
+        json!([&first[..], &["ok", "{\"a\": 1}"]].concat())
     );
     for (key, value) in [
         ("n", json!(2)),
-        ("tools", json!([{}])),
+        ("tool_choice", json!("required")),
         ("response_format", json!({ "type": "json_object" })),
         ("messages", json!([])),
         (
@@ -69,6 +75,7 @@ fn a_role_gets_the_earlier_messages_from_the_client_or_from_its_thread() {
         ),
     ] {
         let mut request = chat("hi", true);
+        request["tools"] = json!([{}]);
         request[key] = value;
         assert_eq!(
             app.post(PATH, &request).json(400)["error"]["code"],

@@ -5,11 +5,12 @@ use crate::users::{listed, manes};
 use manes_tests::door::DoorClient;
 use serde_json::{Value, json};
 
-/// The scopes that reach each route. `any` is every token, and `nobody` needs none.
+/// The scopes that reach each route. `any` is every token, and `nobody` needs none. A path stands for all routes below it.
 const ROUTES: &str = "
 nobody: POST /v1/webhooks/{name}, GET /v1/openapi.json
 any: GET /v1/runs/{flow}, GET /v1/models, GET /v1/flows, GET /v1/flows/stream, GET /v1/flows/{flow}, GET /v1/threads, GET /v1/decisions
-any: POST /v1/flows/{flow}/cancel, POST /v1/flows/{flow}/score, GET /v1/host, GET /v1/client
+any: POST /v1/flows/{flow}/cancel, POST /v1/flows/{flow}/score, GET /v1/host, GET /v1/client, GET /v1/models/{topic}
+topics: POST /v1/responses, GET /v1/responses/{response}, POST /v1/responses/{response}/cancel, /v1/use-chat/, /v1/langgraph/
 topics: POST /v1/runs, POST /v1/events, POST /v1/chat/completions, POST /v1/ag-ui/{topic}, POST /v1/mcp
 approve operate: POST /v1/decisions/{activation}
 read operate: GET /v1/dead-letters, GET /v1/records, GET /v1/records/stream, GET /v1/checkpoint, GET /v1/flows/{flow}/text
@@ -44,7 +45,11 @@ fn every_route_admits_exactly_its_scopes() {
         let route = format!("{method} {path}");
         let mut lines = ROUTES.lines().filter_map(|line| line.split_once(": "));
         let (admitted, _) = lines
-            .find(|(_, routes)| routes.split(", ").any(|known| known == route))
+            .find(|(_, routes)| {
+                routes
+                    .split(", ")
+                    .any(|known| known == route || path.starts_with(known))
+            })
             .expect(&route);
         let line = route.replace(['{', '}'], "");
         for token in ["", "manes_00", "Basic"] {
@@ -185,6 +190,7 @@ fn a_token_is_stored_as_a_hash_and_lasts_until_it_is_revoked_or_expires() {
     let mut stream = shop.post("/v1/runs", &run("hi"));
     until_type(&mut stream, "start");
     manes(&desk, "token revoke shop").ok();
+    assert_eq!(stream.next().unwrap()["code"], "unauthenticated");
     assert_eq!(stream.next(), None, "its open requests end");
     shop.get("/v1/host").json(401);
     let brief = client(&desk, &up, "brief --read --expires 1s");

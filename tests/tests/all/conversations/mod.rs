@@ -1,0 +1,12 @@
+//! Whole conversations at the front door.
+
+mod attachments;
+mod credentials;
+mod customers;
+mod edits;
+mod front_ends;
+mod retention;
+mod roles;
+mod shop;
+mod sign_in;
+mod stopping;
