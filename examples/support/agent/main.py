@@ -19,22 +19,23 @@ def answer(question: str, event: Event) -> Draft:
         "Take the shop's terms from the handbook, name your source, and calculate with code."
     )
     conversation = models.Conversation(instructions, tools=tools.available())
-    known = memory.get("thread/turns") if event.thread else None
+    # When the customer edits a message, the host restores the entries below thread/session/.
+    known = memory.get("thread/session/turns") if event.thread else None
     turns: list[list[str]] = known.value if known else []
     # The host describes the turns that have failed since then, with the refunds that they have made.
     failed = [message["content"] for message in json.loads(event.extensions.get("manesunfinished", "[]"))]
     turns += [failed[place : place + 2] for place in range(0, len(failed), 2)]
-    for asked, answered in turns:
-        conversation.messages += [models.User(asked), models.Turn(answered)]
-    # Without a thread, a chat client sends the earlier messages along.
+    # Without a thread, and with its first turn, a chat client sends the earlier messages along.
     for message in json.loads(event.extensions.get("maneshistory", "[]"))[-2 * TURNS_KEPT :]:
         if message["role"] in ("user", "assistant"):
             said = message["content"]
             conversation.messages.append(models.User(said) if message["role"] == "user" else models.Turn(said))
+    for asked, answered in turns:
+        conversation.messages += [models.User(asked), models.Turn(answered)]
     try:
         text = conversation.answer(question)
     except OverBudget:
         return emit("support.done", "You have reached today's limit. Please write again tomorrow.")
     if event.thread:
-        memory.put("thread/turns", [*turns, [question[:2000], text[:2000]]][-TURNS_KEPT:])
+        memory.put("thread/session/turns", [*turns, [question[:2000], text[:2000]]][-TURNS_KEPT:])
     return emit("support.done", text)
