@@ -207,6 +207,13 @@ impl Conversation {
         self
     }
 
+    /// Adds earlier messages. Each call of a tool in them needs its result.
+    #[must_use]
+    pub fn with_messages(mut self, messages: impl IntoIterator<Item = Message>) -> Self {
+        self.request.messages.extend(messages);
+        self
+    }
+
     /// Demands answers in JSON that match this JSON schema.
     #[must_use]
     pub fn with_schema(mut self, schema: &str) -> Self {

@@ -1,11 +1,13 @@
 //! The earlier turns of a role: from the memory of a thread, or from a chat client that sends them along.
 
-use crate::recall::{Episode, within};
-use manes_sdk::memory::{self, Entry};
+use crate::room;
+use crate::turn::Turn;
+use manes_sdk::memory;
 use manes_sdk::prelude::*;
 
-/// The least size with which a turn counts, for the tokens around its two messages.
-const TURN_BYTES_MIN: usize = 256;
+/// The host's words in `manesunfinished` for a message that a model has refused, and after one that it has cut.
+const WITHHELD: &str = "[This message is left out";
+const CLIPPED: &str = "… (shortened)";
 
 /// An earlier message that came with the event.
 #[derive(serde::Deserialize)]
@@ -15,38 +17,34 @@ struct Message {
 }
 
 /// The turns that have failed or were cancelled since the last answer. The host's note about their writes is their answer.
-pub(crate) fn unfinished(event: &Event) -> Result<Vec<Episode>, Failure> {
+fn unfinished(event: &Event) -> Result<Vec<Turn>, Failure> {
     let text = event.extension("manesunfinished").unwrap_or("[]");
     let messages: Vec<Message> = serde_json::from_str(text)
         .map_err(|_| reject("the attribute manesunfinished must be a JSON list of messages"))?;
     let turns = messages.windows(2).filter_map(|pair| match pair {
-        [question, note] if question.role == "user" && note.role == "assistant" => Some(Episode {
-            // The turn may have failed because its message was empty or too long.
-            question: match question.content.trim() {
-                "" => "(no text)".to_owned(),
-                _ => within(&question.content, bytes_max().unwrap_or(usize::MAX) / 4),
-            },
-            answer: note.content.clone(),
-        }),
+        [question, note] if question.role == "user" && note.role == "assistant" => {
+            Some(Turn::new(&question.content, &note.content))
+        }
         _ => None,
     });
     Ok(turns.collect())
 }
 
-/// The size of the earlier turns that the manifest allows.
-fn bytes_max() -> Option<usize> {
-    context::config("history")?.parse().ok()
-}
-
-/// The newest turns that came with the event, as many as the manifest allows. Instructions of the client are left out, because
-/// the prompt of a role stands in the manifest. So are the last messages without an answer, which [`unfinished`] has.
-pub(crate) fn sent_along(event: &Event) -> Option<Vec<Episode>> {
-    let mut messages: Vec<Message> = serde_json::from_str(event.extension("maneshistory")?).ok()?;
-    let mut room = bytes_max()?;
-    let text_bytes_max = room / 4;
+/// The turns that came with the event, except the `unfinished` ones. Instructions of the client are left out, because the prompt of
+/// a role stands in the manifest.
+fn sent_along(event: &Event, unfinished: &[Turn]) -> Vec<Turn> {
+    let text = event.extension("maneshistory").unwrap_or("[]");
+    let mut messages: Vec<Message> = serde_json::from_str(text).unwrap_or_default();
     messages.retain(|message| {
         matches!(&*message.role, "user" | "assistant") && !message.content.trim().is_empty()
     });
+    for Turn { question, .. } in unfinished.iter().rev() {
+        let begin = question.split(CLIPPED).next().unwrap_or_default();
+        messages.pop_if(|last| {
+            last.role == "user"
+                && (last.content.starts_with(begin) || question.starts_with(WITHHELD))
+        });
+    }
     // People often write several messages before the answer.
     messages.dedup_by(|next, first| {
         let continues = next.role == first.role;
@@ -55,102 +53,120 @@ pub(crate) fn sent_along(event: &Event) -> Option<Vec<Episode>> {
         }
         continues
     });
-    let turns = messages.windows(2).rev().filter_map(|pair| match pair {
-        [question, answer] if question.role == "user" && answer.role == "assistant" => Some(
-            Episode::shortened(&question.content, &answer.content, text_bytes_max),
-        ),
-        _ => None,
-    });
-    let fitting = turns.map_while(|turn| {
-        room = room.checked_sub((turn.question.len() + turn.answer.len()).max(TURN_BYTES_MIN))?;
-        Some(turn)
-    });
-    let mut turns: Vec<Episode> = fitting.collect();
-    turns.reverse();
-    Some(turns)
+    let mut turns: Vec<Turn> = Vec::new();
+    for Message { role, content } in messages {
+        match turns.last_mut() {
+            _ if role == "user" => turns.push(Turn::new(&content, "")),
+            Some(turn) => turn.answer = content,
+            None => turns.push(Turn::new("", &content)),
+        }
+    }
+    turns
 }
 
-pub(crate) struct History {
+/// The turns in the memory of a thread.
+struct Stored {
     prefix: String,
-    bytes_max: usize,
-    /// The turns in their order.
-    entries: Vec<Entry>,
+    /// The keys and their turns, in their order.
+    entries: Vec<(String, Turn)>,
 }
 
-impl History {
-    /// Reads the turns. Returns `None` outside of a thread, or if the manifest keeps the role from remembering them.
-    pub(crate) fn of(event: &Event) -> Option<Self> {
+impl Stored {
+    /// `None` outside of a thread.
+    fn of(event: &Event) -> Option<Self> {
         event.thread()?;
-        let bytes_max = bytes_max()?;
         let prefix = format!("thread/roles/{}/", context::config("name")?);
-        let entries = memory::scan(&prefix).ok()?;
-        Some(Self {
-            prefix,
-            bytes_max,
-            entries,
+        let entries = memory::scan(&prefix).ok()?.into_iter();
+        let entries = entries
+            .filter_map(|entry| Some((entry.key.clone(), entry.json().ok()?)))
+            .collect();
+        Some(Self { prefix, entries })
+    }
+
+    /// The numbers of the turns, from 1. The clock cannot tell the order, because it may stand still or go back.
+    fn numbers(&self) -> impl Iterator<Item = usize> {
+        self.entries.iter().filter_map(|(key, _)| {
+            key.strip_prefix(&self.prefix)?
+                .split('-')
+                .next()?
+                .parse()
+                .ok()
         })
     }
 
-    /// The number of the oldest turns that leave no room for `bytes` more.
-    fn surplus(&self, mut bytes: usize) -> usize {
-        let is_too_much = |entry: &Entry| {
-            bytes += entry.value.len().max(TURN_BYTES_MIN);
-            bytes > self.bytes_max
-        };
+    /// Writes what has changed. `turns` follow after those that were `removed`.
+    fn replace(&self, removed: usize, turns: &[Turn]) -> Result<(), memory::Error> {
+        let last = self.numbers().max().unwrap_or_default();
+        for (turn, place) in turns.iter().zip(removed..) {
+            match self.entries.get(place) {
+                Some((_, known)) if known == turn => {}
+                Some((key, _)) => memory::put(key, turn, None).map(drop)?,
+                None => {
+                    let number = last.saturating_add(place - self.entries.len() + 1);
+                    memory::append(&format!("{}{number:08}-", self.prefix), turn)?;
+                }
+            }
+        }
         self.entries
             .iter()
-            .rposition(is_too_much)
-            .map_or(0, |last| last + 1)
+            .take(removed)
+            .try_for_each(|(key, _)| memory::remove(key, None))
     }
+}
 
-    pub(crate) fn turns(&self) -> Vec<Episode> {
-        let turns = self
-            .entries
-            .iter()
-            .skip(self.surplus(0))
-            .filter_map(|entry| entry.json().ok());
-        // Some providers refuse an empty message, which would end the thread for good.
-        turns
-            .filter(|turn: &Episode| {
-                !turn.question.trim().is_empty() && !turn.answer.trim().is_empty()
-            })
-            .collect()
-    }
+/// What came before an event.
+#[derive(Default)]
+pub(crate) struct History {
+    /// The turns that fit, and then the unfinished ones, whose notes stay whole.
+    pub(crate) turns: Vec<Turn>,
+    /// The number of older turns that were read and do not fit.
+    removed: usize,
+    /// The size that the manifest allows.
+    room: usize,
+    stored: Option<Stored>,
+}
 
-    /// Adds turns, and removes those that no longer fit. The user gets the answer even if this fails.
-    pub(crate) fn add(&self, turns: &[Episode]) {
-        let turns: Vec<Episode> = turns
-            .iter()
-            .map(|turn| Episode::shortened(&turn.question, &turn.answer, self.bytes_max / 4))
-            .collect();
-        // The clock cannot tell the order, because it may stand still or go back.
-        let number = |entry: &Entry| {
-            entry
-                .key
-                .strip_prefix(&self.prefix)?
-                .split('-')
-                .next()?
-                .parse::<u64>()
-                .ok()
+impl History {
+    pub(crate) fn of(event: &Event) -> Result<Self, Failure> {
+        let unfinished = unfinished(event)?;
+        let Some(room) = context::config("history").and_then(|bytes| bytes.parse().ok()) else {
+            return Ok(Self {
+                turns: unfinished,
+                ..Self::default()
+            });
         };
-        let next = self
-            .entries
-            .iter()
-            .rev()
-            .find_map(number)
-            .unwrap_or_default()
-            .saturating_add(1);
-        let sizes = turns
-            .iter()
-            .map(|turn| turn.question.len() + turn.answer.len());
-        let mut old = self.entries.iter().take(self.surplus(sizes.sum()));
-        let added = turns.iter().zip(0..).try_for_each(|(turn, offset)| {
-            let number = next.saturating_add(offset);
-            memory::append(&format!("{}{number:08}-", self.prefix), turn).map(drop)
-        });
-        if let Err(error) =
-            added.and_then(|()| old.try_for_each(|entry| memory::remove(&entry.key, None)))
-        {
+        let stored = Stored::of(event);
+        let entries = stored.iter().flat_map(|stored| &stored.entries);
+        let mut turns: Vec<Turn> = entries.map(|(_, turn)| turn.clone()).collect();
+        if turns.is_empty() {
+            turns = sent_along(event, &unfinished);
+        }
+        let removed = room::fit(&mut turns, room);
+        // Such a turn may have failed because its message was too long.
+        turns.extend(unfinished.into_iter().map(|turn| Turn {
+            question: room::shortened(&turn.question, room / 4),
+            ..turn
+        }));
+        Ok(Self {
+            turns,
+            removed,
+            room,
+            stored,
+        })
+    }
+
+    /// True if whole turns or calls are missing.
+    pub(crate) fn has_losses(&self) -> bool {
+        let first = self.stored.iter().flat_map(Stored::numbers).next();
+        self.removed > 0 || first > Some(1) || self.turns.iter().any(|turn| turn.lacks_calls)
+    }
+
+    /// Adds a turn to the thread, if there is one. The user gets the answer even if this fails.
+    pub(crate) fn add(mut self, turn: Turn) {
+        let Some(stored) = self.stored else { return };
+        self.turns.push(turn);
+        self.removed += room::fit(&mut self.turns, self.room);
+        if let Err(error) = stored.replace(self.removed, &self.turns) {
             log::warn!("this turn is missing in the history of its thread: {error:?}");
         }
     }

@@ -4,14 +4,20 @@
 
 mod history;
 mod recall;
+mod room;
+mod turn;
 
 use history::History;
 use manes_sdk::models::Conversation;
 use manes_sdk::prelude::*;
 use manes_sdk::{Payload, tools};
-use recall::{Episode, Recall};
+use recall::Recall;
 use serde_json::Value;
 use std::fmt::Write as _;
+use turn::Turn;
+
+/// The end of the instructions if the history is not complete.
+const LOSSES: &str = "\n\nSome earlier messages or calls of this conversation are left out for lack of room. Do not guess their content.";
 
 /// The agent.
 pub struct Role;
@@ -60,19 +66,15 @@ impl Agent for Role {
         if let Some(user) = event.user() {
             instructions = instructions.replace("{user}", &Value::from(user).to_string());
         }
-        let history = History::of(&event);
-        let turns = history.as_ref().map(History::turns);
-        let turns = turns
-            .or_else(|| history::sent_along(&event))
-            .unwrap_or_default();
-        let mut new_turns = history::unfinished(&event)?;
+        let history = History::of(&event)?;
+        if history.has_losses() {
+            instructions += LOSSES;
+        }
         let recall = Recall::of(&event);
         if let Some(recall) = &recall {
-            instructions += &recall.remembered(&turns)?;
+            instructions += &recall.remembered(&history.turns)?;
         }
-        let mut conversation = Conversation::new(&instructions)
-            .with_model(&setting("model"))
-            .with_tools(tools::available());
+        let mut conversation = Conversation::new(&instructions).with_model(&setting("model"));
         let schema = context::config("schema");
         if let Some(schema) = &schema {
             conversation = conversation.with_schema(schema);
@@ -87,21 +89,18 @@ impl Agent for Role {
             };
             conversation = conversation.with_example(&text_of(event), &answer);
         }
-        for Episode { question, answer } in turns.iter().chain(&new_turns) {
-            conversation = conversation.with_example(question, answer);
-        }
+        let tools = tools::available();
+        conversation = conversation
+            .with_messages(turn::messages(&history.turns, &tools))
+            .with_tools(tools);
+        let earlier = conversation.messages().len();
         let mut question = question(&event)?;
         if context::config("topics").is_some() {
             question = format!("# topic\n\n{}\n\n{question}", event.topic);
         }
         let answer = conversation.answer(&question)?;
-        if let Some(history) = history {
-            new_turns.push(Episode {
-                question: question.clone(),
-                answer: answer.clone(),
-            });
-            history.add(&new_turns);
-        }
+        let (_, new) = conversation.messages().split_at(earlier);
+        history.add(Turn::new(&question, &answer).with_calls(new));
         if let Some(recall) = recall {
             recall.remember(&setting("model"), &question, &answer)?;
         }
@@ -186,6 +185,26 @@ mod tests {
                 "hi ok pay paid well?"
             );
         }
+    }
+
+    #[test]
+    fn a_greeting_and_an_unanswered_message_begin_a_thread() {
+        let first = seen(
+            "where?",
+            Some("t"),
+            &[("maneshistory", &["", "Welcome", "4411"])],
+        );
+        assert_eq!(
+            [&first[1], &first[2], &first[4]],
+            ["Welcome", "4411", "where?"]
+        );
+        assert_eq!(seen("bye", Some("t"), &[])[..5], first);
+    }
+
+    #[test]
+    fn a_stored_turn_needs_only_its_two_texts() {
+        let turn = json!({ "question": "q", "answer": "a" });
+        assert!(serde_json::from_value(turn).ok() == Some(Turn::new("q", "a")));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //!
 //! Each text that a model gets from here has a limit in bytes, so the memory never outgrows the context of the model.
 
+use crate::turn::Turn;
 use manes_sdk::memory;
 use manes_sdk::models::Conversation;
 use manes_sdk::prelude::*;
@@ -21,14 +22,14 @@ const EPISODES_BYTES_MAX: usize = 12_000;
 
 /// A question and its answer.
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Episode {
-    pub(crate) question: String,
-    pub(crate) answer: String,
+struct Episode {
+    question: String,
+    answer: String,
 }
 
 impl Episode {
     /// An episode whose two texts have at most `bytes` each.
-    pub(crate) fn shortened(question: &str, answer: &str, bytes: usize) -> Self {
+    fn shortened(question: &str, answer: &str, bytes: usize) -> Self {
         Self {
             question: within(question, bytes),
             answer: within(answer, bytes),
@@ -41,7 +42,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// The beginning and the end of a long text.
-pub(crate) fn within(text: &str, bytes: usize) -> String {
+fn within(text: &str, bytes: usize) -> String {
     if text.len() <= bytes {
         return text.to_owned();
     }
@@ -102,7 +103,7 @@ impl Recall {
     }
 
     /// The part of the instructions with the memory. The model gets `turns` as messages, so they are left out.
-    pub(crate) fn remembered(&self, turns: &[Episode]) -> Result<String, Failure> {
+    pub(crate) fn remembered(&self, turns: &[Turn]) -> Result<String, Failure> {
         let episodes = memory::scan(&self.episodes)?;
         let (summary, _) = self.summary()?;
         let turns: Vec<Episode> = turns

@@ -1,0 +1,167 @@
+//! Fits turns into the room of a history. While they are too large, the part with the highest product of size and age gives way.
+
+use crate::turn::{Call, Turn};
+
+/// The least size with which a turn counts, for the tokens around its two messages.
+const TURN_BYTES_MIN: usize = 256;
+/// The same tokens of a call.
+const CALL_BYTES: usize = 64;
+/// A text of this size is not shortened.
+const TEXT_BYTES_MIN: usize = 400;
+/// The oldest turn gives way as early as a text of this size in it.
+const TURN_WEIGHT: usize = 512;
+/// The first call of a turn gives way as early as a text with this size for each of the calls.
+const CALL_WEIGHT: usize = 128;
+/// The size of a turn as JSON that an entry of the memory can hold.
+const ENTRY_BYTES_MAX: usize = 250 << 10;
+
+const GAP: &str = " [… a part is left out here for lack of room …] ";
+/// The beginnings of the host's references to attachments.
+const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
+
+/// Shortens and removes turns until they fit. Returns the number of the oldest ones that it has removed.
+pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
+    let count = turns.len();
+    turns.drain(..count.saturating_sub(room / TURN_BYTES_MIN));
+    while turns.iter().map(bytes).sum::<usize>() > room {
+        let of_oldest = (turns.len() - 1) * TURN_WEIGHT;
+        let weighed = turns.iter_mut().rev().zip(1_usize..).map(|(turn, age)| {
+            // The next message is most likely about the last texts.
+            let spares = age == 1 && turn.question.len() + turn.answer.len() <= room / 8 * 7;
+            (weight(turn, spares).saturating_mul(age), turn, spares)
+        });
+        match weighed.max_by_key(|(weight, ..)| *weight) {
+            Some((weight, turn, spares)) if weight > of_oldest => shrink(turn, spares),
+            _ => drop(turns.remove(0)),
+        }
+    }
+    for turn in &mut *turns {
+        while serde_json::to_string(turn).is_ok_and(|json| json.len() > ENTRY_BYTES_MAX) {
+            shrink(turn, false);
+        }
+    }
+    count - turns.len()
+}
+
+fn bytes(turn: &Turn) -> usize {
+    let of_call = |call: &Call| {
+        CALL_BYTES + call.text.len() + call.name.len() + call.arguments.len() + call.result.len()
+    };
+    let calls: usize = turn.calls.iter().map(of_call).sum();
+    (turn.question.len() + turn.answer.len() + calls).max(TURN_BYTES_MIN)
+}
+
+/// The text to shorten first, with its weight. The texts of calls count twice, because tools can be asked again.
+fn heaviest(turn: &mut Turn, spares_messages: bool) -> Option<(usize, &mut String)> {
+    let messages = [&mut turn.question, &mut turn.answer]
+        .into_iter()
+        .filter(|_| !spares_messages);
+    let calls = turn
+        .calls
+        .iter_mut()
+        .flat_map(|call| [&mut call.text, &mut call.arguments, &mut call.result]);
+    messages
+        .map(|text| (text.len(), text))
+        .chain(calls.map(|text| (text.len() * 2, text)))
+        .filter(|(_, text)| text.len() > TEXT_BYTES_MIN)
+        .max_by_key(|(weight, _)| *weight)
+}
+
+fn weight(turn: &mut Turn, spares_messages: bool) -> usize {
+    let of_text = heaviest(turn, spares_messages).map_or(0, |(weight, _)| weight);
+    of_text.max(turn.calls.len() * CALL_WEIGHT)
+}
+
+/// A text loses a third at once, so that its entry is not written again in each turn.
+fn shrink(turn: &mut Turn, spares_messages: bool) {
+    let of_calls = turn.calls.len() * CALL_WEIGHT;
+    match heaviest(turn, spares_messages) {
+        Some((weight, text)) if weight >= of_calls => *text = shortened(text, text.len() / 3 * 2),
+        _ if of_calls > 0 => {
+            turn.calls.remove(0);
+            turn.lacks_calls = true;
+        }
+        _ => {}
+    }
+}
+
+/// The beginning and the end of a long text, with a note and the references that stood between them.
+pub(crate) fn shortened(text: &str, bytes: usize) -> String {
+    if text.len() <= bytes {
+        return text.to_owned();
+    }
+    let mut left = bytes.saturating_sub(GAP.len());
+    let fitting = references(text).map_while(|reference| {
+        left = left.checked_sub(reference.len())?;
+        Some(reference)
+    });
+    let mut between: Vec<&str> = fitting.collect();
+    let (begin, _) = text.split_at(text.floor_char_boundary(left / 2));
+    let (_, end) = text.split_at(text.ceil_char_boundary(text.len() - left / 2));
+    // The host would read half of a reference together with the text after it.
+    let begin = match begin.rsplit_once("(a ") {
+        Some((before, rest)) if rest.len() < GAP.len() && !rest.contains(')') => before,
+        _ => begin,
+    };
+    between.retain(|reference| !begin.contains(reference) && !end.contains(reference));
+    format!("{begin}{GAP}{}{end}", between.concat())
+}
+
+fn references(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices('(').filter_map(|(start, _)| {
+        let from = text.get(start..)?;
+        let id = REFERENCES
+            .iter()
+            .find_map(|begin| from.strip_prefix(begin))?;
+        let after = id
+            .trim_start_matches(|c: char| c.is_ascii_hexdigit())
+            .strip_prefix(')')?;
+        from.get(..from.len() - after.len())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ROOM: usize = 16 << 10;
+
+    #[test]
+    fn a_reference_survives_at_each_place() {
+        let reference = "(a file, #0123456789abcdef)";
+        for place in 0..600 {
+            let text = ["é".repeat(place), "é".repeat(600 - place)].join(reference);
+            let short = shortened(&shortened(&text, 600), 400);
+            assert!(short.len() <= 400 && short.contains(reference), "{short}");
+            assert_eq!(
+                [GAP, "(a f"].map(|part| short.matches(part).count()),
+                [1, 1]
+            );
+        }
+    }
+
+    #[test]
+    fn the_last_draft_of_a_long_chat_stays_whole() {
+        let mut turns = vec![Turn::new("q", "a"); 100];
+        turns.push(Turn::new("Draft.", &"x".repeat(12_000)));
+        assert_eq!(fit(&mut turns, ROOM), 83);
+        assert_eq!(turns[17].answer.len(), 12_000);
+    }
+
+    #[test]
+    fn large_results_displace_no_recent_message_and_fit_into_an_entry() {
+        for (count, room) in [(1, ROOM), (50, ROOM), (1, 2 << 10), (1, 256 << 10)] {
+            let call = Call {
+                text: String::new(),
+                name: "a/b".to_owned(),
+                arguments: "{}".to_owned(),
+                result: "\"".repeat(200_000),
+            };
+            let mut turns = vec![Turn::new("q", "a"); 3];
+            turns[2].calls = vec![call; count];
+            assert_eq!(fit(&mut turns, room), 0);
+            assert!(turns[2].calls[0].result.contains(GAP));
+            assert_eq!(turns[2].lacks_calls, count > 1);
+        }
+    }
+}
