@@ -95,6 +95,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         CostRange::NOTHING
     }
 
+    /// The same for a guest, whose arguments may refer to data that the host keeps for it.
+    fn cost_for(&self, _guest: &GuestContext, function: &FunctionId, args: &[Value]) -> CostRange {
+        self.cost(function, args)
+    }
+
     /// The model that helps a function which is no tool. Its calls count for budgets under this name.
     fn model(&self, _function: &FunctionId) -> Option<&str> {
         None

@@ -121,7 +121,7 @@ impl ProviderSet {
     pub fn cost(&self, provider: &str, function: &FunctionId, args: &[Value]) -> CostRange {
         let capability = self.capability(provider);
         capability.map_or(CostRange::NOTHING, |capability| {
-            capability.cost(function, args)
+            capability.cost_for(&self.guest, function, args)
         })
     }
 

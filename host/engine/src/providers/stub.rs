@@ -88,6 +88,13 @@ impl ProviderFactory for StubbedProvider {
         real.map_or(CostRange::NOTHING, |real| real.cost(function, args))
     }
 
+    fn cost_for(&self, guest: &GuestContext, function: &FunctionId, args: &[Value]) -> CostRange {
+        let real = self.real.as_ref();
+        real.map_or(CostRange::NOTHING, |real| {
+            real.cost_for(guest, function, args)
+        })
+    }
+
     fn model(&self, function: &FunctionId) -> Option<&str> {
         self.real.as_ref()?.model(function)
     }
