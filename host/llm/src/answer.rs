@@ -2,7 +2,7 @@
 
 use crate::received::EndpointAnswer;
 use crate::schema::{FIELD, is_wrapped};
-use crate::types::{Request, Stop};
+use crate::types::{Request, Stop, ToolCall};
 use manes_engine::content::json_text::{compact, inexact_number, repaired};
 use manes_engine::content::tool_schema;
 use serde::de::IgnoredAny;
@@ -25,7 +25,7 @@ pub(crate) fn schema(text: &str) -> Result<Json, String> {
 /// the JSON in both.
 ///
 /// # Errors
-/// The first difference, in words for the model.
+/// The differences, in words for the model.
 pub(crate) fn check_turn(
     request: &Request,
     schema: Option<&Json>,
@@ -35,20 +35,13 @@ pub(crate) fn check_turn(
     if turn.is_empty() {
         return Err("the answer is empty; if the model has used its tokens for reasoning, raise `max_tokens`".to_owned());
     }
-    for call in &mut turn.calls {
-        let Some(tool) = request.tools.iter().find(|tool| tool.name == call.name) else {
-            return Err(format!("the tool {} does not exist", call.name));
-        };
-        let wrong = |why| format!("the arguments of {} are wrong: {why}", call.name);
-        let (value, text) = parse(&call.arguments).map_err(wrong)?;
-        tool_schema::check(&tool.parameters, &value).map_err(wrong)?;
-        // The host would refuse the call of its tool, but an SDK may have rounded the number by then.
-        if let Some(number) = inexact_number(&text).filter(|_| call.name.contains('/')) {
-            return Err(wrong(format!(
-                "the number {number} would lose digits; pass it as a text"
-            )));
-        }
-        call.arguments = text;
+    let wrong: Vec<String> = turn
+        .calls
+        .iter_mut()
+        .filter_map(|call| check_call(request, call).err())
+        .collect();
+    if !wrong.is_empty() {
+        return Err(wrong.join("; "));
     }
     if !turn.calls.is_empty() {
         return Ok(Stop::Calls);
@@ -57,6 +50,23 @@ pub(crate) fn check_turn(
         turn.text = check(schema, &turn.text)?;
     }
     Ok(Stop::Done)
+}
+
+fn check_call(request: &Request, call: &mut ToolCall) -> Result<(), String> {
+    let Some(tool) = request.tools.iter().find(|tool| tool.name == call.name) else {
+        return Err(format!("the tool {} does not exist", call.name));
+    };
+    let wrong = |why| format!("the arguments of {} are wrong: {why}", call.name);
+    let (value, text) = parse(&call.arguments).map_err(wrong)?;
+    tool_schema::check(&tool.parameters, &value).map_err(wrong)?;
+    // The host would refuse the call of its tool, but an SDK may have rounded the number by then.
+    if let Some(number) = inexact_number(&text).filter(|_| call.name.contains('/')) {
+        return Err(wrong(format!(
+            "the number {number} would lose digits; pass it as a text"
+        )));
+    }
+    call.arguments = text;
+    Ok(())
 }
 
 /// Parses JSON that may be in a code block. Returns the value, and its text with all digits of its numbers.

@@ -37,6 +37,7 @@ impl Dialect {
             sees_pictures,
             takes_hints,
             takes_thinking,
+            needs_reasoning,
             always_thinks,
             takes_sampling,
             takes_forced_tools,
@@ -48,6 +49,7 @@ impl Dialect {
                 sees_pictures,
                 takes_hints,
                 takes_thinking,
+                needs_reasoning,
                 always_thinks,
                 takes_sampling,
                 takes_forced_tools,
@@ -115,6 +117,8 @@ impl Dialect {
             && (reason.contains("tool_choice") || says(&["forced"]))
         {
             next.takes_forced_tools = false;
+        } else if is_chat && reason.contains("reasoning_content") && says(&["missing", "passed"]) {
+            next.needs_reasoning = true;
         } else if is_chat && reason.contains("/responses") {
             next.format = Format::Responses;
         } else if is_chat

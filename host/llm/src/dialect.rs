@@ -50,6 +50,8 @@ pub(crate) struct Dialect {
     pub(crate) lacks_version: bool,
     /// True if the server takes the thinking of earlier turns back. It refuses that after a change of the messages before it.
     pub(crate) takes_thinking: bool,
+    /// True if the server refuses an earlier call without its reasoning, which a thread does not keep.
+    pub(crate) needs_reasoning: bool,
     /// True if the model cannot switch its thinking off.
     pub(crate) always_thinks: bool,
     /// True if the model takes a temperature, `top_p` and `top_k`.
@@ -91,6 +93,7 @@ impl Dialect {
             takes_hints: true,
             lacks_version: false,
             takes_thinking: true,
+            needs_reasoning: false,
             always_thinks: format == Format::Gemini && model.contains("-pro"),
             takes_sampling: true,
             takes_forced_tools: true,

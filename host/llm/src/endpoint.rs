@@ -8,14 +8,16 @@ mod other;
 
 use crate::dialect::{Dialect, Format};
 use crate::error::EndpointError;
+use crate::fitting::Fitting;
 use crate::formats::bedrock::BedrockStream;
 use crate::formats::{Reader, WireRequest};
 use crate::frames::Frames;
 use crate::listener::Listener;
 use crate::prompt::{Prompt, RequestSettings};
 use crate::received::{EndpointAnswer, Received};
+use crate::relay::{self, GuestFormat};
 use crate::service::Service;
-use crate::types::Request;
+use crate::types::{Message, Request};
 use genai::adapter::AdapterKind;
 use manes_engine::content::json_text::protected;
 use manes_engine::provider::renewable::Renewable;
@@ -144,6 +146,7 @@ impl Endpoint {
         &self,
         request: &Request,
         settings: &RequestSettings,
+        fitting: &Fitting,
         listener: Listener<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
         let relayed = listener.relayed.map(|answer| answer.request);
@@ -155,8 +158,19 @@ impl Endpoint {
         let known = *remembered.lock().unwrap_or_else(PoisonError::into_inner);
         let mut dialect = known;
         let (mut used, mut may_renew) = (self.connection.credentials.get(), true);
+        let fitted = fitting.applied(request);
+        let dropped = |request: &Request| {
+            request.messages.iter().filter(|message| matches!(message, Message::Attachment(file) if self.service.drops(&file.media_type))).count()
+        };
+        if dropped(&fitted) > dropped(request) {
+            return Err(EndpointError::from_status(
+                415,
+                None,
+                "the provider takes no file of this type",
+            ));
+        }
         loop {
-            let prompt = Prompt::new(&self.service.model, request, settings, dialect);
+            let prompt = Prompt::new(&self.service.model, &fitted, settings, dialect);
             let mut answer = Received::new(&prompt);
             let for_bedrock = relayed
                 .filter(|_| self.service.is_bedrock())
@@ -172,6 +186,13 @@ impl Endpoint {
                 relayed
                     .complete(&prompt, wire.as_mut())
                     .map_err(|why| EndpointError::refused(self.cleaned(&why, &used)))?;
+            }
+            if let (Some(relayed), Some(wire), true) = (relayed, &mut wire, listener.takes_events) {
+                let format = match relayed.format {
+                    GuestFormat::Converse if !wire.is_binary => GuestFormat::Messages,
+                    format => format,
+                };
+                relay::fit(&mut wire.body, format, request, fitting);
             }
             let sent = match wire {
                 Some(request) => self.connection.send(request, &mut answer, listener).await,

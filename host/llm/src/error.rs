@@ -17,6 +17,25 @@ const OF_THE_REQUEST: [&str; 7] = [
     "unsupported",
 ];
 
+/// The words with which providers refuse a conversation that is too long. They have no common code for it.
+const CONTEXT_FULL: [&str; 15] = [
+    "context length",
+    "context_length",
+    "context limit",
+    "context size",
+    "context window",
+    "input is too long",
+    "input length",
+    "input token",
+    "maximum model length",
+    "model token limit",
+    "prompt is too long",
+    "prompt length",
+    "prompt too long",
+    "reduce the length",
+    "too many tokens",
+];
+
 /// Why an endpoint did not answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EndpointError {
@@ -87,6 +106,33 @@ impl EndpointError {
     pub(crate) fn is_about_credential(&self) -> bool {
         matches!(self.status, Some(401 | 403))
             || (self.status == Some(400) && self.reason.contains("API key"))
+    }
+
+    fn says(&self, any: &[&str]) -> bool {
+        let reason = self.reason.to_lowercase();
+        any.iter().any(|words| reason.contains(words))
+    }
+
+    /// True if the request does not fit into the context of the model.
+    pub(crate) fn is_context_full(&self) -> bool {
+        matches!(self.status, Some(400 | 413 | 422)) && self.says(&CONTEXT_FULL)
+    }
+
+    /// True if the server may take the request without one of its files. Many errors do not say what is wrong.
+    pub(crate) fn may_be_about_file(&self) -> bool {
+        match self.status {
+            Some(400 | 413 | 415 | 422) => !self.is_context_full() && !self.is_about_credential(),
+            // OpenRouter, llama.cpp and Ollama.
+            Some(404 | 500 | 501) => self.says(&[
+                "image",
+                "audio",
+                "multimodal",
+                "unsupported",
+                "not support",
+                "file input",
+            ]),
+            _ => false,
+        }
     }
 
     /// The meaning of an HTTP status.

@@ -11,6 +11,7 @@
 //! | `service` | the providers that `uses` can name |
 //! | `dialect`, `concession` | the details in which servers of one format differ |
 //! | `prompt`, `names`, `schema` | a request in the form that servers accept |
+//! | `files`, `fitting` | attachments, and what a conversation loses if its server refuses it |
 //! | `formats` | the wire format of each provider |
 //! | `frames`, `received`, `calls`, `listener` | an answer while it arrives |
 //! | `relay` | requests and answers in the formats of providers, for existing programs |
@@ -33,6 +34,8 @@ mod dialect;
 mod embedder;
 mod endpoint;
 mod error;
+mod files;
+mod fitting;
 mod formats;
 mod frames;
 mod listener;

@@ -9,6 +9,7 @@ use crate::answer;
 use crate::breaker::Breaker;
 use crate::endpoint::Endpoint;
 use crate::error::EndpointError;
+use crate::fitting::Fitting;
 use crate::listener::Listener;
 use crate::prompt::{RequestSettings, TokenLimit};
 use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
@@ -16,14 +17,15 @@ use crate::relay::RelayedAnswer;
 use crate::schema;
 use crate::script::{self, Script};
 use crate::types::{ChatError, Message, Reply, Request, Stop, Usage};
-use cost::{higher, is_within, left, sum};
+use cost::{is_within, left, sum};
 use manes_engine::provider::BoxFuture;
 use manes_engine::scheduling::gate::{Gate, GatePass};
-use manes_engine::shared::spending::{Allowance, CallCost, CostRange};
+use manes_engine::shared::spending::{Allowance, CallCost};
 use manes_manifest::{ModelPrice, ModelSection};
 use serde::Serialize;
 use serde_json::Value as Json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -31,6 +33,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 const TRIES_MAX: u32 = 4;
 /// Number of them that may break off, because each one can cost money.
 const BROKEN_MAX: u32 = 2;
+/// Number of times that a model may correct its calls of tools.
+const CORRECTIONS_MAX: u32 = 3;
 /// Wait before the first retry. Each further wait is twice as long.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
 /// The longest wait for a model whose fallback could answer instead.
@@ -78,6 +82,9 @@ pub(crate) struct FailedTry {
     wait_ms: u64,
 }
 
+/// The losses with which models have answered in one attempt, by their names.
+pub(crate) type Fittings = Mutex<BTreeMap<String, Fitting>>;
+
 /// One call of an agent, with the requests that were made for it.
 pub(crate) struct ModelCall<'a> {
     pub(crate) listener: Listener<'a>,
@@ -92,6 +99,10 @@ pub(crate) struct ModelCall<'a> {
     pub(crate) enter: &'a (dyn Fn(Gate) -> BoxFuture<'a, GatePass> + Sync),
     /// True if the agent can see in its result that an answer is incomplete.
     pub(crate) takes_parts: bool,
+    pub(crate) is_of_role: bool,
+    pub(crate) fittings: &'a Fittings,
+    /// The parts of the conversation that the model has not got.
+    pub(crate) losses: Option<Json>,
     /// The requests that have failed.
     pub(crate) failed: Vec<FailedTry>,
     /// True if the call may have failed because of its messages, and not because of a server or an account.
@@ -107,6 +118,9 @@ struct Share {
     deadline: Instant,
     /// The cost that stays for the fallbacks. `None` if no fallback is left.
     kept: Option<CallCost>,
+    fitting: Fitting,
+    /// False while another model should get the conversation before it loses anything.
+    may_lose: bool,
 }
 
 /// Why a model gives no reply.
@@ -118,6 +132,31 @@ enum NoReply {
 }
 
 impl ModelCall<'_> {
+    /// The losses with which a model has answered before.
+    fn known_fitting(&self, model: &Model) -> Option<Fitting> {
+        self.fittings
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(&model.name)
+            .cloned()
+    }
+
+    /// Notes the losses with which a model has answered. Later calls of the attempt begin with them.
+    fn keep_fitting(&mut self, model: &Model, request: &Request, fitting: &mut Fitting) {
+        fitting.answered();
+        self.losses = fitting.losses(request);
+        if let Some(losses) = self.losses.as_ref().filter(|_| fitting.follows_refusal()) {
+            let mut known = self.fittings.lock().unwrap_or_else(PoisonError::into_inner);
+            if known.insert(model.name.clone(), fitting.clone()).is_none() {
+                tracing::warn!(
+                    target: "manes::manifest",
+                    model = model.name,
+                    "the server has refused the whole conversation, and has answered without {losses}"
+                );
+            }
+        }
+    }
+
     /// Notes a request that has failed, and the time until the next one.
     fn note(&mut self, model: &Model, error: &EndpointError, wait: Duration) {
         if self.failed.len() >= NOTED_MAX {
@@ -151,17 +190,6 @@ impl Share {
 }
 
 impl ModelSet {
-    /// What one answer can cost. Any model of the chain has to be able to answer, and each of them may be asked.
-    pub(crate) fn cost(&self, request: &Request) -> CostRange {
-        let mut range = CostRange::NOTHING;
-        for model in self.chain(&request.model) {
-            let TokenLimit { tokens, least } = model.limit(request);
-            range.needed = higher(range.needed, model.most(request, least));
-            range.most = sum(range.most, model.most(request, tokens));
-        }
-        range
-    }
-
     /// A model and its fallbacks.
     pub(crate) fn chain(&self, name: &str) -> Vec<&Model> {
         let first = self.0.get(name);
@@ -195,8 +223,12 @@ impl ModelSet {
             .transpose();
         let schema = schema.map_err(|why| ChatError::Invalid(format!("invalid schema: {why}")))?;
         let (mut reasons, mut may_pass) = (Vec::new(), false);
-        for (place, model) in chain.iter().enumerate() {
-            let later = chain.iter().skip(place + 1);
+        let mut queue: VecDeque<_> = chain
+            .iter()
+            .map(|model| (*model, call.known_fitting(model)))
+            .collect();
+        while let Some((model, fitting)) = queue.pop_front() {
+            let later = queue.iter().map(|(model, _)| model);
             let later = later.map(|model| model.most(request, model.limit(request).least));
             let pass = match call.pass.take() {
                 Some(pass) => pass,
@@ -206,6 +238,10 @@ impl ModelSet {
                 pass,
                 deadline: Instant::now() + Duration::from_secs(model.section.timeout_s()),
                 kept: later.reduce(sum),
+                may_lose: fitting.is_some() || queue.is_empty(),
+                fitting: fitting.unwrap_or_else(|| {
+                    Fitting::new(model.section.shorten.unwrap_or(call.is_of_role))
+                }),
             };
             match model
                 .reply(request, schema.as_ref(), &mut share, call)
@@ -215,6 +251,13 @@ impl ModelSet {
                 Err(NoReply::Unusable(error)) => {
                     call.is_content_refused = !matches!(error, ChatError::Budget(_));
                     return Err(error);
+                }
+                // A fallback may have a larger context, or take the file.
+                Err(NoReply::Failed(error))
+                    if !share.may_lose
+                        && let Some(next) = model.refitted(request, &share, &error) =>
+                {
+                    queue.push_back((model, Some(next)))
                 }
                 Err(NoReply::Failed(error)) => {
                     let is_about_account = error.is_about_credential()
@@ -235,7 +278,13 @@ impl ModelSet {
 }
 
 impl Model {
-    /// Asks for an answer, and once more if it is empty or does not match its schema.
+    /// The losses with which the server may take a request that it has refused.
+    fn refitted(&self, request: &Request, share: &Share, error: &EndpointError) -> Option<Fitting> {
+        (matches!(self.source, ModelSource::Endpoint(_)) && !error.may_have_cost)
+            .then(|| share.fitting.after(error, request))?
+    }
+
+    /// Asks for an answer, and again if it is empty, does not match its schema or has a wrong call.
     async fn reply(
         &self,
         request: &Request,
@@ -245,7 +294,7 @@ impl Model {
     ) -> Result<Reply, NoReply> {
         let mut current = request.clone();
         let mut usage = Usage::default();
-        let (mut is_second, mut is_correction) = (false, false);
+        let (mut mistakes, mut is_correction) = (0, false);
         loop {
             let answer = self.answer(&current, is_correction, share, call).await;
             let (mut answer, limit) = answer.map_err(NoReply::Failed)?;
@@ -280,6 +329,7 @@ impl Model {
                     Ok(stop.map_err(NoReply::Unusable)?)
                 }
             };
+            let has_calls = !answer.turn.calls.is_empty();
             let why = match stop {
                 Ok(stop) => {
                     let (turn, model) = (answer.turn, self.label.clone());
@@ -290,7 +340,7 @@ impl Model {
                         usage,
                     });
                 }
-                Err(why) if is_second => {
+                Err(why) if mistakes >= if has_calls { CORRECTIONS_MAX } else { 1 } => {
                     return Err(NoReply::Unusable(ChatError::Malformed(format!(
                         "{}: {why}",
                         self.label
@@ -298,14 +348,16 @@ impl Model {
                 }
                 Err(why) => why,
             };
-            is_second = true;
+            mistakes += 1;
             is_correction = answer.turn.calls.is_empty() && !answer.turn.is_empty();
-            let advice = match schema.filter(|_| answer.turn.calls.is_empty()) {
+            let advice = match schema {
+                _ if has_calls => "None of these calls was made.".to_owned(),
                 Some(schema) => schema::instruction(&schema::with_object_root(schema)),
                 None => String::new(),
             };
             let advice = format!("{why}. Answer again, and follow the schema exactly. {advice}");
             if !answer.turn.is_empty() {
+                current.corrections += 2;
                 let turn = Message::Assistant(answer.turn.without_calls());
                 current
                     .messages
@@ -383,12 +435,13 @@ impl Model {
                 return Err(EndpointError::unavailable(reason));
             }
             let since = Instant::now();
-            let sending = self.send(request, &settings, call);
+            let sending = self.send(request, &settings, &share.fitting, call);
             let error = match timeout_at(share.deadline, sending).await {
                 Ok(Ok(answer)) => {
                     self.breaker.succeeded();
                     self.overflow.succeeded();
                     share.pass.answered();
+                    call.keep_fitting(self, request, &mut share.fitting);
                     return Ok((answer, settings.limit));
                 }
                 Ok(Err(error)) => error,
@@ -403,6 +456,16 @@ impl Model {
                     call.cost,
                     self.most_after(request, settings.limit, since.elapsed()),
                 );
+            }
+            // One user's file must not count as a failure of the server, whatever the status is.
+            if let Some(next) = self.refitted(request, share, &error) {
+                call.note(self, &error, Duration::ZERO);
+                if !share.may_lose {
+                    tracing::warn!(target: "manes::manifest", model = self.name, "{}", error.reason.escape_debug());
+                    return Err(error);
+                }
+                share.fitting = next;
+                continue;
             }
             let refused_at = Instant::now();
             refusals += 1;
@@ -472,12 +535,15 @@ impl Model {
         &self,
         request: &Request,
         settings: &RequestSettings,
+        fitting: &Fitting,
         call: &ModelCall<'_>,
     ) -> Result<EndpointAnswer, EndpointError> {
         call.listener.restart(&self.label);
         let answer = match &self.source {
             ModelSource::Endpoint(endpoint) => {
-                return endpoint.complete(request, settings, call.listener).await;
+                return endpoint
+                    .complete(request, settings, fitting, call.listener)
+                    .await;
             }
             ModelSource::Script(script) => script.complete(request, call.is_in_chat).await?,
             ModelSource::BuiltInScript => script::built_in(request),

@@ -319,21 +319,31 @@ pub(crate) fn pictures_of(results: &[SentResult]) -> Vec<Part> {
 
 /// Servers take only pictures, sounds and PDF as files, so a file with text becomes a text.
 fn part(attachment: &Attachment) -> Part {
-    let kind = attachment.media_type.split(';').next().unwrap_or_default();
-    let is_text = kind.starts_with("text/")
-        || ["json", "xml", "yaml", "toml", "javascript"]
-            .iter()
-            .any(|end| kind.ends_with(end));
-    match is_text.then(|| STANDARD.decode(&attachment.data)) {
-        Some(Ok(bytes)) => {
-            let text = String::from_utf8_lossy(&bytes);
-            Part::Text(format!("An attached file ({kind}):\n\n{text}"))
-        }
-        _ => Part::File(attachment.clone()),
+    match attachment.text() {
+        Some(text) => Part::Text(format!(
+            "An attached file ({}):\n\n{text}",
+            attachment.kind()
+        )),
+        None => Part::File(attachment.clone()),
     }
 }
 
 impl Attachment {
+    fn kind(&self) -> &str {
+        self.media_type.split(';').next().unwrap_or_default()
+    }
+
+    /// Its content, if that is text.
+    pub(crate) fn text(&self) -> Option<String> {
+        let kind = self.kind();
+        let is_text = kind.starts_with("text/")
+            || ["json", "xml", "yaml", "toml", "javascript"]
+                .iter()
+                .any(|end| kind.ends_with(end));
+        let bytes = is_text.then(|| STANDARD.decode(&self.data))?.ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
     pub(crate) fn is_picture(&self) -> bool {
         self.media_type.starts_with("image/")
     }

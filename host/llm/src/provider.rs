@@ -1,10 +1,11 @@
 //! Answers the calls of `manes:llm/chat`.
 
+use crate::files;
 use crate::listener::Listener;
-use crate::model::{Embedded, ModelCall, ModelSet};
+use crate::model::{Embedded, Fittings, ModelCall, ModelSet};
 use crate::relay::{EmbeddingRequest, RelayArguments, RelayedAnswer, Work};
-use crate::types::{Attachment, ChatError, Message, Request, Turn};
-use manes_engine::content::pictures::Picture;
+use crate::types::{ChatError, Message, Request, Turn};
+use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::interface::Interface;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
@@ -68,7 +69,7 @@ impl ProviderFactory for ModelCapability {
             interfaces: self.interfaces.clone(),
             models: self.models.clone(),
             text: self.text.clone(),
-
+            fittings: Arc::default(),
             guest: guest.clone(),
         });
         Box::pin(ready(Ok(instance)))
@@ -88,9 +89,12 @@ impl ProviderFactory for ModelCapability {
         Some(model.gate.clone())
     }
 
-    fn cost(&self, _function: &FunctionId, args: &[Value]) -> CostRange {
+    fn cost_for(&self, guest: &GuestContext, _function: &FunctionId, args: &[Value]) -> CostRange {
         match work(args) {
-            Ok(Work::Answer(request, _)) => self.models.cost(&request),
+            Ok(Work::Answer(mut request, _)) => {
+                files::add(&mut request, &guest.journal.subject().kept.pictures);
+                self.models.cost(request)
+            }
             Ok(Work::Embeddings(request)) => {
                 let model = self.models.0.get(&request.model);
                 model.map_or(CostRange::NOTHING, |model| {
@@ -108,6 +112,7 @@ struct ModelInstance {
     models: Arc<ModelSet>,
     text: LiveText,
     guest: GuestContext,
+    fittings: Arc<Fittings>,
 }
 
 /// The request in the arguments of `ask`, `complete` or `relay`.
@@ -144,19 +149,14 @@ impl ModelInstance {
     /// Adds the parts of a conversation that the host has kept for the guest.
     fn add_kept(&self, request: &mut Request) {
         let kept = &self.guest.journal.subject().kept;
+        files::add(request, &kept.pictures);
         for message in &mut request.messages {
-            match message {
-                Message::Tool(result) => {
-                    let pictures = kept.pictures.in_text(&result.text).into_iter();
-                    let attachment = |Picture { media_type, data }| Attachment { media_type, data };
-                    result.pictures.extend(pictures.map(attachment));
-                }
-                Message::Assistant(turn) if request.relayed.is_some() => {
-                    turn.state = name_of(turn)
-                        .map(|name| kept.turn_state(&name))
-                        .unwrap_or_default();
-                }
-                _ => {}
+            if let Message::Assistant(turn) = message
+                && request.relayed.is_some()
+            {
+                turn.state = name_of(turn)
+                    .map(|name| kept.turn_state(&name))
+                    .unwrap_or_default();
             }
         }
     }
@@ -223,6 +223,7 @@ impl ModelInstance {
         };
         drop(call.args);
         self.add_kept(&mut request);
+        self.models.afford(&mut request, call.allowance);
         let journal = &self.guest.journal;
         let subject = journal.subject();
         let relayed = relayed.as_deref().map(|relayed| {
@@ -259,6 +260,14 @@ impl ModelInstance {
             jitter: f64::from(random) / 255.0,
             allowance: call.allowance,
             takes_parts: !asks,
+            is_of_role: self
+                .guest
+                .environment
+                .config
+                .get(SECTION_SETTING)
+                .is_some_and(|kind| kind == "role"),
+            fittings: &self.fittings,
+            losses: None,
             failed: Vec::new(),
             is_content_refused: false,
             cost: CallCost::NOTHING,
@@ -290,6 +299,9 @@ impl ModelInstance {
         }
         if tries.is_content_refused && reply.is_err() {
             note(CONTENT_REFUSED, true.into());
+        }
+        if let Some(losses) = tries.losses {
+            note("shortened", losses);
         }
         if !tries.failed.is_empty() {
             note("failed", json!(tries.failed));

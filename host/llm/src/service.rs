@@ -80,6 +80,24 @@ impl Service {
         self.kind == AdapterKind::BedrockApi && !self.model.contains("::")
     }
 
+    /// True if `genai` may leave a file of this type out of a request, without an error.
+    pub(crate) fn drops(&self, media_type: &str) -> bool {
+        let taken = [
+            "/jpeg",
+            "/png",
+            "/gif",
+            "/webp",
+            "/pdf",
+            "/msword",
+            ".ms-excel",
+            "ml.document",
+            "ml.sheet",
+        ];
+        self.kind == AdapterKind::Cohere
+            || (self.kind == AdapterKind::BedrockApi
+                && !taken.iter().any(|end| media_type.ends_with(end)))
+    }
+
     /// The variables that usually have the credential, the best known one first.
     pub(crate) fn variables(&self) -> Vec<&'static str> {
         let own = (self.kind == AdapterKind::OpenRouter).then_some("OPENROUTER_API_KEY");

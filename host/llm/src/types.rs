@@ -2,6 +2,8 @@
 
 use manes_engine::content::pictures;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The size of a text that has as many tokens as a large picture. Providers scale pictures down.
 const PICTURE_BYTES: usize = 6_400;
@@ -66,6 +68,39 @@ pub(crate) struct Request {
     /// Present if the guest has sent the request in the format of a provider.
     #[serde(skip)]
     pub(crate) relayed: Option<RelayedWork>,
+    /// The files to which messages of the user refer, by their ids. The host adds them.
+    #[serde(skip)]
+    pub(crate) files: BTreeMap<String, UserFile>,
+    /// The number of messages at the end with which the host asks for a better answer.
+    #[serde(skip)]
+    pub(crate) corrections: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UserFile {
+    /// The number of the user's messages after the last one that refers to it.
+    pub(crate) age: usize,
+    pub(crate) content: FileContent,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum FileContent {
+    Text(Arc<str>),
+    Binary(Arc<Attachment>),
+    /// Why the model does not get it.
+    Missing(&'static str),
+}
+
+impl FileContent {
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Text(text) => text.len(),
+            // A picture of few bytes can have many pixels.
+            Self::Binary(file) if file.is_picture() => PICTURE_BYTES,
+            Self::Binary(file) => file.data.len(),
+            Self::Missing(_) => 0,
+        }
+    }
 }
 
 /// How much a request in the format of a provider asks of its model.
@@ -87,14 +122,15 @@ impl Request {
         }
     }
 
-    /// The size of its texts and tools in bytes.
+    /// The size of its texts, tools and files in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         let messages = self.messages.iter().map(Message::bytes);
         let tools = self.tools.iter();
         let tools =
             tools.map(|tool| tool.name.len() + tool.description.len() + tool.parameters.len());
         let relayed = self.relayed.as_ref().map_or(0, |relayed| relayed.bytes);
-        messages.chain(tools).sum::<usize>().max(relayed) as u64
+        let files: usize = self.files.values().map(|file| file.content.bytes()).sum();
+        (messages.chain(tools).sum::<usize>().max(relayed) + files) as u64
     }
 
     /// The bytes of its pictures that cost no tokens.

@@ -93,6 +93,11 @@ pub struct ModelSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = EFFORTS), extend("examples" = ["low"]))]
     pub reasoning_effort: Option<String>,
+    /// Whether the host [shortens a conversation](models.md#a-full-context) that does not fit into the model's context. Without
+    /// it, the host does so only for roles, and other agents get the provider's error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = [true]))]
+    pub shorten: Option<bool>,
     /// Further headers of each request. A value can be `secret:NAME`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("default" = {}), extend("examples" = [{ "X-Team": "support" }]))]

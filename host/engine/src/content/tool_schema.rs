@@ -9,6 +9,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The number of validators that are kept, and the size of their schemas. Agents write schemas too, so both are small.
 const KEPT_MAX: usize = 128;
 const KEPT_SCHEMA_BYTES_MAX: usize = 4 << 10;
+/// The number of differences that an error names.
+const DIFFERENCES_MAX: usize = 20;
+/// Larger arguments are checked up to their first difference, because the validator holds all differences in memory.
+const LISTED_BYTES_MAX: usize = 64 << 10;
 
 /// Keywords whose value is a schema.
 const ONE: [&str; 9] = [
@@ -52,14 +56,30 @@ pub fn inner_schemas(schema: &mut Map<String, Json>) -> Vec<&mut Json> {
 /// Checks arguments against the schema of a tool. A part of the schema that makes no sense checks nothing.
 ///
 /// # Errors
-/// The first difference.
+/// The differences.
 pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
     if !arguments.is_object() {
         return Err("the arguments are not a JSON object".to_owned());
     }
-    let validator = validator(schema);
-    let checked = validator.map_or(Ok(()), |validator| validator.validate(arguments));
-    checked.map_err(|error| explained(&error))
+    let Some(validator) = validator(schema) else {
+        return Ok(());
+    };
+    validator.validate(arguments).map_err(|first| {
+        match arguments.to_string().len() > LISTED_BYTES_MAX {
+            true => explained(&first),
+            false => listed(
+                validator
+                    .iter_errors(arguments)
+                    .map(|error| explained(&error)),
+            ),
+        }
+    })
+}
+
+fn listed(mut differences: impl Iterator<Item = String>) -> String {
+    let mut named: Vec<String> = differences.by_ref().take(DIFFERENCES_MAX).collect();
+    named.extend(differences.next().map(|_| "and more".to_owned()));
+    named.join("; ")
 }
 
 /// If no alternative fits, the model also learns what the closest one lacks.
@@ -73,11 +93,10 @@ fn explained(error: &ValidationError<'_>) -> String {
             context
                 .iter()
                 .min_by_key(|all| (all.iter().any(has_other_type), all.len()))
-                .and_then(|all| all.first())
         }
         _ => None,
     };
-    let closest = closest.map(|why| format!("; {}", explained(why)));
+    let closest = closest.map(|all| format!("; {}", listed(all.iter().map(explained))));
     let why = format!("{error}{}", closest.unwrap_or_default());
     match error.instance_path().to_string() {
         path if path.is_empty() => why,

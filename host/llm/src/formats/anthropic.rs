@@ -99,7 +99,7 @@ impl CallIds {
     }
 }
 
-fn part(part: &Part) -> Json {
+pub(super) fn part(part: &Part) -> Json {
     match part {
         Part::Text(text) => json!({ "type": "text", "text": text }),
         Part::File(attachment) => file(attachment),

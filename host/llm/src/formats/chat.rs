@@ -15,7 +15,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         match entry {
             Entry::System(text) => messages.push(json!({ "role": "system", "content": text })),
             Entry::User(parts) => messages.push(user(parts)),
-            Entry::Assistant(turn) => messages.push(assistant(turn)),
+            Entry::Assistant(turn) => messages.push(assistant(turn, prompt)),
             Entry::Results(results) => {
                 messages.extend(results.iter().map(|result| {
                     json!({ "role": "tool", "tool_call_id": result.id, "content": result.text })
@@ -72,8 +72,8 @@ pub(super) fn tool(tool: &OfferedTool) -> Json {
     json!({ "type": "function", "function": function })
 }
 
-fn user(parts: &[Part]) -> Json {
-    let part = |part: &Part| match part {
+pub(super) fn part(part: &Part) -> Json {
+    match part {
         Part::Text(text) => json!({ "type": "text", "text": text }),
         Part::File(file) if file.is_picture() => {
             json!({ "type": "image_url", "image_url": { "url": file.url() } })
@@ -92,7 +92,10 @@ fn user(parts: &[Part]) -> Json {
         Part::File(file) => {
             json!({ "type": "file", "file": { "filename": file.name(), "file_data": file.url() } })
         }
-    };
+    }
+}
+
+fn user(parts: &[Part]) -> Json {
     let content = match parts {
         [Part::Text(text)] => json!(text),
         parts => parts.iter().map(part).collect(),
@@ -109,13 +112,14 @@ pub(crate) fn call(call: &ToolCall, signature: Option<&str>) -> Json {
     }))
 }
 
-fn assistant(turn: &SentTurn) -> Json {
+fn assistant(turn: &SentTurn, prompt: &Prompt) -> Json {
+    let instead = prompt.dialect.needs_reasoning.then_some("(not kept)");
     let call = |each| call(each, turn.state.signature_of(each));
     present(json!({
         "role": "assistant",
         "content": turn.text,
         "tool_calls": turn.calls.iter().map(call).collect::<Json>(),
-        "reasoning_content": turn.state.reasoning().next(),
+        "reasoning_content": turn.state.reasoning().next().or(instead),
         "reasoning_details": turn.state.blocks(&["reasoning."]).collect::<Json>(),
     }))
 }

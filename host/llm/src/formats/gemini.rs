@@ -87,7 +87,7 @@ fn thinking(effort: &str, is_old: bool, always_thinks: bool) -> Json {
     }
 }
 
-fn part(part: &Part) -> Json {
+pub(super) fn part(part: &Part) -> Json {
     match part {
         Part::Text(text) => json!({ "text": text }),
         Part::File(file) => {

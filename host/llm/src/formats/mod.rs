@@ -14,8 +14,9 @@ pub(crate) use chat::call as chat_call;
 
 use crate::dialect::Format;
 use crate::error::EndpointError;
-use crate::prompt::Prompt;
+use crate::prompt::{Part, Prompt};
 use crate::received::Received;
+use crate::types::Attachment;
 use serde_json::Value as Json;
 
 /// A request in one format.
@@ -68,6 +69,17 @@ impl WireRequest {
             Format::Ollama => ollama::request(prompt),
             Format::Other => return None,
         })
+    }
+}
+
+/// A file as a part of the user's message, in one of the formats that guests write.
+pub(crate) fn file_part(format: Format, file: &Attachment) -> Json {
+    let part = Part::File(file.clone());
+    match format {
+        Format::Responses => responses::part(&part),
+        Format::Anthropic => anthropic::part(&part),
+        Format::Gemini => gemini::part(&part),
+        _ => chat::part(&part),
     }
 }
 

@@ -84,8 +84,8 @@ fn tool(tool: &OfferedTool) -> Json {
     })
 }
 
-fn user(parts: &[Part]) -> Json {
-    let part = |part: &Part| match part {
+pub(super) fn part(part: &Part) -> Json {
+    match part {
         Part::Text(text) => json!({ "type": "input_text", "text": text }),
         Part::File(file) if file.is_picture() => {
             json!({ "type": "input_image", "detail": "auto", "image_url": file.url() })
@@ -93,7 +93,10 @@ fn user(parts: &[Part]) -> Json {
         Part::File(file) => {
             json!({ "type": "input_file", "filename": file.name(), "file_data": file.url() })
         }
-    };
+    }
+}
+
+fn user(parts: &[Part]) -> Json {
     json!({ "role": "user", "content": parts.iter().map(part).collect::<Json>() })
 }
 

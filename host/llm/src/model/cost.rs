@@ -1,9 +1,9 @@
 //! The price of requests, and the number of tokens that a budget leaves to an answer.
 
-use super::Model;
+use super::{Model, ModelSet};
 use crate::prompt::TokenLimit;
-use crate::types::{Request, Usage};
-use manes_engine::shared::spending::{Allowance, CallCost};
+use crate::types::{FileContent, Request, Usage};
+use manes_engine::shared::spending::{Allowance, CallCost, CostRange};
 use manes_manifest::ModelPrice;
 use std::time::Duration;
 
@@ -15,6 +15,45 @@ const CACHE_WRITE_FACTOR: f64 = 1.25;
 const LONG_CACHE_WRITE_FACTOR: f64 = 2.0;
 /// The speed of a fast model. It bounds the cost of an answer that has broken off.
 const TOKENS_PER_SECOND: u64 = 250;
+
+impl ModelSet {
+    /// What one answer can cost. Each model of the chain may be asked. The files of earlier messages are not needed, or else one
+    /// that a budget has refused would end its thread.
+    pub(crate) fn cost(&self, mut request: Request) -> CostRange {
+        let chain = self.chain(&request.model).into_iter();
+        let most = chain
+            .map(|model| model.most(&request, model.limit(&request).tokens))
+            .fold(CallCost::NOTHING, sum);
+        request.files.retain(|_, file| file.age == 0);
+        CostRange {
+            needed: self.needed(&request),
+            most,
+            ..CostRange::NOTHING
+        }
+    }
+
+    /// Any model of the chain has to be able to answer.
+    fn needed(&self, request: &Request) -> CallCost {
+        let chain = self.chain(&request.model).into_iter();
+        chain
+            .map(|model| model.most(request, model.limit(request).least))
+            .fold(CallCost::NOTHING, higher)
+    }
+
+    /// Leaves out the files of earlier messages for which `allowance` has no room, the largest first.
+    pub(crate) fn afford(&self, request: &mut Request, allowance: Allowance) {
+        while !is_within(self.needed(request), allowance) {
+            let earlier = request
+                .files
+                .values_mut()
+                .filter(|file| file.age > 0 && file.content.bytes() > 0);
+            let Some(file) = earlier.max_by_key(|file| (file.content.bytes(), file.age)) else {
+                return;
+            };
+            file.content = FileContent::Missing("a budget has no room for it");
+        }
+    }
+}
 
 impl Model {
     /// The limit of an answer if no budget lowers it.
@@ -86,7 +125,7 @@ pub(super) fn sum(a: CallCost, b: CallCost) -> CallCost {
     }
 }
 
-pub(super) fn higher(a: CallCost, b: CallCost) -> CallCost {
+fn higher(a: CallCost, b: CallCost) -> CallCost {
     CallCost {
         tokens: a.tokens.max(b.tokens),
         money: a.money.zip(b.money).map(|(a, b)| a.max(b)),

@@ -10,6 +10,7 @@
 //! | `conversation` | translates messages and tools |
 //! | `settings` | translates everything else, or says that it cannot |
 //! | `gemini`, `converse` | rewrite these two formats as one that the modules above read |
+//! | `fitted` | adds files to a body that is passed on, and shortens it |
 //! | `embeddings` | requests for embeddings, and their answers |
 //! | `answer` | the answer of one call, and the times at which the guest gets pieces of it |
 //! | `document` | the whole answer in the guest's format |
@@ -21,11 +22,13 @@ mod converse;
 mod document;
 mod embeddings;
 mod events;
+mod fitted;
 mod gemini;
 mod settings;
 
 pub(crate) use answer::RelayedAnswer;
 pub(crate) use embeddings::EmbeddingRequest;
+pub(crate) use fitted::fit;
 
 use crate::dialect::Format;
 use crate::formats::{WireRequest, bedrock, count, list, text};

@@ -1,0 +1,71 @@
+//! Finds the files to which the messages of a request refer.
+
+use crate::types::{Attachment, FileContent, Message, Request, UserFile};
+use manes_engine::content::pictures::{Picture, Pictures, references};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+const GONE: &str = "it is no longer stored";
+
+/// Adds the files of the user, and the pictures of tools.
+pub(crate) fn add(request: &mut Request, known: &Pictures) {
+    let find = |id: &str| {
+        known
+            .in_text(&format!("(a file, #{id})"))
+            .pop()
+            .map(|Picture { media_type, data }| Attachment { media_type, data })
+    };
+    let mut seen = HashSet::new();
+    let texts = request
+        .messages
+        .iter()
+        .rev()
+        .filter_map(|message| match message {
+            Message::User(text) => Some(text),
+            _ => None,
+        });
+    for (age, text) in texts.enumerate() {
+        for id in references(text)
+            .into_iter()
+            .filter(|id| is_id(id) && seen.insert((*id).to_owned()))
+        {
+            let content = match find(id) {
+                Some(file) if let Some(text) = file.text() => FileContent::Text(text.into()),
+                Some(file) => FileContent::Binary(Arc::new(file)),
+                None => FileContent::Missing(GONE),
+            };
+            request
+                .files
+                .insert(id.to_owned(), UserFile { age, content });
+        }
+    }
+    for message in &mut request.messages {
+        let Message::Tool(result) = message else {
+            continue;
+        };
+        let mut notes = String::new();
+        // A tool may repeat the words of the user.
+        for id in references(&result.text)
+            .into_iter()
+            .filter(|id| is_id(id) && !seen.contains(*id))
+        {
+            match find(id) {
+                Some(file) => result
+                    .pictures
+                    .extend(Some(file).filter(Attachment::is_picture)),
+                None => notes += &missing(id, GONE),
+            }
+        }
+        result.text += &notes;
+    }
+}
+
+/// People can write "(a picture, #2)" too.
+fn is_id(id: &str) -> bool {
+    id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// The note for the model in the place of a file.
+pub(crate) fn missing(id: &str, why: &str) -> String {
+    format!("\n\n[You cannot see the attachment #{id}, because {why}.]")
+}
