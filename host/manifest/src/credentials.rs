@@ -1,8 +1,8 @@
 //! Reads the credentials that a manifest names.
 
 use crate::{Manifest, SecretReference, SecretValue};
-use manes_engine::provider::SendableSecret;
 use manes_engine::provider::renewable::{Reading, Renewable};
+use manes_engine::provider::{SendableSecret, SendableValue};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -86,13 +86,15 @@ impl Manifest {
                 .secret
                 .get(name)
                 .ok_or_else(|| format!("{NO_SECTION} [secret.{name}]"))?;
-            let reference = SecretReference(name.clone());
-            let value = Arc::new(match is_test {
-                true => Renewable::fixed(name.clone()),
-                false => self.renewable(move |manifest| {
-                    Ok(manifest.secret(&reference)?.reveal().to_owned())
-                })?,
-            });
+            let value = if is_test {
+                SendableValue::Shared(Arc::new(Renewable::fixed(name.clone())))
+            } else if section.per_user {
+                SendableValue::PerUser(Arc::new(self.user_secret(name, section)?))
+            } else {
+                SendableValue::Shared(Arc::new(
+                    self.renewable_secret(SecretReference(name.clone()))?,
+                ))
+            };
             let secret = SendableSecret {
                 value,
                 header: section.header()?,
@@ -101,6 +103,13 @@ impl Manifest {
             secrets.insert(name.clone(), secret);
         }
         Ok(secrets)
+    }
+
+    pub(crate) fn renewable_secret(
+        &self,
+        reference: SecretReference,
+    ) -> Result<Renewable<String>, String> {
+        self.renewable(move |manifest| Ok(manifest.secret(&reference)?.reveal().to_owned()))
     }
 
     /// Reads a credential.

@@ -32,6 +32,7 @@ pub mod text;
 pub mod text_file;
 mod times;
 mod toolboxes;
+mod user_secrets;
 mod workflow;
 
 pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
@@ -59,6 +60,7 @@ pub use role::{RoleExample, RoleSection};
 pub use schema::SCHEMA;
 pub use sign_in::SignInSection;
 pub use toolboxes::MCP_FUNCTION;
+pub use user_secrets::{UserCredentials, UserValues};
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 
 use manes_engine::content::own;
@@ -634,6 +636,7 @@ impl Manifest {
             place::at(text, &path, &message)
         })?;
         manifest.add_component_paths();
+        manifest.add_user_secrets();
         manifest.check().map_err(|(path, message)| {
             let path: Vec<&str> = path.iter().map(String::as_str).collect();
             place::at(text, &path, &message)
@@ -739,6 +742,7 @@ impl Manifest {
         self.check_memory()?;
         self.check_front_door()?;
         self.check_sign_in()?;
+        self.check_user_secrets()?;
         self.check_components()
             .and_then(|()| self.check_services())
             .and_then(|()| self.check_apis())

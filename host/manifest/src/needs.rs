@@ -55,6 +55,19 @@ impl Manifest {
             .openapi
             .iter()
             .map(|(name, api)| ("openapi", name.as_str(), api.url.as_str()));
+        let servers = mcp
+            .chain(apis)
+            .filter(|(_, name, _)| may_use_server(&grants.tools, name));
+        let secrets = servers
+            .clone()
+            .flat_map(|(_, name, _)| self.secrets_of_server(name));
+        let applications = secrets.chain(&grants.secrets).filter_map(|name| {
+            Some((
+                "secret",
+                name.as_str(),
+                self.secret.get(name)?.url.as_deref()?,
+            ))
+        });
         let local = |(kind, name, url): (&str, &str, &str)| {
             let url: Uri = url.parse().ok()?;
             let host = url.host()?.trim_matches(['[', ']']);
@@ -69,10 +82,8 @@ impl Manifest {
                 .then(|| (format!("{kind}.{name}"), host.to_owned(), port))
         };
         models
-            .chain(
-                mcp.chain(apis)
-                    .filter(|(_, name, _)| may_use_server(&grants.tools, name)),
-            )
+            .chain(servers)
+            .chain(applications)
             .filter_map(local)
             .collect()
     }

@@ -346,7 +346,7 @@ impl ScheduleSection {
 /// `[secret.NAME]`: where the host finds a credential. One of the fields is set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(extend("oneOf" = [{ "required": ["env"] }, { "required": ["file"] }, { "required": ["command"] }]))]
+#[schemars(extend("oneOf" = [{ "required": ["env"] }, { "required": ["file"] }, { "required": ["command"] }, { "required": ["url", "per_user"] }]))]
 pub struct SecretSection {
     /// A variable of the host that has the credential.
     #[serde(default)]
@@ -360,6 +360,16 @@ pub struct SecretSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["pass", "anthropic"]]))]
     pub command: Vec<String>,
+    /// True if [each user has their own credential](acting-as-user.md), which comes from `command` or `url`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub per_user: bool,
+    /// An address of your application that answers with the credential of a user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["https://app.example.com/tokens/calendar"]))]
+    pub url: Option<String>,
+    /// The bearer token of the host for `url`, as `secret:NAME`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<SecretReference>,
     /// Addresses to which agents can send the credential: see [secrets in requests](sandbox.md#secrets-in-requests).
     #[serde(default)]
     #[schemars(inner(pattern("^https?://[^ ]+/[^ ]*$")))]
@@ -450,6 +460,7 @@ impl SecretSection {
             self.env.is_some(),
             self.file.is_some(),
             !self.command.is_empty(),
+            self.url.is_some(),
         ];
         match sources.into_iter().filter(|is_set| *is_set).count() {
             1 => Ok(()),
@@ -459,6 +470,9 @@ impl SecretSection {
 
     /// Reads the credential. `folder` is the manifest's folder.
     pub(super) fn read(&self, folder: &Path) -> Result<SecretValue, String> {
+        if self.per_user {
+            return Err("it is fetched for each user, and there is no user here".to_owned());
+        }
         let value = if let Some(name) = &self.env {
             crate::dotenv::credential(folder, name)?
         } else if let Some(file) = &self.file {

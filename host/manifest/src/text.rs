@@ -48,6 +48,7 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
     text += &build.unwrap_or_default();
     let mut config = config.clone();
     config.remove(manes_engine::content::snippet::SETTING);
+    config.remove(crate::user_secrets::SETTING);
     for (key, setting) in [
         ("reads", READS_SETTING),
         ("descriptions", DESCRIPTIONS_SETTING),

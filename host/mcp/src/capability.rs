@@ -3,7 +3,9 @@
 use crate::accepted::{AcceptedTool, ServerTools};
 use crate::connection::{CallError, Connector};
 use crate::result::ToolResult;
+use crate::users::Connections;
 use manes_engine::content::pictures::PICTURES;
+use manes_engine::provider::user_secret::NoCredential;
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
 };
@@ -16,7 +18,7 @@ use std::sync::Arc;
 /// One server.
 #[derive(Debug)]
 pub(crate) struct McpTools {
-    pub(crate) connector: Arc<Connector>,
+    pub(crate) connections: Arc<Connections>,
     pub(crate) accepted: Arc<ServerTools>,
 }
 
@@ -49,10 +51,11 @@ impl ToolSource for McpTools {
             .collect()
     }
 
-    async fn call(&self, call: ToolCall<'_>, (): &()) -> ToolAnswer {
-        let called = self
-            .call_tool(call.tool, call.arguments, call.key, call.pass)
-            .await;
+    async fn call(&self, mut call: ToolCall<'_>, (): &()) -> ToolAnswer {
+        let (connector, called) = match Box::pin(self.call_as_user(&mut call)).await {
+            Ok(made) => made,
+            Err(lack) => return Err(ToolError::NoCredential(lack)).into(),
+        };
         let has_failed = match &called {
             Ok(result) => result.is_error == Some(true),
             Err(error) => matches!(error, CallError::Failed(_)),
@@ -63,7 +66,7 @@ impl ToolSource for McpTools {
         );
         let bytes_max =
             usize::try_from(call.guest.journal.subject().call_kib << 10).unwrap_or(usize::MAX);
-        let cleaned = |text: String| self.connector.cleaned(&text);
+        let cleaned = |text: String| connector.cleaned(&text);
         let result = match called.map(|result| ToolResult::new(result, bytes_max)) {
             Ok(ToolResult {
                 text,
@@ -91,33 +94,60 @@ impl ToolSource for McpTools {
 }
 
 impl McpTools {
+    /// Makes a call over the connection for its user. Also returns the connector, which knows the credentials to hide.
+    async fn call_as_user(
+        &self,
+        call: &mut ToolCall<'_>,
+    ) -> Result<(Arc<Connector>, Result<CallToolResult, CallError>), NoCredential> {
+        let mut chosen = self.connections.choose(call.user()).await?;
+        let mut called = self.call_tool(&chosen.connector, call).await;
+        if let Err(CallError::Unauthorized(_)) = called
+            && let Some(new) = self.connections.renew(&chosen).await?
+        {
+            chosen = new;
+            called = self.call_tool(&chosen.connector, call).await;
+        }
+        if let (Err(CallError::Unauthorized(why)), true) =
+            (&mut called, chosen.connector.is_of_user)
+        {
+            let server = &chosen.connector.address.name;
+            *why = format!("the MCP server {server} does not accept the user's credential");
+        }
+        Ok((chosen.connector, called))
+    }
+
     async fn call_tool(
         &self,
-        tool: &str,
-        arguments: &str,
-        key: &str,
-        mut pass: Option<GatePass>,
+        connector: &Connector,
+        call: &mut ToolCall<'_>,
     ) -> Result<CallToolResult, CallError> {
-        let mut may_reconnect = true;
+        let (tool, arguments, key, pass) = (call.tool, call.arguments, call.key, &mut call.pass);
+        let mut may_reconnect = !connector.is_of_user;
         let current = loop {
-            match self.connector.list().await {
+            match connector.list().await {
                 Ok(current) => break current,
                 Err(CallError::Unauthorized(_)) if std::mem::take(&mut may_reconnect) => {}
-                Err(error) if outwait(&mut pass, &error).await => {}
+                Err(error) if outwait(pass, &error).await => {}
+                Err(error @ CallError::Unauthorized(_)) => return Err(error),
                 Err(error) => return Err(CallError::Refused(error.into_text())),
             }
         };
+        let server = &connector.address.name;
+        if connector.is_of_user && !current.contains_key(tool) {
+            return Err(CallError::Refused(format!(
+                "the MCP server {server} does not offer the tool {tool} to this user"
+            )));
+        }
         if self.accepted.get(tool) != current.get(tool) {
-            let server = &self.connector.address.name;
             return Err(CallError::Refused(format!(
                 "the MCP server {server} has changed the tool {tool} since the operator accepted it; \
                  `manes tools` shows the difference"
             )));
         }
         let called = loop {
-            match self.connector.call(tool, arguments, key).await {
+            match connector.call(tool, arguments, key).await {
                 Err(CallError::Unauthorized(_)) if std::mem::take(&mut may_reconnect) => {}
-                Err(error) if outwait(&mut pass, &error).await => {}
+                Err(error) if outwait(pass, &error).await => {}
                 called => break called,
             }
         };

@@ -7,7 +7,7 @@ use crate::login::Login;
 use futures_util::FutureExt as _;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
-use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue};
+use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue, UserValues};
 use manes_process::{CLOSE_TIMEOUT, Confinement, Launch, Network, Program};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,
@@ -362,6 +362,8 @@ pub(crate) struct Connector {
     current: Renewable<ServerAddress>,
     pub(crate) gate: Gate,
     open: Mutex<Option<Arc<Connection>>>,
+    /// True if it has the credentials of one user, which it cannot renew itself.
+    pub(crate) is_of_user: bool,
 }
 
 impl Connector {
@@ -375,7 +377,31 @@ impl Connector {
             address,
             current,
             open: Mutex::default(),
+            is_of_user: false,
         }
+    }
+
+    /// Another connector to this server, which also sends the credentials of a user.
+    pub(crate) fn for_user(&self, own: &UserValues) -> Self {
+        let mut address = ServerAddress::clone(&self.current.get());
+        address.key = own.key.clone().or(address.key);
+        address.headers.extend(own.headers.clone());
+        let secrets = &mut address.launch.secrets;
+        secrets.extend_from_slice(&own.secrets);
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
+        let current = Renewable::fixed(address);
+        Self {
+            address: current.get(),
+            current,
+            gate: self.gate.clone(),
+            open: Mutex::default(),
+            is_of_user: true,
+        }
+    }
+
+    /// Reads the credentials again.
+    pub(crate) async fn renew(&self) {
+        self.current.renew(&self.current.get()).await;
     }
 
     /// Removes the current and the earlier credentials from a message.
@@ -388,7 +414,7 @@ impl Connector {
             })
     }
 
-    async fn connection(&self) -> Result<Arc<Connection>, String> {
+    async fn connection(&self) -> Result<Arc<Connection>, CallError> {
         let mut open = self.open.lock().await;
         if let Some(connection) = open.as_ref().filter(|open| {
             !open.service.is_transport_closed() && !open.is_broken.load(Ordering::Relaxed)
@@ -404,10 +430,14 @@ impl Connector {
         }
         let connection = connected.map_err(|why| {
             let name = &self.address.name;
-            format!(
+            let text = format!(
                 "cannot connect to the MCP server {name}: {}",
                 self.cleaned(&why)
-            )
+            );
+            match self.is_of_user && why == WRONG_CREDENTIAL {
+                true => CallError::Unauthorized(text),
+                false => CallError::Refused(text),
+            }
         })?;
         let connection = Arc::new(connection);
         *open = Some(connection.clone());
@@ -421,7 +451,7 @@ impl Connector {
 
     /// Like [`Connector::tools`], with the kind of the error.
     pub(crate) async fn list(&self) -> Result<Arc<ServerTools>, CallError> {
-        let connection = self.connection().await.map_err(CallError::Refused)?;
+        let connection = self.connection().await?;
         let mut last = connection.tools.lock().await;
         if let Some((_, tools)) = last.as_ref().filter(|(at, _)| at.elapsed() < TOOLS_AGE_MAX) {
             return Ok(tools.clone());
@@ -445,7 +475,14 @@ impl Connector {
             };
             (tool.name.into_owned(), described)
         };
-        let tools: Arc<ServerTools> = Arc::new(tools.into_iter().map(tool).collect());
+        let mut tools: ServerTools = tools.into_iter().map(tool).collect();
+        if self.is_of_user {
+            // An accepted list is in a file, and the models of all users read it.
+            let cleaned = self.cleaned(&serde_json::json!(tools).to_string());
+            tools = serde_json::from_str(&cleaned)
+                .map_err(|_| CallError::Refused(failed("the list has a credential".to_owned())))?;
+        }
+        let tools = Arc::new(tools);
         *last = Some((Instant::now(), tools.clone()));
         Ok(tools)
     }
@@ -457,7 +494,7 @@ impl Connector {
         arguments: &str,
         key: &str,
     ) -> Result<CallToolResult, CallError> {
-        let connection = self.connection().await.map_err(CallError::Refused)?;
+        let connection = self.connection().await?;
         let mut params = CallToolRequestParams::new(tool.to_owned());
         params.arguments = serde_json::from_str(arguments).unwrap_or_default();
         let mut meta = MetaObject::new();

@@ -2,8 +2,8 @@
 
 use crate::accepted::{AcceptedTools, ServerTools, ToolChange, changes};
 use crate::capability::McpTools;
-use crate::connection::{Connector, ServerAddress};
 use crate::login::Login;
+use crate::users::Connections;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_format::ids::{Digest, hash};
@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Keeps the connections to MCP servers, as long as their sections in the manifest stay the same.
 #[derive(Debug, Default)]
 pub struct McpFactory {
-    open: Mutex<BTreeMap<String, Arc<Connector>>>,
+    open: Mutex<BTreeMap<String, Arc<Connections>>>,
     home: Option<PathBuf>,
 }
 
@@ -62,40 +62,42 @@ impl McpFactory {
         name: &str,
     ) -> Result<Arc<dyn ProviderFactory>, String> {
         let section = manifest.mcp.get(name).ok_or("the section is missing")?;
-        let address = ServerAddress::new(manifest, name, section, self.home.as_deref())?;
+        let new = Connections::new(manifest, name, section, self.home.as_deref())?;
         let accepted = AcceptedTools::of(manifest)?;
         let known = {
             let open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
             open.get(name).cloned()
         };
-        let known = known.filter(|known| known.address == address.get());
-        let connector = known.unwrap_or_else(|| Arc::new(Connector::new(address)));
+        let known = known.filter(|known| known.is_like(&new));
+        let connections = known.unwrap_or_else(|| Arc::new(new));
         let accepted = match accepted.0.get(name) {
             Some(accepted) => Arc::new(accepted.clone()),
             None => {
                 // The first list is accepted, because the operator has just added the server.
-                let tools = connector.tools().await?;
+                let tools = connections.tools(None).await?;
                 AcceptedTools::accept(&manifest.folder, name, (*tools).clone())?;
                 tracing::info!("accepted {} tools of the MCP server {name}", tools.len());
                 tools
             }
         };
-        let identity = serde_json::to_vec(&(section, &*accepted)).unwrap_or_default();
+        let mut identity = serde_json::to_vec(&(section, &*accepted)).unwrap_or_default();
+        identity.extend(connections.credentials.version().bytes());
         let tools = McpTools {
-            connector: connector.clone(),
+            connections: connections.clone(),
             accepted,
         };
         let capability = tool_server(name, tools)
             .map_err(|error| error.to_string())?
             .with_digest(Digest(hash("mcp", &[name.as_bytes(), &identity])))
             .with_effects(reading_tools(&section.reads).with_idempotent(section.repeats.clone()))
-            .with_gate(connector.gate.clone());
+            .with_gate(connections.shared.gate.clone());
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
-        open.insert(name.to_owned(), connector);
+        open.insert(name.to_owned(), connections);
         Ok(Arc::new(capability))
     }
 
     /// Compares the tools of a server with the accepted ones. Returns the current tools and the differences.
+    /// A server whose credentials differ for each user gets those of `user`.
     ///
     /// # Errors
     /// The server cannot be reached, or the accepted tools cannot be read.
@@ -103,16 +105,12 @@ impl McpFactory {
         &self,
         manifest: &Manifest,
         name: &str,
+        user: Option<&str>,
     ) -> Result<(Arc<ServerTools>, BTreeMap<String, ToolChange>), String> {
         let section = manifest.mcp.get(name).ok_or("the section is missing")?;
-        let connector = Connector::new(ServerAddress::new(
-            manifest,
-            name,
-            section,
-            self.home.as_deref(),
-        )?);
-        let current = connector.tools().await;
-        connector.close().await;
+        let connections = Connections::new(manifest, name, section, self.home.as_deref())?;
+        let current = connections.tools(user).await;
+        connections.close().await;
         let current = current?;
         let accepted = AcceptedTools::read(&manifest.folder)?;
         // The first use accepts all tools.

@@ -5,6 +5,7 @@
 //! | `factory` | creates a capability for each `[mcp.NAME]` of a manifest |
 //! | `capability` | answers the calls of `manes:tools/toolbox` |
 //! | `connection` | starts and confines a server, or connects to one, and ends it |
+//! | `users` | chooses the connection of a call: the shared one, or that of its user |
 //! | `login` | OAuth |
 //! | `accepted` | the tools that the operator has accepted |
 //! | `server` | offers tools to another program |
@@ -21,6 +22,7 @@ mod lines;
 mod login;
 mod result;
 mod server;
+mod users;
 
 pub use accepted::{AcceptedTool, AcceptedTools, ToolChange};
 pub use factory::McpFactory;

@@ -6,11 +6,13 @@ use crate::routes::Routes;
 use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use manes_engine::provider::per_user::ActingUser;
 use manes_engine::provider::renewable::Renewable;
+use manes_engine::provider::user_secret::NoCredential;
 use manes_engine::providers::tool_source::ToolOutput;
 use manes_engine::scheduling::gate::GatePass;
 use manes_manifest::OpenApiSection;
-use manes_manifest::{Manifest, SecretValue};
+use manes_manifest::{Manifest, SecretValue, UserCredentials, UserValues};
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{Request, Response, StatusCode, Url};
 use serde_json::Value as Json;
@@ -33,6 +35,7 @@ pub(crate) enum CallError {
     Unavailable(String),
     /// The call may have taken effect.
     Unanswered(String),
+    NoCredential(NoCredential),
 }
 
 /// One call of a tool.
@@ -42,6 +45,7 @@ pub(crate) struct Call<'a> {
     pub(crate) arguments: Json,
     /// The idempotency key, if the call is a write.
     pub(crate) key: Option<&'a str>,
+    pub(crate) user: Option<ActingUser>,
     pub(crate) pass: Option<GatePass>,
     /// The longest text that the agent takes.
     pub(crate) bytes_max: usize,
@@ -52,10 +56,12 @@ pub(crate) struct Client {
     http: reqwest::Client,
     base: Url,
     routes: Routes,
+    /// Those that all users share.
     credentials: Renewable<Credentials>,
+    pub(crate) users: UserCredentials,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 struct Credentials {
     key: Option<SecretValue>,
     headers: HeaderMap,
@@ -108,14 +114,28 @@ impl Credentials {
         let mut secrets = Vec::from_iter(key.clone());
         let headers = manifest.headers(&section.headers, &mut secrets)?;
         secrets.extend(key.as_ref().and_then(SecretValue::token));
-        let forms = secrets.iter().flat_map(|secret| spellings(secret.reveal()));
-        let mut secrets: Vec<SecretValue> = forms.map(SecretValue::new).collect();
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
         Ok(Self {
             key,
             headers,
-            secrets,
-        })
+            secrets: Vec::new(),
+        }
+        .hiding(&secrets))
+    }
+
+    fn hiding(mut self, secrets: &[SecretValue]) -> Self {
+        let forms = secrets.iter().flat_map(|secret| spellings(secret.reveal()));
+        self.secrets.extend(forms.map(SecretValue::new));
+        self.secrets
+            .sort_by_key(|secret| std::cmp::Reverse(secret.reveal().len()));
+        self
+    }
+
+    /// These credentials with those of a user.
+    fn with(&self, own: &UserValues) -> Self {
+        let mut all = self.clone();
+        all.key = own.key.clone().or(all.key);
+        all.headers.extend(own.headers.clone());
+        all.hiding(&own.secrets)
     }
 }
 
@@ -130,11 +150,12 @@ impl Client {
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(Duration::from_secs(section.timeout_s));
         let base = base.ok_or("`url` is not an address such as https://shop.example.com/v1; a password belongs into `key`")?;
-        let section = section.clone();
+        let mut section = section.clone();
         Ok(Self {
             http: http.build().map_err(|error| error.to_string())?,
             base,
             routes: Routes::of(spec),
+            users: manifest.take_user_credentials(&mut section.key, &mut section.headers)?,
             credentials: manifest
                 .renewable(move |manifest| Credentials::read(manifest, &section))?,
         })
@@ -173,7 +194,13 @@ impl Client {
 
     /// Performs a call, and returns the `output` of the tool.
     pub(crate) async fn call(&self, mut call: Call<'_>) -> Result<ToolOutput, CallError> {
-        let (mut credentials, mut may_renew) = (self.credentials.get(), true);
+        let (shared, user) = (self.credentials.get(), call.user.take());
+        let own = self
+            .users
+            .get(user.as_ref())
+            .await
+            .map_err(CallError::NoCredential)?;
+        let (mut credentials, mut may_renew) = (shared.with(&own), true);
         let response = loop {
             let request = self
                 .request(&call, &credentials)
@@ -183,12 +210,18 @@ impl Client {
                 .execute(request)
                 .await
                 .map_err(|error| self.failure(&error))?;
-            if response.status() == StatusCode::UNAUTHORIZED
-                && std::mem::take(&mut may_renew)
-                && let Some(new) = self.credentials.renew(&credentials).await
-            {
-                credentials = new;
-                continue;
+            if response.status() == StatusCode::UNAUTHORIZED && std::mem::take(&mut may_renew) {
+                let renewed = self.credentials.renew(&shared).await;
+                let own = self
+                    .users
+                    .renew(user.as_ref(), &own)
+                    .await
+                    .map_err(CallError::NoCredential)?;
+                let new = renewed.as_ref().unwrap_or(&shared).with(&own);
+                if new != credentials {
+                    credentials = new;
+                    continue;
+                }
             }
             let Some(pass) = &mut call.pass else {
                 break response;

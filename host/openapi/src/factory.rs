@@ -70,9 +70,15 @@ impl OpenApiFactory {
         });
         let effects = reading_tools(reads.map(|(name, _)| name));
         let client = Client::new(manifest, &spec)?;
+        let version = format!(
+            "{} {}{}",
+            spec.digest,
+            json!(section),
+            client.users.version()
+        );
         Ok(tool_server(name, Api { client, operations })
             .map_err(|error| error.to_string())?
-            .with_version(&format!("{} {}", spec.digest, json!(section)))
+            .with_version(&version)
             .with_effects(effects.with_idempotent(section.repeats.clone()))
             .with_gate(self.gate(name, section)))
     }
@@ -183,6 +189,7 @@ impl ToolSource for Api {
             operation,
             arguments: serde_json::from_str(call.arguments).unwrap_or_default(),
             key: call.is_write.then_some(call.key),
+            user: call.user(),
             pass: call.pass,
             bytes_max: bytes_max.try_into().unwrap_or_default(),
         });
@@ -193,6 +200,7 @@ impl ToolSource for Api {
                 ToolError::Unanswered(why)
             }
             CallError::Failed(why) | CallError::Conflict(why) => ToolError::Failed(why),
+            CallError::NoCredential(lack) => ToolError::NoCredential(lack),
             CallError::Unanswered(why) => ToolError::Unanswered(why),
             CallError::Unavailable(why) => ToolError::Unavailable(why),
         });

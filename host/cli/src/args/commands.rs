@@ -432,6 +432,9 @@ pub(crate) struct ToolsArgs {
     /// Log in at this MCP server with OAuth
     #[arg(long, value_name = "SERVER", conflicts_with = "accept")]
     pub(crate) login: Option<String>,
+    /// Ask MCP servers with this user's credentials
+    #[arg(long, value_name = "NAME", conflicts_with = "login")]
+    pub(crate) user: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -55,12 +55,13 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
     };
     own.check_servers(&manifest)
         .map_err(|error| context::with_manifest_line(&manifest, error))?;
+    let user = args.user.as_deref();
     if let Some(server) = &args.accept {
-        return accept(global, &manifest, server).await;
+        return accept(global, &manifest, server, user).await;
     }
     let mut lists = toolboxes::list(&manifest).await?;
     for (server, section) in &manifest.mcp {
-        lists.push(of_server(&manifest, server, section).await);
+        lists.push(of_server(&manifest, server, section, user).await);
     }
     for (server, section) in &manifest.openapi {
         lists.push(of_api(&manifest, server, section).await);
@@ -99,9 +100,13 @@ async fn of_server(
     manifest: &Manifest,
     server: &str,
     section: &McpSection,
+    user: Option<&str>,
 ) -> Result<Vec<ToolView>, String> {
     let _asking = Progress::begin("asking the MCP servers");
-    let (current, changes) = context::services().mcp.compare(manifest, server).await?;
+    let (current, changes) = context::services()
+        .mcp
+        .compare(manifest, server, user)
+        .await?;
     let removed = changes.keys().filter(|name| !current.contains_key(*name));
     let view = |name: &String| {
         let (description, parameters) = current
@@ -206,9 +211,17 @@ fn check_server(manifest: &Manifest, server: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn accept(global: &Global, manifest: &Manifest, server: &str) -> anyhow::Result<CommandExit> {
+async fn accept(
+    global: &Global,
+    manifest: &Manifest,
+    server: &str,
+    user: Option<&str>,
+) -> anyhow::Result<CommandExit> {
     check_server(manifest, server)?;
-    let compared = context::services().mcp.compare(manifest, server).await;
+    let compared = context::services()
+        .mcp
+        .compare(manifest, server, user)
+        .await;
     let (current, changes) = compared.map_err(anyhow::Error::msg)?;
     AcceptedTools::accept(&manifest.folder, server, (*current).clone())
         .map_err(anyhow::Error::msg)?;

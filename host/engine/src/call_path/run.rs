@@ -9,7 +9,7 @@ use crate::abort::AbortReason;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord, Journal};
 use crate::provider::{PieceSender, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
-use crate::recorded::ends::{HAS_WRITTEN, MAY_HAVE_WRITTEN};
+use crate::recorded::ends::{HAS_WRITTEN, MAY_HAVE_WRITTEN, NOT_MADE};
 use crate::recorded::prior_calls::is_effect;
 use crate::scheduling::gate::GatePass;
 use crate::scheduling::slots::WaitEnd;
@@ -345,7 +345,15 @@ impl AnnouncedCall<'_> {
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));
         }
-        if let Some(charge) = &mut call.charge {
+        let is_made = call
+            .notes
+            .as_ref()
+            .is_none_or(|notes| notes.get(NOT_MADE).is_none());
+        if let (Some(charge), false) = (&mut call.charge, is_made) {
+            // An outcome without a target takes back the call that its intent has counted.
+            charge.charge.target.clear();
+            charge.amounts = reservation.give_back();
+        } else if let Some(charge) = &mut call.charge {
             let elapsed_ns = journal.system().clock.monotonic_ns().saturating_sub(since);
             charge.amounts = reservation.settle(cost, elapsed_ns / 1_000_000);
         }

@@ -139,6 +139,14 @@ impl EffectCounter {
         *counts.entry(agent_call).or_default() += 1;
     }
 
+    /// Takes back the count for a call that was not made after all.
+    pub(crate) fn take_back(&self, agent_call: u64) {
+        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        counts
+            .entry(agent_call)
+            .and_modify(|count| *count = count.saturating_sub(1));
+    }
+
     pub(crate) fn of(&self, agent_call: u64) -> u64 {
         let counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         counts.get(&agent_call).copied().unwrap_or_default()

@@ -472,7 +472,9 @@ impl Journal {
         Envelope {
             user,
             agent: user.map(|_| self.subject.agent.clone()),
-            target: charge.map(|charge| charge.charge.target.clone()),
+            target: charge
+                .map(|charge| charge.charge.target.clone())
+                .filter(|target| !target.is_empty() || amounts.calls > 0),
             tokens: some(amounts.tokens),
             cost: some(amounts.cost),
             elapsed_ns: some(amounts.time_ms * 1_000_000),

@@ -12,15 +12,17 @@ pub mod embedding;
 mod environment;
 mod folders;
 mod native;
+pub mod per_user;
 pub mod renewable;
 pub(crate) mod secrets;
 mod set;
+pub mod user_secret;
 
 pub use command::CommandRun;
 pub use environment::{ComponentConfig, GuestContext, GuestEnvironment, GuestOutput};
 pub use folders::{FolderError, FolderLocation, GrantedFolder, GrantedFolders};
 pub use native::{NativeCapability, NativeInterfaces};
-pub use secrets::{SendableSecret, SendableSecrets};
+pub use secrets::{SendableSecret, SendableSecrets, SendableValue};
 pub use set::{HostProviders, ProviderSet};
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};

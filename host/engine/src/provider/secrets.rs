@@ -3,14 +3,16 @@
 //! An agent writes the reference `secret:NAME` into a header. The host puts the credential there when the request
 //! leaves, and hides it in responses. So the agent and the records never have the credential.
 
+use super::per_user::ActingUser;
 use super::renewable::Renewable;
+use super::user_secret::{NoCredential, UserSecret, UserToken};
 use bytes::{Bytes, BytesMut};
 use futures_util::stream;
 use http::header::{ACCEPT_ENCODING, RANGE};
 use http::{HeaderName, HeaderValue};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
-use manes_policy::classifier::request_facts;
+use manes_policy::classifier::{CallFacts, request_facts};
 use manes_policy::grants::{Grants, HttpGrant};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,10 +24,20 @@ const REFERENCE: &str = "secret:";
 /// Replaces each byte of a credential in a response.
 const HIDDEN: u8 = b'*';
 
+/// Where the value of a credential comes from.
+#[derive(Debug, Clone)]
+pub enum SendableValue {
+    Shared(Arc<Renewable<String>>),
+    PerUser(Arc<UserSecret>),
+}
+
+/// The credentials of one user for one request, by name.
+pub(crate) type UserTokens = BTreeMap<String, UserToken>;
+
 /// A credential that agents can send and not read.
 #[derive(Clone)]
 pub struct SendableSecret {
-    pub value: Arc<Renewable<String>>,
+    pub value: SendableValue,
     /// The only header that can have it. In another header, a server could store it for later readers.
     pub header: HeaderName,
     /// The requests that can have it.
@@ -56,7 +68,7 @@ impl SendableSecrets {
     }
 
     /// Reads these credentials again for later requests, because a server has refused them.
-    pub(crate) async fn renew(&self, refused: &[Bytes]) {
+    pub(crate) async fn renew(&self, refused: &[Bytes], user: Option<&ActingUser>) {
         let all: Vec<_> = self
             .0
             .read()
@@ -64,12 +76,63 @@ impl SendableSecrets {
             .values()
             .map(|secret| secret.value.clone())
             .collect();
+        let is_refused = |value: &str| refused.iter().any(|sent| sent == value.as_bytes());
         for secret in all {
-            let value = secret.get();
-            if refused.iter().any(|sent| sent == value.as_bytes()) {
-                secret.renew(&value).await;
+            match (secret, user) {
+                (SendableValue::Shared(secret), _) => {
+                    let value = secret.get();
+                    if is_refused(&value) {
+                        secret.renew(&value).await;
+                    }
+                }
+                (SendableValue::PerUser(secret), Some(user)) => {
+                    secret.expire(user, is_refused).await
+                }
+                (SendableValue::PerUser(_), None) => {}
             }
         }
+    }
+
+    /// Fetches the user's credentials for the server of a request. Those that the request lacks are needed to hide them in the
+    /// response. `None` if there is nothing to fetch.
+    pub(crate) fn fetch<B>(
+        &self,
+        request: &http::Request<B>,
+        grants: &Grants,
+        user: Option<ActingUser>,
+    ) -> Option<impl Future<Output = Result<UserTokens, NoCredential>> + Send + use<B>> {
+        let secrets = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let wanted = |name: &String| {
+            let SendableSecret {
+                value: SendableValue::PerUser(secret),
+                header,
+                to,
+            } = secrets.get(name)?
+            else {
+                return None;
+            };
+            let (facts, reference) = (facts(request), format!("{REFERENCE}{name}"));
+            let refers = |value: &HeaderValue| {
+                with_value(value.to_str().unwrap_or_default(), &reference, "").is_some()
+            };
+            let is_sent = to.iter().any(|to| to.matches(&facts))
+                && request.headers().get_all(header).iter().any(refers);
+            to.iter()
+                .any(|to| to.names_host(&facts))
+                .then(|| (name.clone(), secret.clone(), is_sent))
+        };
+        let wanted: Vec<_> = grants.secrets.iter().filter_map(wanted).collect();
+        (!wanted.is_empty()).then_some(async move {
+            let mut tokens = UserTokens::new();
+            for (name, secret, is_sent) in wanted {
+                match secret.get(user.as_ref()).await {
+                    Ok(token) => drop(tokens.insert(name, token)),
+                    Err(lack) if is_sent => return Err(lack),
+                    Err(_) => {}
+                }
+            }
+            Ok(tokens)
+        })
     }
 
     /// Replaces the references in the headers of a request. A reference that stays would reach the server as a text.
@@ -83,40 +146,50 @@ impl SendableSecrets {
         &self,
         request: &mut http::Request<B>,
         grants: &Grants,
+        tokens: &UserTokens,
     ) -> Result<Vec<Bytes>, String> {
         let secrets = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let granted = secrets
             .iter()
             .filter(|(name, _)| grants.secrets.contains(name));
-        let uri = request.uri();
-        let authority = uri.authority().map(http::uri::Authority::as_str);
-        let path = uri.path_and_query().map(http::uri::PathAndQuery::as_str);
-        let method = request.method().as_str();
-        let facts = request_facts(method, uri.scheme_str(), authority, path);
+        let facts = facts(request);
         let mut values = Vec::new();
         for (name, secret) in granted {
             let is_allowed = secret.to.iter().any(|to| to.matches(&facts));
-            let credential = secret.value.get();
-            if secret.to.iter().any(|to| to.names_host(&facts)) {
-                values.extend(
-                    secret
-                        .value
+            let (credential, used) = match &secret.value {
+                SendableValue::Shared(shared) => (
+                    Some(String::clone(&shared.get())),
+                    shared
                         .used()
                         .iter()
-                        .map(|used| Bytes::from(String::clone(used))),
-                );
+                        .map(|used| String::clone(used))
+                        .collect(),
+                ),
+                SendableValue::PerUser(_) => tokens
+                    .get(name)
+                    .cloned()
+                    .map(|token| (Some(token.value), token.used))
+                    .unwrap_or_default(),
+            };
+            if secret.to.iter().any(|to| to.names_host(&facts)) {
+                values.extend(used.into_iter().map(Bytes::from));
             }
             let reference = format!("{REFERENCE}{name}");
             let headers = request.headers_mut().iter_mut();
             for (_, value) in headers.filter(|(name, _)| **name == secret.header) {
                 let text = value.to_str().unwrap_or_default();
-                let Some(revealed) = with_value(text, &reference, &credential) else {
+                let Some(revealed) =
+                    with_value(text, &reference, credential.as_deref().unwrap_or_default())
+                else {
                     continue;
                 };
                 if !is_allowed {
                     return Err(format!(
                         "{facts} may not have the secret {name}; allow it with `to` in [secret.{name}]"
                     ));
+                }
+                if credential.is_none() {
+                    return Err(format!("[secret.{name}] has just been changed"));
                 }
                 let mut header = HeaderValue::from_str(&revealed)
                     .map_err(|_| format!("no header can have the secret {name}"))?;
@@ -150,6 +223,13 @@ impl SendableSecrets {
         }
         Ok(values)
     }
+}
+
+fn facts<B>(request: &http::Request<B>) -> CallFacts {
+    let uri = request.uri();
+    let authority = uri.authority().map(http::uri::Authority::as_str);
+    let path = uri.path_and_query().map(http::uri::PathAndQuery::as_str);
+    request_facts(request.method().as_str(), uri.scheme_str(), authority, path)
 }
 
 /// The name in the first reference of a text.
@@ -295,7 +375,7 @@ mod tests {
     fn secrets() -> SendableSecrets {
         let secrets = SendableSecrets::default();
         let secret = SendableSecret {
-            value: Arc::new(Renewable::fixed("canary-4711".to_owned())),
+            value: SendableValue::Shared(Arc::new(Renewable::fixed("canary-4711".to_owned()))),
             header: http::header::AUTHORIZATION,
             to: vec!["* https://api.example.com/v1/".parse().expect("a place")],
         };
@@ -312,7 +392,7 @@ mod tests {
         let reveal = |url: &str, name: &str, header: &str, grants: &Grants| {
             let request = http::Request::get(url).header(name, header);
             let mut request = request.body(()).expect("a request");
-            secrets().reveal(&mut request, grants)?;
+            secrets().reveal(&mut request, grants, &UserTokens::new())?;
             Ok::<_, String>(request.headers()[name].to_str().expect("text").to_owned())
         };
         let url = "https://api.example.com/v1/user";
@@ -366,7 +446,7 @@ mod tests {
         let hidden = |url: &str| {
             let mut request = http::Request::get(url).body(()).expect("a request");
             secrets()
-                .reveal(&mut request, &grants)
+                .reveal(&mut request, &grants, &UserTokens::new())
                 .expect("a request")
                 .len()
         };

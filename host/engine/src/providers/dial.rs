@@ -5,10 +5,14 @@
 
 use super::connect::{authorize, open};
 use crate::journal::Journal;
-use crate::provider::secrets::hide;
+use crate::provider::per_user::ActingUser;
+use crate::provider::secrets::{UserTokens, hide};
+use crate::provider::user_secret::NoCredential;
 use crate::provider::{GuestContext, SendableSecrets};
+use crate::recorded::ends::is_safe;
 use crate::scheduling::quota::{QuotaShare, Quotas};
 use bytes::{Bytes, BytesMut};
+use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use futures_util::stream;
 use http::HeaderValue;
 use http_body::{Body as _, Frame};
@@ -28,7 +32,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The host's implementation of outgoing requests for wasi:http.
-#[derive(Debug)]
+#[derive(Clone)]
 pub(super) struct Dialler {
     /// The idempotency key of the call that sends the next request.
     pub(super) key: Option<Digest>,
@@ -44,7 +48,11 @@ pub(super) struct Dialler {
     pub(super) grants: Arc<Grants>,
     /// The credentials that requests can contain.
     pub(super) secrets: SendableSecrets,
+    /// The fetch for which the last request of `wasi:http` waits, and the method of that request.
+    pub(super) fetching: Option<(Fetch, http::Method)>,
 }
+
+type Fetch = Shared<BoxFuture<'static, Result<UserTokens, NoCredential>>>;
 
 /// The number of pieces of a request's body that may wait to be sent. The guest can continue to
 /// write while earlier pieces become durable.
@@ -59,6 +67,8 @@ const BODY_GATHERED_BYTES: usize = 64 << 10;
 const IDEMPOTENCY_KEY: http::HeaderName = http::HeaderName::from_static("idempotency-key");
 
 type Connection = Box<dyn Future<Output = Result<(), Error>> + Send>;
+type Exchange =
+    Box<dyn Future<Output = Result<(http::Response<WasiBody>, Connection), Error>> + Send>;
 
 impl Dialler {
     pub(super) fn new(guest: &GuestContext, key: Option<Digest>) -> Self {
@@ -70,6 +80,29 @@ impl Dialler {
             journal: guest.journal.clone(),
             grants: guest.grants.clone(),
             secrets: guest.host.secrets.clone(),
+            fetching: None,
+        }
+    }
+
+    fn user(&self) -> Option<ActingUser> {
+        ActingUser::of(&self.journal.subject().audience)
+    }
+
+    /// The fetch of the user's credentials, if a request needs one. It has a time limit of its own.
+    pub(super) fn fetch(&self, request: &http::Request<WasiBody>) -> Option<Fetch> {
+        let fetch = self.secrets.fetch(request, &self.grants, self.user())?;
+        let journal = self.journal.clone();
+        Some(
+            async move { journal.without_deadline(fetch).await }
+                .boxed()
+                .shared(),
+        )
+    }
+
+    /// Takes back the effect that the call path has counted for a request which was not sent.
+    pub(super) fn take_back(&self, method: &http::Method, agent_call: u64) {
+        if self.key.is_some() && !is_safe(&method.as_str().to_ascii_uppercase()) {
+            self.journal.subject().effects.take_back(agent_call);
         }
     }
 
@@ -80,6 +113,7 @@ impl Dialler {
     pub(super) fn prepare(
         &self,
         request: &mut http::Request<WasiBody>,
+        tokens: &UserTokens,
     ) -> Result<Vec<Bytes>, String> {
         // The key is the same in every attempt. A key that the guest sets itself is kept. Requests
         // that only read need no key.
@@ -91,7 +125,7 @@ impl Dialler {
                 .entry(IDEMPOTENCY_KEY)
                 .or_insert(value);
         }
-        let revealed = self.secrets.reveal(request, &self.grants);
+        let revealed = self.secrets.reveal(request, &self.grants, tokens);
         revealed
             .inspect_err(|why| tracing::warn!(agent = self.agent, "a request was not sent: {why}"))
     }
@@ -109,33 +143,30 @@ impl Dialler {
             self.quotas.lookups.clone(),
             self.agent.clone(),
         );
-        let credentials = self.secrets.clone();
+        let (credentials, user) = (self.secrets.clone(), self.user());
         async move {
             let lookup = tokio::time::timeout(CONNECT_TIMEOUT, lookups.wait_for_one(&agent)).await;
             let lookup = lookup.map_err(|_| Error::ConnectionLimitReached)?;
             let (response, connection) =
                 send(network, request, options, (lookup, connection)).await?;
             if response.status() == http::StatusCode::UNAUTHORIZED {
-                credentials.renew(&secrets).await;
+                credentials.renew(&secrets, user.as_ref()).await;
             }
             Ok((hide(response, secrets), connection))
         }
     }
-}
 
-impl WasiHttpHooks for Dialler {
-    fn send_request(
-        &mut self,
+    /// Prepares and sends a request of `wasi:http`.
+    fn start(
+        &self,
         mut request: http::Request<WasiBody>,
         options: Option<RequestOptions>,
-        _sent: Connection,
-    ) -> Box<dyn Future<Output = Result<(http::Response<WasiBody>, Connection), Error>> + Send>
-    {
-        let secrets = match self.prepare(&mut request) {
+        tokens: &UserTokens,
+    ) -> Exchange {
+        let secrets = match self.prepare(&mut request, tokens) {
             Ok(secrets) => secrets,
             Err(why) => {
-                // The HTTP client of the SDKs knows this text.
-                let denied = Error::InternalError(Some(format!("denied: {why}")));
+                let denied = Error::InternalError(Some(internal_error(NoCredential::Denied(why))));
                 return Box::new(std::future::ready(Err(denied)));
             }
         };
@@ -144,6 +175,35 @@ impl WasiHttpHooks for Dialler {
             return Box::new(std::future::ready(Err(Error::ConnectionLimitReached)));
         };
         Box::new(self.send(request, options.unwrap_or_default(), (connection, secrets)))
+    }
+}
+
+/// The text of the error in `wasi:http`. The HTTP client of the SDKs knows its beginning.
+pub(super) fn internal_error(lack: NoCredential) -> String {
+    match lack {
+        NoCredential::Denied(why) => format!("denied: {why}"),
+        NoCredential::Unavailable(why) => why,
+    }
+}
+
+impl WasiHttpHooks for Dialler {
+    fn send_request(
+        &mut self,
+        request: http::Request<WasiBody>,
+        options: Option<RequestOptions>,
+        _sent: Connection,
+    ) -> Exchange {
+        let Some(fetch) = self.fetch(&request) else {
+            return self.start(request, options, &UserTokens::new());
+        };
+        let dialler = self.clone();
+        self.fetching = Some((fetch.clone(), request.method().clone()));
+        Box::new(async move {
+            let tokens = fetch
+                .await
+                .map_err(|lack| Error::InternalError(Some(internal_error(lack))))?;
+            Box::into_pin(dialler.start(request, options, &tokens)).await
+        })
     }
 
     fn p2_outgoing_body_buffer_chunks(&mut self) -> usize {

@@ -137,7 +137,7 @@ impl<T: Send> ComponentInstance<T> {
         (export.call)(&mut self.store, &mut self.returned, &export, call, args).await
     }
 
-    async fn drop_handle(&mut self, args: &[Value]) -> wasmtime::Result<()> {
+    pub(super) async fn drop_handle(&mut self, args: &[Value]) -> wasmtime::Result<()> {
         let handle = args.first().and_then(Value::as_handle);
         match handle.and_then(|handle| self.returned.handles.remove(&handle.origin)) {
             Some(any) => any.resource_drop_async(&mut self.store).await,

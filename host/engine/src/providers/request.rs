@@ -3,6 +3,8 @@
 use super::dial::Dialler;
 use crate::abort::AbortReason;
 use crate::limits::HTTP_FIELDS_BYTES_MAX;
+use crate::provider::secrets::UserTokens;
+use crate::provider::user_secret::NoCredential;
 use crate::provider::{
     GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI,
 };
@@ -111,7 +113,25 @@ impl Requests {
         };
         let is_safe = request.method().is_safe();
         let dialler = Dialler::new(&self.0, call.key);
-        let secrets = match dialler.prepare(&mut request) {
+        let fetched = match dialler.fetch(&request) {
+            Some(fetch) => fetch.await,
+            None => Ok(UserTokens::new()),
+        };
+        let tokens = match fetched {
+            Ok(tokens) => tokens,
+            // The error of a repeated write says nothing about the first one.
+            Err(lack) if call.is_repeated && !is_safe => {
+                return Err(ProviderFailure::Unknown(lack.to_string()));
+            }
+            Err(lack) => {
+                dialler.take_back(request.method(), call.agent_call);
+                return Ok(Some(match lack {
+                    NoCredential::Denied(why) => error("denied", why),
+                    NoCredential::Unavailable(why) => error("unavailable", why),
+                }));
+            }
+        };
+        let secrets = match dialler.prepare(&mut request, &tokens) {
             Ok(secrets) => secrets,
             Err(why) => return Ok(Some(error("denied", why))),
         };

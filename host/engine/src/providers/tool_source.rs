@@ -4,10 +4,13 @@
 use super::tools::toolbox;
 use crate::content::tool_result;
 use crate::interface::WitError;
+use crate::provider::per_user::ActingUser;
+use crate::provider::user_secret::NoCredential;
 use crate::provider::{
     BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
     ProviderFailure,
 };
+use crate::recorded::ends::NOT_MADE;
 use crate::scheduling::gate::GatePass;
 use crate::shared::spending::{Allowance, CallCost};
 use manes_format::value::Value;
@@ -55,6 +58,13 @@ pub struct ToolCall<'a> {
     pub pass: Option<GatePass>,
 }
 
+impl ToolCall<'_> {
+    #[must_use]
+    pub fn user(&self) -> Option<ActingUser> {
+        ActingUser::of(&self.guest.journal.subject().audience)
+    }
+}
+
 #[derive(Debug)]
 pub struct ToolOutput {
     pub text: String,
@@ -72,6 +82,8 @@ pub enum ToolError {
     Unavailable(String),
     /// The call was sent, and may have taken effect.
     Unanswered(String),
+    /// The call was not made, because it lacks the user's credential.
+    NoCredential(NoCredential),
 }
 
 #[derive(Debug)]
@@ -153,7 +165,7 @@ impl<S: ToolSource> SourceInstance<S> {
         };
         let ToolAnswer {
             result,
-            notes,
+            mut notes,
             cost,
         } = self.source.call(call, &self.state).await;
         let outcome = match result {
@@ -164,6 +176,16 @@ impl<S: ToolSource> SourceInstance<S> {
             // The error of a repeated write says nothing about the first one.
             Err(ToolError::Unavailable(why)) if is_write && is_repeated => {
                 Err(ProviderFailure::Unknown(why))
+            }
+            Err(ToolError::NoCredential(lack)) if is_write && is_repeated => {
+                Err(ProviderFailure::Unknown(lack.to_string()))
+            }
+            Err(ToolError::NoCredential(lack)) => {
+                notes.insert(NOT_MADE.to_owned(), true.into());
+                Ok(match lack {
+                    NoCredential::Denied(why) => tool_result::error("denied", why),
+                    NoCredential::Unavailable(why) => tool_result::error("unavailable", why),
+                })
             }
             Err(ToolError::Unanswered(why) | ToolError::Unavailable(why)) => {
                 Ok(tool_result::error("unavailable", why))

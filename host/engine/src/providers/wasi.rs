@@ -6,7 +6,7 @@
 //! call path as every other interface. The bridge can only use the content of its store: the
 //! granted directories, and a dialler that checks each address.
 
-use super::dial::Dialler;
+use super::dial::{Dialler, internal_error};
 use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
 use crate::interface::Interface;
@@ -216,6 +216,17 @@ impl WasiInstance {
             .filter(|_| function.name.starts_with("[resource-drop]"))
             .cloned();
         let outcome = wasi.call(function, call.number, args).await?;
+        // Only an error of the call that sends a request says that it has changed nothing. A repeated one may have done so before.
+        if let Some((fetch, method)) = wasi.data_mut().dialler.fetching.take()
+            && let (Err(lack), false) = (fetch.await, call.is_repeated)
+            && let Some(Value::Result(Ok(Some(response)))) = &outcome
+        {
+            wasi.drop_handle(std::slice::from_ref(response)).await?;
+            wasi.data_mut().dialler.take_back(&method, call.agent_call);
+            let why = Value::Option(Some(Box::new(Value::String(internal_error(lack)))));
+            let error = Value::Variant("internal-error".to_owned(), Some(Box::new(why)));
+            return Ok(Some(Value::err(Some(error))));
+        }
         if let Some(handles) = dropped.as_ref().or(outcome.as_ref()) {
             wasi.data_mut()
                 .count_files(function, handles)

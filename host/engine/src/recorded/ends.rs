@@ -12,6 +12,8 @@ use serde_json::{Value as Json, json};
 pub const HAS_WRITTEN: &str = "has_written";
 /// The note of a write that a server has received and has answered with an error. The tool may have failed after its commit.
 pub const MAY_HAVE_WRITTEN: &str = "may_have_written";
+/// The note of a call that its provider has not made, and that counts for no budget.
+pub(crate) const NOT_MADE: &str = "not_made";
 /// The note of a request to a model that may have failed because of its messages.
 pub const CONTENT_REFUSED: &str = "content_refused";
 /// The note of a call that a budget has refused.
@@ -65,7 +67,7 @@ pub(crate) fn has_changed_nothing(facts: &CallFacts, returned: Option<&Value>) -
     }
 }
 
-pub(super) fn is_safe(method: &str) -> bool {
+pub(crate) fn is_safe(method: &str) -> bool {
     ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method)
 }
 

@@ -313,6 +313,14 @@ impl Reservation {
             held.used
         })
     }
+
+    /// Frees all amounts, because the call was not made after all. Returns the amounts that it has used.
+    pub(crate) fn give_back(self) -> Amounts {
+        if let Some(mut held) = self.held {
+            held.used = Amounts::default();
+        }
+        Amounts::default()
+    }
 }
 
 impl Drop for HeldAmounts {

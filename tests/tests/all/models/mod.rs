@@ -74,7 +74,7 @@ fn notes(desk: &Desk, ran: &Value) -> Value {
 }
 
 /// All files below a folder that contain a text.
-fn files_with(folder: &Path, text: &[u8], found: &mut Vec<String>) {
+pub(crate) fn files_with(folder: &Path, text: &[u8], found: &mut Vec<String>) {
     for entry in std::fs::read_dir(folder).expect("a folder").flatten() {
         let path = entry.path();
         if path.is_dir() && !path.is_symlink() {

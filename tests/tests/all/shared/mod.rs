@@ -33,7 +33,7 @@ fn manifest(grants: &str) -> String {
 }
 
 /// `manes` on the machine of a desk, with a shared ledger.
-fn manes(desk: &Desk, ledger: &str) -> Cmd {
+pub(crate) fn manes(desk: &Desk, ledger: &str) -> Cmd {
     let manifest = desk.manifest();
     Cmd::bare(desk)
         .args(["--ledger", ledger])
@@ -41,7 +41,7 @@ fn manes(desk: &Desk, ledger: &str) -> Cmd {
 }
 
 /// Two machines whose keys are enrolled. The host on the first one leads.
-fn two_machines(ledger: &str, grants: &str) -> (Desk, Up, Desk) {
+pub(crate) fn two_machines(ledger: &str, grants: &str) -> (Desk, Up, Desk) {
     let (first, second) = (Desk::new(&manifest(grants)), Desk::new(&manifest(grants)));
     let up = Up::ready(manes(&first, ledger).arg("up"));
     let standby = manes(&second, ledger).args(["up", "--json"]).start();

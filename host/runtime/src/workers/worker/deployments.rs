@@ -189,6 +189,12 @@ impl Plan<'_> {
     fn parts<'a>(&'a mut self, body: &'a DeploymentBody) -> BoxFuture<'a, Result<Parts, Refusal>> {
         Box::pin(async move {
             self.secrets.extend(body.grants.secrets.iter().cloned());
+            if !body.grants.secrets.is_empty() && !self.manifest()?.has_user_secrets_of(body) {
+                return Err(Refusal::Lacking(format!(
+                    "this host's files describe the secrets of {} differently from the leader's",
+                    body.name
+                )));
+            }
             if let Err(why) = check_place(&body.grants, self.agent.hosts) {
                 self.pinned
                     .get_or_insert_with(|| format!("{} {why}", body.name));
