@@ -7,7 +7,7 @@ use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
-use rusqlite::params;
+use rusqlite::{TransactionBehavior, params};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
@@ -43,19 +43,33 @@ pub fn forget_flows<'a>(
     if !file.exists() {
         return Ok(());
     }
-    let mut entries = Entries::connect(Some(file))?;
-    let transaction = entries.database.transaction()?;
-    let flows = flows.into_iter();
-    for (flow, beginning) in flows.flat_map(|flow| OF_FLOWS.map(|beginning| (flow, beginning))) {
-        let prefix = format!("{beginning}{flow}/");
-        let range = params![prefix, end_of(&prefix)];
-        transaction.execute("DELETE FROM entries WHERE key >= ? AND key < ?", range)?;
-    }
-    transaction.commit()?;
-    Ok(())
+    Entries::connect(Some(file))?.forget_flows(flows)
 }
 
 impl Entries {
+    /// Removes the entries of flows whose content is erased.
+    ///
+    /// # Errors
+    /// The database failed.
+    pub fn forget_flows<'a>(
+        &mut self,
+        flows: impl IntoIterator<Item = &'a FlowId>,
+    ) -> Result<(), MemoryError> {
+        // A transaction that has read first would not wait for another writer.
+        let transaction = self
+            .database
+            .transaction_with_behavior(TransactionBehavior::Immediate)?;
+        let flows = flows.into_iter();
+        for (flow, beginning) in flows.flat_map(|flow| OF_FLOWS.map(|beginning| (flow, beginning)))
+        {
+            let prefix = format!("{beginning}{flow}/");
+            let range = params![prefix, end_of(&prefix)];
+            transaction.execute("DELETE FROM entries WHERE key >= ? AND key < ?", range)?;
+        }
+        transaction.commit()?;
+        Ok(())
+    }
+
     /// Removes old values from the three places in which SQLite keeps them: the index of words, unused parts of pages, and its log.
     ///
     /// # Errors

@@ -14,6 +14,7 @@ mod keys;
 mod memory;
 mod search;
 mod text;
+mod threads;
 mod user;
 mod user_lookup;
 mod vectors;
@@ -23,6 +24,7 @@ pub use entries::{Entries, MemoryEntry, MemoryError};
 pub use erase::{current_records, forget_flows};
 pub use keys::{BASELINES, NOTIFIED, ONCE, SCHEDULES, SCORES, TOKENS};
 pub use memory::{Memory, PreparedChanges};
+pub use threads::{StoredThread, ThreadPrefix};
 pub use user::User;
 
 /// The name of the file with the current entries, among the derived files.

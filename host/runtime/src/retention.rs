@@ -1,7 +1,8 @@
-//! Erases old flows while a host runs, as `retain` in the manifest says, and finishes the erasures of earlier leaders.
+//! Erases old flows and idle threads while a host runs, as the manifest says, and finishes the erasures of earlier leaders.
 
 use crate::compaction::{Compaction, compact};
-use crate::host::Host;
+use crate::host::{Host, HostError};
+use crate::manifest::Manifest;
 use manes_ledger::{Ledger, remove_unnamed_blobs};
 use manes_memory::{Memory, MemoryError};
 use manes_system::System;
@@ -9,9 +10,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-/// Number of compactions within the time of `retain`. Each one reads all old segments.
+/// Number of compactions within the time of `retain` or `retain_threads`. Each one reads all old segments.
 const COMPACTIONS: u32 = 10;
 /// Longest time between two compactions.
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -20,12 +22,88 @@ const SOON: Duration = Duration::from_secs(60);
 /// Time between two looks at the manifest, which `manes apply` may change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// What the manifest can limit in time.
+#[derive(Clone, Copy)]
+enum Retained {
+    Flows,
+    Threads,
+}
+
+impl Retained {
+    const fn period(self, manifest: &Manifest) -> Option<Duration> {
+        match self {
+            Self::Flows => manifest.retain,
+            Self::Threads => manifest.retain_threads,
+        }
+    }
+
+    async fn erase(
+        self,
+        host: &Host,
+        folder: &Path,
+        age: Duration,
+        may_be_unfinished: bool,
+    ) -> Result<(), HostError> {
+        let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
+        let before_ns = System::real().clock.now_ns().saturating_sub(age_ns);
+        let count = match self {
+            Self::Flows => erase_older(host.ledger(), before_ns).await?,
+            Self::Threads => host.erase_idle_threads(before_ns).await?,
+        };
+        if count > 0 || may_be_unfinished {
+            finish(&**host.ledger(), host.memory(), folder).await?;
+        }
+        match self {
+            _ if count == 0 => {}
+            Self::Flows => tracing::info!(bodies = count, "erased the content of old flows"),
+            Self::Threads => tracing::info!(threads = count, "erased idle threads"),
+        }
+        Ok(())
+    }
+}
+
 /// Runs until it is dropped. `folder` is the folder of the ledger.
 pub async fn run(host: Arc<Host>, folder: PathBuf) {
-    let mut pause = SOON;
-    while !succeeds(&host, async |ledger, _| Ok(ledger.scrub().await?)).await {
-        back_off(&mut pause).await;
+    let erasing = async {
+        let mut pause = SOON;
+        while !succeeds(&host, async |host| Ok(host.ledger().scrub().await?)).await {
+            back_off(&mut pause).await;
+        }
+        let turn = Mutex::new(());
+        tokio::join!(
+            repeat(Retained::Flows, &host, &folder, &turn),
+            repeat(Retained::Threads, &host, &folder, &turn)
+        );
+    };
+    tokio::join!(warn_of_surprises(&host), erasing);
+}
+
+/// Says so whenever the manifest begins to have a `retain` that does not hold for threads.
+async fn warn_of_surprises(host: &Host) {
+    let mut last = None;
+    loop {
+        let surprise = surprise(&host.manifest());
+        if let Some(text) = surprise.filter(|_| surprise != last) {
+            tracing::warn!("{text}");
+        }
+        last = surprise;
+        sleep(CHECK_INTERVAL).await;
     }
+}
+
+fn surprise(manifest: &Manifest) -> Option<&'static str> {
+    match (manifest.retain?, manifest.retain_threads) {
+        (_, None) => Some(
+            "`retain` erases flows, but threads stay in the memory with their messages; `retain_threads` erases idle threads",
+        ),
+        (flows, Some(threads)) => (threads < flows).then_some(
+            "`retain_threads` is shorter than `retain`, and also erases the flows of idle threads",
+        ),
+    }
+}
+
+async fn repeat(retained: Retained, host: &Arc<Host>, folder: &Path, turn: &Mutex<()>) {
+    let mut pause = SOON;
     let (mut last, mut longest, mut has_failed) = (Instant::now(), SOON, false);
     loop {
         if has_failed {
@@ -34,21 +112,15 @@ pub async fn run(host: Arc<Host>, folder: PathBuf) {
             pause = SOON;
             sleep(CHECK_INTERVAL).await;
         }
+        let _turn = turn.lock().await;
         let is_due =
             |retain: &Duration| has_failed || last.elapsed() >= longest.min(*retain / COMPACTIONS);
-        if let Some(retain) = host.manifest().retain.filter(is_due) {
-            let folder = folder.clone();
+        if let Some(age) = retained.period(&host.manifest()).filter(is_due) {
+            let folder = folder.to_owned();
             // An earlier host may have stopped between the two parts of a compaction.
             let may_be_unfinished = has_failed || longest == SOON;
-            has_failed = !succeeds(&host, async move |ledger, memory| {
-                let bodies = erase_older(&ledger, retain).await?;
-                if bodies > 0 || may_be_unfinished {
-                    finish(&*ledger, &memory, &folder).await?;
-                }
-                if bodies > 0 {
-                    tracing::info!(bodies, "erased the content of old flows");
-                }
-                Ok(())
+            has_failed = !succeeds(host, async move |host| {
+                retained.erase(&host, &folder, age, may_be_unfinished).await
             })
             .await;
             (last, longest) = (Instant::now(), INTERVAL_MAX);
@@ -77,10 +149,9 @@ pub async fn finish(
 }
 
 /// Returns the number of erased bodies.
-async fn erase_older(ledger: &Arc<dyn Ledger>, age: Duration) -> Result<u64, MemoryError> {
-    let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
+async fn erase_older(ledger: &Arc<dyn Ledger>, before_ns: u64) -> Result<u64, MemoryError> {
     let mut compaction = Compaction {
-        before_ns: System::real().clock.now_ns().saturating_sub(age_ns),
+        before_ns,
         principal: "host".to_owned(),
         dry_run: false,
         from: None,
@@ -98,12 +169,11 @@ async fn erase_older(ledger: &Arc<dyn Ledger>, age: Duration) -> Result<u64, Mem
 
 /// Runs `work` on a thread that may block, and logs its failure.
 async fn succeeds(
-    host: &Host,
-    work: impl AsyncFnOnce(Arc<dyn Ledger>, Arc<Memory>) -> Result<(), MemoryError> + Send + 'static,
+    host: &Arc<Host>,
+    work: impl AsyncFnOnce(Arc<Host>) -> Result<(), HostError> + Send + 'static,
 ) -> bool {
-    let (ledger, memory) = (host.ledger().clone(), host.memory().clone());
-    let result =
-        tokio::task::spawn_blocking(move || Handle::current().block_on(work(ledger, memory))).await;
+    let host = host.clone();
+    let result = tokio::task::spawn_blocking(move || Handle::current().block_on(work(host))).await;
     if let Ok(Err(error)) = &result {
         tracing::error!("{error}; the host tries again to erase old content");
     }

@@ -159,7 +159,7 @@ impl Host {
         Ok(self.ledger().scrub().await?)
     }
 
-    async fn erase(
+    pub(super) async fn erase(
         &self,
         segment: u32,
         records: Vec<Range<u64>>,
@@ -174,7 +174,7 @@ impl Host {
         self.ledger().erase(request).await.map(drop)
     }
 
-    async fn open_among(
+    pub(super) async fn open_among(
         &self,
         flows: BTreeSet<FlowId>,
     ) -> Result<(BTreeSet<FlowId>, bool), HostError> {

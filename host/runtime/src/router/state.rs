@@ -278,6 +278,7 @@ impl RouterState {
             RecordKind::Answer => self.answered(entry),
             RecordKind::Restore => self.restored_at = entry.index,
             RecordKind::Cancel => self.cancelled(entry),
+            RecordKind::Erasure => self.forget_erased_turns(entry),
             RecordKind::Pause | RecordKind::Unpause => {
                 let agent = entry
                     .envelope
@@ -294,7 +295,6 @@ impl RouterState {
             RecordKind::Genesis
             | RecordKind::Key
             | RecordKind::Conflict
-            | RecordKind::Erasure
             | RecordKind::User
             | RecordKind::Forget
             | RecordKind::Forgotten

@@ -3,6 +3,8 @@
 use super::RouterState;
 use crate::open_activations::OpenActivation;
 use crate::unfinished::FailedTurn;
+use manes_format::absent::Erasure;
+use manes_ledger::{Entry, RecordRanges};
 
 /// Beyond this number of failed turns, a thread forgets the oldest ones that have written nothing.
 const TURNS_MAX: usize = 10;
@@ -36,6 +38,20 @@ impl RouterState {
             has_written: work.has_written,
         });
         turns.sort_by_key(|turn| turn.event);
+    }
+
+    /// Forgets the failed turns whose events this record erases. Their threads may never have a successful one.
+    pub(super) fn forget_erased_turns(&mut self, erasure: &Entry) {
+        let Some(Ok(erasure)) = erasure.body.as_deref().map(Erasure::decode) else {
+            return;
+        };
+        let erased: RecordRanges = erasure.records.into_iter().collect();
+        for agent in self.agents.values_mut() {
+            agent.failed_turns.retain(|_, turns| {
+                turns.retain(|turn| !erased.overlaps(turn.event..turn.event + 1));
+                !turns.is_empty()
+            });
+        }
     }
 
     /// The failed turns before the event of `work`.
