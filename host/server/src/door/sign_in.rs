@@ -1,0 +1,181 @@
+//! Users who sign in with a JWT of an identity provider in `[sign_in.NAME]`.
+//!
+//! Unverified claims only choose a section of the manifest. Addresses and keys in a token are never used.
+
+mod algorithms;
+mod cache;
+mod keys;
+
+use crate::error::RouteError;
+use cache::KeyCache;
+use jsonwebtoken::dangerous::insecure_decode;
+use jsonwebtoken::errors::ErrorKind;
+use jsonwebtoken::{Header, TokenData, Validation};
+use keys::{Key, KeySource};
+use manes_api::ErrorCode;
+use manes_engine::content::time::rfc3339;
+use manes_policy::topic::Pattern;
+use manes_runtime::host::{Host, check_name};
+use manes_runtime::manifest::{Manifest, SignInSection};
+use serde::Deserialize;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::time::Instant;
+
+/// The keys of all identity providers.
+#[derive(Default)]
+pub(super) struct Issuers {
+    caches: Mutex<HashMap<KeySource, Arc<KeyCache>>>,
+}
+
+/// What a valid JWT allows.
+pub(super) struct SignedIn {
+    /// The name of the section in the manifest.
+    pub(super) section: String,
+    /// A valid name of a user. It has no `*`, so as a pattern it matches only itself.
+    pub(super) user: String,
+    pub(super) topics: Vec<Pattern>,
+    /// The most requests of this user per minute.
+    pub(super) rate: u32,
+    pub(super) expires_ns: u64,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    iss: String,
+    aud: Audience,
+    sub: String,
+    exp: f64,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "`aud` is neither a text nor a list of texts")]
+enum Audience {
+    One(String),
+    Several(Vec<String>),
+}
+
+impl Claims {
+    fn are_for(&self, section: &SignInSection) -> bool {
+        self.iss == section.issuer
+            && match &self.aud {
+                Audience::One(audience) => *audience == section.audience,
+                Audience::Several(audiences) => audiences.contains(&section.audience),
+            }
+    }
+}
+
+impl Issuers {
+    /// Checks a JWT against the host's current manifest.
+    pub(super) async fn check(&self, host: &Host, jwt: &str) -> Result<SignedIn, RouteError> {
+        let header = jsonwebtoken::decode_header(jwt)
+            .map_err(|_| refused("is unsigned, or has an unsupported algorithm or header"))?;
+        let TokenData { claims, .. } = insecure_decode::<Claims>(jwt)
+            .map_err(|error| refused(&format!("is malformed: {error}")))?;
+        if !algorithms::is_accepted(header.alg) {
+            return Err(refused("needs an asymmetric signature, such as RS256"));
+        }
+        if header.crit.is_some() {
+            return Err(refused("has a critical extension"));
+        }
+        let manifest = host.manifest();
+        let mut sections = manifest.sign_in.iter();
+        let (name, section) = sections
+            .find(|(_, section)| claims.are_for(section))
+            .ok_or_else(|| refused("has an issuer or an audience that no [sign_in.NAME] names"))?;
+        // The conversion saturates.
+        let expires_ns = (claims.exp as u64).saturating_mul(1_000_000_000);
+        if expires_ns <= host.now_ns() {
+            return Err(refused(&format!("has expired at {}", rfc3339(expires_ns))));
+        }
+        self.verify(jwt, &header, section).await?;
+        Ok(SignedIn {
+            section: name.clone(),
+            user: user(&manifest, section, &claims.sub)?,
+            topics: section.topics.clone(),
+            rate: section.rate,
+            expires_ns,
+        })
+    }
+
+    async fn verify(
+        &self,
+        jwt: &str,
+        header: &Header,
+        section: &SignInSection,
+    ) -> Result<(), RouteError> {
+        let arrived = Instant::now();
+        let cache = self.cache(section);
+        if is_signed(jwt, header, section, &cache.current(arrived).await.keys)? {
+            return Ok(());
+        }
+        let known = cache.refreshed(arrived).await;
+        if is_signed(jwt, header, section, &known.keys)? {
+            return Ok(());
+        }
+        // With 401, an application would sign its user out.
+        Err(match known.has_failed {
+            true => RouteError::new(
+                ErrorCode::Stopping,
+                "the host cannot get the keys of the identity provider, and its log says why; repeat the request",
+            ),
+            false => refused("is not signed with a current key of its issuer"),
+        })
+    }
+
+    fn cache(&self, section: &SignInSection) -> Arc<KeyCache> {
+        let mut caches = self.caches.lock().unwrap_or_else(PoisonError::into_inner);
+        caches
+            .entry(KeySource::of(section))
+            .or_insert_with_key(|source| Arc::new(KeyCache::new(source.clone())))
+            .clone()
+    }
+}
+
+/// True if one of the keys has signed the token. An error means that no other key would help.
+fn is_signed(
+    jwt: &str,
+    header: &Header,
+    section: &SignInSection,
+    keys: &[Key],
+) -> Result<bool, RouteError> {
+    algorithms::install();
+    let mut validation = Validation::new(header.alg);
+    validation.set_required_spec_claims(&["iss", "aud", "sub", "exp"]);
+    validation.set_issuer(&[&section.issuer]);
+    validation.set_audience(&[&section.audience]);
+    validation.validate_nbf = true;
+    for key in keys.iter().filter(|key| key.fits(header)) {
+        let Err(error) = jsonwebtoken::decode::<Claims>(jwt, &key.public, &validation) else {
+            return Ok(true);
+        };
+        match error.kind() {
+            ErrorKind::InvalidSignature => {}
+            ErrorKind::ImmatureSignature => return Err(refused("is not valid yet")),
+            _ => return Err(refused(&format!("is invalid: {error}"))),
+        }
+    }
+    Ok(false)
+}
+
+/// The user for a subject. Each name belongs to the issuer with the longest prefix that fits it.
+fn user(manifest: &Manifest, section: &SignInSection, subject: &str) -> Result<String, RouteError> {
+    let user = format!("{}{subject}", section.user_prefix);
+    check_name(subject)
+        .and(check_name(&user))
+        .map_err(|error| refused(&format!("has an invalid subject: {error}")))?;
+    if user.contains('*') {
+        return Err(refused("has a subject with `*`"));
+    }
+    let mut prefixes = manifest.sign_in.values().map(|other| &other.user_prefix);
+    match prefixes.any(|other| other.len() > section.user_prefix.len() && user.starts_with(other)) {
+        true => Err(refused(
+            "has a subject with the `user_prefix` of another section",
+        )),
+        false => Ok(user),
+    }
+}
+
+fn refused(why: &str) -> RouteError {
+    RouteError::new(ErrorCode::Unauthenticated, format!("the JWT {why}"))
+}
