@@ -5,6 +5,7 @@
 
 use crate::turns;
 use manes_engine::content::event::{Event, UNFINISHED};
+use manes_engine::content::pictures::references;
 use manes_engine::recorded::ends::was_content_refused;
 use manes_engine::recorded::writes::{self, Write};
 use manes_format::cbor::Item;
@@ -201,7 +202,7 @@ impl Turn {
     fn messages(self, has_texts: bool) -> [Json; 2] {
         let message = match has_texts {
             _ if self.is_withdrawn => "[The user has replaced this message.]".to_owned(),
-            true => clipped(&self.message, TEXT_BYTES),
+            true => clipped_message(&self.message),
             false => "[This message is left out, because a model has refused a request that contained it. The user may have to repeat it.]".to_owned(),
         };
         let end = if self.is_withdrawn {
@@ -247,6 +248,18 @@ fn listed(writes: &[Write], has_results: bool) -> String {
         }
     }
     text
+}
+
+/// Keeps the last lines of a long message if they refer to attachments.
+fn clipped_message(text: &str) -> String {
+    let cut = text
+        .get(text.floor_char_boundary(TEXT_BYTES)..)
+        .unwrap_or_default();
+    let attached = cut
+        .rsplit("\n\n")
+        .take_while(|line| !references(line).is_empty());
+    let attached: String = attached.flat_map(|line| ["\n\n", line]).collect();
+    clipped(text, TEXT_BYTES) + &clipped(&attached, TEXT_BYTES)
 }
 
 fn clipped(text: &str, bytes: usize) -> String {
