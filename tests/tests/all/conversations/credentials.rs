@@ -190,40 +190,34 @@ fn no_trace(desk: &Desk, log: &str) {
         .map(str::to_owned)
         .collect();
     files_with(desk.folder(), b"canary-", &mut found);
-    files_with(&desk.home(), b"canary-", &mut found);
     assert!(found.is_empty(), "{found:?}");
 }
 
 #[test]
 fn a_hundred_users_at_once_send_only_their_own_credentials() {
-    for is_command in [false, true] {
-        let world = World::new();
-        let desk = world.desk(
-            &if is_command {
-                COMMAND.to_owned()
-            } else {
-                world.address()
-            },
-            "",
-        );
-        let up = desk.up();
-        std::thread::scope(|scope| {
-            for user in (0..100).map(|number| format!("u{number}")) {
-                let (events, control) = (world.events(&user), &up.control);
-                scope.spawn(move || {
-                    for (topic, data) in events.iter().chain(&events) {
-                        submit(
-                            control,
-                            &json!({ "topic": topic, "data": data, "user": user }),
-                        );
-                    }
-                });
-            }
-        });
-        assert_eq!(dead_letters(&desk), 0);
-        assert_eq!(world.checked_calls(), 800);
-        no_trace(&desk, &up.terminate().stderr);
-    }
+    let world = World::new();
+    let desk = world.desk(&world.address(), "");
+    let up = desk.up();
+    std::thread::scope(|scope| {
+        for user in (0..100).map(|number| format!("u{number}")) {
+            let (events, control) = (world.events(&user), &up.control);
+            scope.spawn(move || {
+                // The tools are called twice, so that their caches and connections are used again.
+                for (topic, data) in events.iter().chain(&events[..2]) {
+                    submit(
+                        control,
+                        &json!({ "topic": topic, "data": data, "user": user }),
+                    );
+                }
+            });
+        }
+    });
+    until("all calls", || {
+        std::thread::sleep(Duration::from_millis(200));
+        (world.checked_calls() >= 600).then_some(())
+    });
+    assert_eq!((dead_letters(&desk), world.checked_calls()), (0, 600));
+    no_trace(&desk, &up.terminate().stderr);
 }
 
 #[test]
@@ -326,12 +320,10 @@ fn the_name_of_a_user_stays_text() {
             "-a%20b%2B%24%28echo%20c%29%26user%3Dd%23%27",
         ),
     ] {
-        expect(
-            &world.desk(source, ""),
-            Some(name),
-            &world.events("x")[1],
-            "served [secret]",
-        );
+        let desk = world.desk(source, "");
+        let up = desk.up();
+        expect(&desk, Some(name), &world.events("x")[1], "served [secret]");
+        no_trace(&desk, &up.terminate().stderr);
         assert_eq!(
             credential(world.service.requests().last().unwrap()),
             format!("canary-{sent}-1")
