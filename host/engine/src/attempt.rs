@@ -394,7 +394,7 @@ impl<'a> Deadline<'a> {
 }
 
 fn used(store: &Store<StoreData>, fuel: u64) -> u64 {
-    fuel.saturating_sub(store.get_fuel().unwrap_or_default())
+    store.data().earlier_fuel + fuel.saturating_sub(store.get_fuel().unwrap_or_default())
 }
 
 fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPath {
@@ -416,6 +416,7 @@ fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPa
     let providers = ProviderSet::new(guest, deployment.capabilities.clone());
     CallPath::new(CallScope::Agent, providers, deployment.limits.clone())
         .with_active_grants(deployment.active_grants.clone())
+        .renewing(deployment.renewed)
 }
 
 /// The functions of the guest that were running, the innermost first.

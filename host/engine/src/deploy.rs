@@ -5,7 +5,7 @@
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
 use crate::interface::Interface;
-use crate::limits::Limits;
+use crate::limits::{Limits, Renewed};
 use crate::provider::{Capabilities, ComponentConfig, GrantedFolders, HostProviders};
 use crate::sandbox::component::CompiledComponent;
 use crate::sandbox::engine::LoadError;
@@ -77,6 +77,7 @@ pub struct Deployment {
     pub folders: Arc<GrantedFolders>,
     /// Limits of one attempt.
     pub limits: Limits,
+    pub renewed: Renewed,
     /// Settings of the agent.
     pub config: ComponentConfig,
     /// Granted environment variables with their values.
@@ -168,6 +169,7 @@ impl Deployment {
             active_grants: None,
             folders: Arc::default(),
             limits: body.limits,
+            renewed: body.renewed,
             config: body.config.into(),
             env: Vec::new(),
             providers,
@@ -212,6 +214,8 @@ pub struct DeploymentBody {
     pub subscribe: Vec<Pattern>,
     pub grants: Grants,
     pub limits: Limits,
+    #[serde(default, skip_serializing_if = "Renewed::is_none")]
+    pub renewed: Renewed,
     pub config: BTreeMap<String, String>,
     /// Maximum number of attempts at the same time.
     pub concurrency: u32,

@@ -38,6 +38,27 @@ pub const TABLE_ELEMENTS_MAX: usize = 100_000;
 /// Longest delay of an emitted event: 30 days.
 pub const DELAY_MS_MAX: u64 = 30 * 24 * 3600 * 1000;
 
+/// The number of times that progress renews the limits of one attempt. So an agent that never finishes still ends.
+pub const RENEWALS_MAX: u64 = 2_000;
+
+/// The limits that begin anew when an agent makes progress: when a model or a tool gives it a result that it has not had for the
+/// same call. These are the limits that its manifest does not set.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Renewed {
+    pub fuel: bool,
+    pub deadline: bool,
+    pub local_calls: bool,
+}
+
+impl Renewed {
+    /// True if all limits hold for the whole attempt.
+    #[must_use]
+    pub fn is_none(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 /// The limits of one attempt. All values are whole numbers, so that the record of a deployment is
 /// exact.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -46,10 +67,10 @@ pub struct Limits {
     /// Linear memory of one instance in MiB. An attempt that needs more ends. If the component of an agent has more than 24 MiB, the
     /// default grows by its size.
     pub memory_mib: u64,
-    /// Fuel of one attempt. About 3,500,000,000 units are one second of computing.
+    /// Fuel of one attempt. About 3,500,000,000 units are one second of computing. The default begins anew with each new result of a model or tool.
     pub fuel: u64,
     /// Wall-clock time of one attempt in ms, including waiting for files, requests and timers. Waiting for models, MCP
-    /// servers, people, tasks or a full disk does not count.
+    /// servers, people, tasks or a full disk does not count. The default begins anew like that of `fuel`.
     pub deadline_ms: u64,
     /// Number of resource handles that are open at the same time.
     pub handles_max: u64,
@@ -57,7 +78,7 @@ pub struct Limits {
     pub call_kib: u64,
     /// Number of calls, without local calls.
     pub calls_max: u64,
-    /// Number of local calls, such as reading a clock or writing a log line. Each of them is recorded.
+    /// Number of local calls, such as reading a clock or writing a log line. Each of them is recorded. The default begins anew like that of `fuel`.
     pub local_calls_max: u64,
     /// Size of all records of one attempt in MiB, including their content.
     pub recorded_mib: u64,

@@ -66,6 +66,7 @@ pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 use manes_engine::content::own;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;
+use manes_engine::limits::Renewed;
 use manes_engine::limits::{LimitKey, Limits};
 use manes_engine::provider::{BASE, ComponentConfig, WASI};
 use manes_format::next_step::ATTEMPTS_RETRY;
@@ -384,6 +385,9 @@ pub struct AgentSection {
     /// True if the manifest does not set `memory_mib`.
     #[serde(skip)]
     pub memory_is_default: bool,
+    /// The limits that progress renews.
+    #[serde(skip)]
+    pub renewed: Renewed,
     /// Maximum number of attempts at the same time, including those that wait. Without it, attempts that wait do not
     /// count.
     #[serde(default)]
@@ -490,6 +494,7 @@ impl AgentSection {
             outside: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
+            renewed: Renewed::default(),
             subscribe: vec![name.parse().map_err(|error| invalid(&error))?],
             publish: vec![
                 format!("{name}.done")
@@ -624,8 +629,9 @@ impl Manifest {
         folder.clone_into(&mut manifest.folder);
         text.clone_into(&mut manifest.text);
         let listed = |(path, message): ([String; 3], String)| (Vec::from(path), message);
+        let written: Option<toml::Value> = toml::from_str(text).ok();
         let added = manifest
-            .add_programs(text)
+            .add_programs(written.as_ref())
             .and_then(|()| manifest.add_roles(text))
             .map_err(listed)
             .and_then(|()| manifest.add_workflows())
@@ -636,6 +642,7 @@ impl Manifest {
             place::at(text, &path, &message)
         })?;
         manifest.add_component_paths();
+        manifest.add_renewals(written.as_ref());
         manifest.add_user_secrets();
         manifest.check().map_err(|(path, message)| {
             let path: Vec<&str> = path.iter().map(String::as_str).collect();

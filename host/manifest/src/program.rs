@@ -6,7 +6,9 @@ use self::setting::{PROGRAM_SETTING, ProgramSetting};
 use super::{AgentSection, Manifest, ModelSection, add_result, dotenv};
 use manes_engine::content::own;
 use manes_engine::deploy::VARIABLE_SETTINGS;
+use manes_engine::limits::LimitKey;
 use manes_engine::limits::Limits;
+use manes_engine::limits::Renewed;
 use manes_policy::classifier::DEFAULT_MODEL;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -55,6 +57,7 @@ impl AgentSection {
             outside: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
+            renewed: Renewed::default(),
             ..self
         }
     }
@@ -150,15 +153,35 @@ impl AgentSection {
 }
 
 impl Manifest {
+    /// Lets progress renew the limits that the manifest does not set, for each agent that can call models or tools.
+    pub(super) fn add_renewals(&mut self, written: Option<&toml::Value>) {
+        for (name, agent) in &mut self.agent {
+            let limits = ["agent", "role", "workflow"]
+                .iter()
+                .find_map(|kind| written?.get(kind)?.get(name)?.get("limits"));
+            let has_calls = !agent.models.is_empty() || !agent.tools.is_empty();
+            let renews = |limit: LimitKey| {
+                has_calls && limits.and_then(|limits| limits.get(limit.key())).is_none()
+            };
+            agent.renewed = Renewed {
+                fuel: renews(LimitKey::Fuel),
+                deadline: renews(LimitKey::DeadlineMs),
+                local_calls: renews(LimitKey::LocalCallsMax),
+            };
+        }
+    }
+
     /// Adds the grants, results and settings that programs need. `text` is the manifest as it was written.
     ///
     /// # Errors
     /// The place of an invalid key, and the reason.
-    pub(super) fn add_programs(&mut self, text: &str) -> Result<(), ([String; 3], String)> {
-        let written: Option<toml::Value> = toml::from_str(text).ok();
+    pub(super) fn add_programs(
+        &mut self,
+        written: Option<&toml::Value>,
+    ) -> Result<(), ([String; 3], String)> {
         let is_taken = self.has_server(own::SERVER);
         for (name, agent) in &mut self.agent {
-            let key = |key: &str| written.as_ref()?.get("agent")?.get(name)?.get(key);
+            let key = |key: &str| written?.get("agent")?.get(name)?.get(key);
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
             agent.memory_is_default = memory.is_none();
             let at = |(key, why): Invalid| (["agent", name, key].map(str::to_owned), why);

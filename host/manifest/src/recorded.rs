@@ -5,6 +5,7 @@
 
 use super::{AgentSection, CapabilitySection, Manifest};
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
+use manes_engine::limits::Renewed;
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
 use manes_format::record::RecordKind;
@@ -156,6 +157,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         outside: None,
         model_names: BTreeMap::new(),
         memory_is_default: false,
+        renewed: Renewed::default(),
         subscribe: body.subscribe,
         publish: body.grants.publish,
         http: body.grants.http,

@@ -300,6 +300,7 @@ limits = { memory_mib = 256 }
             config: BTreeMap::new(),
             concurrency: 0,
             retry_for_s: None,
+            renewed: Default::default(),
             waiting_is_free: false,
             attempts: 0,
             hosts: None,

@@ -97,6 +97,7 @@ impl LedgerBuilder {
             config: BTreeMap::new(),
             concurrency: 1,
             retry_for_s: None,
+            renewed: Default::default(),
             waiting_is_free: false,
             attempts: 1,
             hosts: None,

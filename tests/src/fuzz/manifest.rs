@@ -88,6 +88,7 @@ fn body(
 ) -> DeploymentBody {
     DeploymentBody {
         retry_for_s: None,
+        renewed: Default::default(),
         role: role.into(),
         name: name.into(),
         component: Digest::default(),

@@ -4,6 +4,7 @@ use super::HandleTable;
 use super::approval::named;
 use super::boxed::boxed;
 use super::open::OpenCalls;
+use super::progress::Progress;
 use super::refuse::EqualCalls;
 use super::snippet::{SnippetRole, ask_agent};
 use super::started::id_in;
@@ -60,7 +61,8 @@ pub struct CallPath {
     /// The number of read and write calls so far.
     outward: u64,
     /// The number of local calls so far.
-    local: u64,
+    pub(super) local: u64,
+    pub(super) progress: Progress,
     /// The equal calls of tools and models.
     pub(super) equal_calls: EqualCalls,
     /// The calls that led to the effects of an earlier attempt.
@@ -105,6 +107,7 @@ impl CallPath {
             number: 0,
             outward: 0,
             local: 0,
+            progress: Progress::default(),
             equal_calls: EqualCalls::default(),
             prior: PriorCalls::default(),
             open: OpenCalls::default(),

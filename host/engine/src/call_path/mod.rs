@@ -32,6 +32,7 @@ mod once;
 mod open;
 mod perform;
 mod pieces;
+mod progress;
 mod refuse;
 mod repeat;
 mod run;

@@ -22,8 +22,8 @@ pub(super) struct EqualCalls {
 }
 
 impl EqualCalls {
-    /// Counts a call that returned. A call over the limit was refused, and counts too.
-    fn count(&mut self, call: Digest, outcome: Digest, max: u64) {
+    /// Counts a call that returned. A call over the limit was refused, and counts too. Returns true if its outcome is new.
+    fn count(&mut self, call: Digest, outcome: Digest, max: u64) -> bool {
         let (last, count) = self.counts.entry(call).or_insert((outcome, 0));
         if *last != outcome && *count < max {
             *last = outcome;
@@ -31,6 +31,7 @@ impl EqualCalls {
         }
         *count += 1;
         self.highest = self.highest.max(*count);
+        *count == 1
     }
 }
 
@@ -90,9 +91,12 @@ impl CallPath {
     /// Counts a call of a tool or model. Recorded calls count too, so a resumed attempt has the same counts.
     pub(super) fn count_equal_call(&mut self, call: Option<Digest>, outcome: Option<&Value>) {
         if let Some(call) = call {
+            let has_result = matches!(outcome, Some(Value::Result(Ok(_))));
             let outcome = outcome.map(Value::to_bytes).unwrap_or_default();
             let max = self.limits().repeats_max;
-            self.equal_calls.count(call, Digest::of(&outcome), max);
+            if self.equal_calls.count(call, Digest::of(&outcome), max) && has_result {
+                self.note_progress();
+            }
         }
     }
 

@@ -106,8 +106,10 @@ struct LiveJournal {
     origin: Option<FlowId>,
     /// The announced intents that are not durable yet. Their calls were not made.
     unmade: Vec<Digest>,
-    /// The time in which the ledger was stuck, on the monotonic clock.
+    /// The time that does not count for the deadline, on the monotonic clock.
     stuck_ns: u64,
+    /// The time at which this journal began.
+    began_ns: u64,
     /// The time at which this attempt began to wait for the ledger, if it waits.
     waits_since: Option<u64>,
     /// The number of current waits that do not count for the deadline, and the time at which the first one began.
@@ -191,6 +193,7 @@ impl Journal {
             origin: None,
             unmade: Vec::new(),
             stuck_ns: 0,
+            began_ns: system.clock.monotonic_ns(),
             waits_since: None,
             excused: None,
             earlier,
@@ -251,6 +254,7 @@ impl Journal {
             origin,
             unmade: Vec::new(),
             stuck_ns: 0,
+            began_ns: system.clock.monotonic_ns(),
             waits_since: None,
             excused: None,
             earlier,

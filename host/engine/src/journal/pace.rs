@@ -129,6 +129,22 @@ impl Journal {
         };
         Duration::from_nanos(self.with(|mode| mode.live().map_or(0, stuck)))
     }
+
+    /// Lets none of the time so far count for the deadline.
+    pub(crate) fn renew_deadline(&self) {
+        let now = self.system.clock.monotonic_ns();
+        self.with(|mode| {
+            if let Some(live) = mode.live() {
+                // An open wait adds its own time when it ends.
+                let until = live
+                    .excused
+                    .map(|(_, since)| since)
+                    .or(live.waits_since)
+                    .unwrap_or(now);
+                live.stuck_ns = live.stuck_ns.max(until.saturating_sub(live.began_ns));
+            }
+        });
+    }
 }
 
 /// Ends a wait of [`Journal::without_deadline`] when it is dropped.

@@ -41,7 +41,14 @@ pub async fn instantiate(
         .add_instances(loaded.pool_share);
     let meter = Meter::new(limits, call_path.section());
     let clock = call_path.journal().system().clock.clone();
-    let mut store = Store::new(loaded.pre.engine(), StoreData { call_path, meter });
+    let mut store = Store::new(
+        loaded.pre.engine(),
+        StoreData {
+            call_path,
+            meter,
+            earlier_fuel: 0,
+        },
+    );
     store.limiter(|guest| &mut guest.meter);
     store.set_fuel(INSTANTIATE_FUEL)?;
     enable_interruption(&mut store, &*clock)?;

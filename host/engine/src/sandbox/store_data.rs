@@ -11,6 +11,21 @@ pub struct StoreData {
     pub call_path: CallPath,
     /// The memory limits of the guest.
     pub meter: Meter,
+    /// The fuel that the guest had used before its last renewal.
+    pub earlier_fuel: u64,
+}
+
+/// Fills the fuel up again if the guest's last call has made progress.
+///
+/// # Errors
+/// Fails only if the engine does not count fuel.
+pub fn renew_fuel(mut store: impl AsContextMut<Data = StoreData>) -> Result<()> {
+    let mut store = store.as_context_mut();
+    let Some(fuel) = store.data_mut().call_path.take_renewed_fuel() else {
+        return Ok(());
+    };
+    store.data_mut().earlier_fuel += fuel.saturating_sub(store.get_fuel()?);
+    store.set_fuel(fuel)
 }
 
 /// Limits the rest of a replay if the host had ended the recorded attempt, for example at its

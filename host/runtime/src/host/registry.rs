@@ -5,6 +5,7 @@ use super::deploying::LoadedComponents;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest, Project};
 use crate::versions::Versions;
 use manes_engine::deploy::{self, ACTIVE, AGENT, AgentHosts, DeploymentBody};
+use manes_engine::limits::Renewed;
 use manes_engine::provider::Capabilities;
 use manes_engine::providers::ComponentCapability;
 use manes_engine::sandbox::component::CompiledComponent;
@@ -114,6 +115,7 @@ pub(super) struct DeploymentSettings {
     concurrency: Option<u32>,
     attempts: u64,
     retry_for_s: Option<u64>,
+    renewed: Renewed,
     hosts: Option<AgentHosts>,
     repeats: Vec<String>,
     results: Vec<Pattern>,
@@ -135,6 +137,7 @@ impl DeploymentSettings {
             hosts: section.hosts,
             repeats: Vec::new(),
             retry_for_s: manifest.retry_for.map(|time| time.as_secs()),
+            renewed: section.renewed,
             results: manifest.results.clone(),
             cloudevents: manifest.cloudevents.clone(),
         }
@@ -148,6 +151,7 @@ impl DeploymentSettings {
             concurrency: Some(1),
             attempts: 1,
             retry_for_s: None,
+            renewed: Renewed::default(),
             hosts: None,
             repeats: section.repeats.clone(),
             results: manifest.results.clone(),
@@ -185,6 +189,7 @@ pub(super) fn body(
         repeats: section.repeats,
         results: section.results,
         retry_for_s: section.retry_for_s,
+        renewed: section.renewed,
         cloudevents: section.cloudevents,
         providers: contracts.providers,
         provider_components: contracts.provider_components,

@@ -5,6 +5,7 @@
 
 mod limits;
 pub(crate) mod overlap;
+mod progress;
 mod slots;
 mod threads;
 

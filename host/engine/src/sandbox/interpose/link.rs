@@ -3,7 +3,7 @@
 use super::convert::{HandlePassing, from_val, to_val};
 use super::typed::{AdapterVisitor, TypedParams, TypedResult, adapter};
 use crate::interface::{Interface, InterfaceFunction, drop_function};
-use crate::sandbox::store_data::{StoreData, limit_fuel_after_record};
+use crate::sandbox::store_data::{StoreData, limit_fuel_after_record, renew_fuel};
 use manes_format::value::{Handle, Value};
 use manes_policy::function::compatible;
 use std::collections::BTreeMap;
@@ -218,6 +218,7 @@ async fn pass(
     args: Vec<Value>,
 ) -> Result<Option<Value>> {
     let outcome = store.data_mut().call_path.call(function, args).await?;
+    renew_fuel(&mut *store)?;
     limit_fuel_after_record(store)?;
     Ok(outcome)
 }
