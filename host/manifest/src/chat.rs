@@ -7,6 +7,9 @@ use serde::Deserialize;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct ChatSection {
+    /// The agents whose events are the answer for a chat token. Without it, the results of the flow are.
+    #[schemars(extend("examples" = [["support"]]))]
+    pub answered_by: Vec<String>,
     /// The tools whose calls and results chat tokens see. `*` stands for any text.
     #[schemars(extend("examples" = [["shop/search_*"]]))]
     pub show_tools: Vec<String>,

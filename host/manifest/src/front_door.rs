@@ -89,13 +89,14 @@ impl Manifest {
                 .iter()
                 .try_for_each(|key| check_secret(&["notify", group, "key"], key))?;
         }
-        match self
-            .unstreamed
-            .iter()
-            .find(|name| !self.agent.contains_key(*name))
-        {
-            Some(name) => wrong(&["unstreamed"], format!("no agent or role is named {name}")),
-            None => Ok(()),
+        for (path, names) in [
+            (&["unstreamed"][..], &self.unstreamed),
+            (&["chat", "answered_by"], &self.chat.answered_by),
+        ] {
+            if let Some(name) = names.iter().find(|name| !self.agent.contains_key(*name)) {
+                return wrong(path, format!("no agent or role is named {name}"));
+            }
         }
+        Ok(())
     }
 }

@@ -191,9 +191,12 @@ impl AttemptTask {
                 .first()
                 .and_then(unfinished::in_start),
             (None, Some(fork)) => fork.attempt.first().and_then(unfinished::in_start),
-            (None, None) => {
-                unfinished::describe(ledger, &deployment.name, &order.failed_turns, turn.as_ref())?
-            }
+            (None, None) => unfinished::describe(
+                ledger,
+                (&deployment.name, work.id),
+                &order.failed_turns,
+                turn.as_ref(),
+            )?,
         };
         Ok(Self {
             fork,

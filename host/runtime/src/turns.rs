@@ -63,6 +63,15 @@ impl Turn {
         serde_json::from_str(&data).unwrap_or(data)
     }
 
+    /// One step of a walk from the newest turn to the oldest. `up_to` is the newest position that can still count.
+    pub(crate) fn counts(&self, up_to: &mut Option<u64>) -> bool {
+        let counts = Some(self.position) <= *up_to;
+        if counts && let Some(branch) = self.mark.as_ref().and_then(|mark| mark.branch.as_ref()) {
+            *up_to = branch.after;
+        }
+        counts
+    }
+
     /// The turns whose attachments this one gets, the newest first.
     pub(crate) fn turns_with_files(&self) -> impl Iterator<Item = u64> {
         let earlier = self.mark.iter().flat_map(|mark| &mark.files);
@@ -122,18 +131,10 @@ pub fn turns(
 
 /// The turns that count at a position, the newest first.
 pub fn line(turns: &[Turn], mut position: Option<u64>) -> impl Iterator<Item = &Turn> {
-    turns.iter().rev().filter(move |turn| {
-        let counts = Some(turn.position) <= position;
-        if counts
-            && let Some(TurnMark {
-                branch: Some(branch),
-                ..
-            }) = &turn.mark
-        {
-            position = branch.after;
-        }
-        counts
-    })
+    turns
+        .iter()
+        .rev()
+        .filter(move |turn| turn.counts(&mut position))
 }
 
 /// The turn that another one follows.

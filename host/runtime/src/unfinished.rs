@@ -12,16 +12,18 @@ use manes_format::cbor::Item;
 use manes_format::ids::ActivationId;
 use manes_format::ids::FlowId;
 use manes_format::record::{EndStatus, RecordKind};
-use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
+use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery, Tag};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 
 /// The most bytes of a message, and of the arguments and results of one turn together.
 const TEXT_BYTES: usize = 4 << 10;
 /// A write keeps this much of its arguments, however many writes there are.
 const PART_BYTES_MIN: usize = 200;
+/// Beyond this number of failed turns, a thread forgets the oldest ones that have written nothing.
+pub(crate) const FAILED_MAX: usize = 10;
 
 /// An activation in a thread that has ended without success.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -36,7 +38,7 @@ pub struct FailedTurn {
 /// The messages for an agent in the turn `current`, as JSON. A turn whose content was erased is left out.
 pub(crate) fn describe(
     ledger: &dyn Ledger,
-    agent: &str,
+    (agent, activation): (&str, ActivationId),
     failed: &[FailedTurn],
     current: Option<&turns::Turn>,
 ) -> Result<Option<String>, LedgerError> {
@@ -44,13 +46,11 @@ pub(crate) fn describe(
         ledger,
         agent,
         turns: BTreeMap::new(),
-        listed: Vec::new(),
     };
-    if let Some(current) = current {
-        found.add_marked(current)?;
-    }
-    for turn in failed.iter().rev() {
-        found.add_failed(turn)?;
+    current.inspect(|current| found.add_unanswered(current));
+    match current.filter(|current| current.mark.as_ref().is_some_and(|mark| mark.is_edited)) {
+        Some(current) => found.add_since_success(current, activation)?,
+        None => failed.iter().try_for_each(|turn| found.add_failed(turn))?,
     }
     let mut pairs = Vec::new();
     let mut was_refused = false;
@@ -77,65 +77,76 @@ pub(crate) fn added_to(mut event: Event, messages: Option<String>) -> Event {
     event
 }
 
-/// Collects turns, the newest first.
+/// Collects the turns that an agent does not remember.
 struct Found<'a> {
     ledger: &'a dyn Ledger,
     agent: &'a str,
     /// The turns by the positions of their events. Messages that had no event stand before the one that brought them.
     turns: BTreeMap<(u64, usize), Turn>,
-    /// The flows about which a later edit has decided.
-    listed: Vec<FlowId>,
 }
 
 impl Found<'_> {
     fn add_failed(&mut self, failed: &FailedTurn) -> Result<(), LedgerError> {
-        let turn = self.turn_at(failed.event)?;
-        let Some(turn) = turn.filter(|turn| !self.listed.contains(&turn.event.flow)) else {
+        let Some(turn) = self.turn_at(failed.event)? else {
             return Ok(());
         };
-        // The index contains only durable records.
-        let durable = *self.ledger.durable().borrow();
-        let mut positions = self.ledger.positions(&RecordQuery::Flow(turn.event.flow))?;
-        let root = positions.first().copied().unwrap_or(failed.event);
-        positions.retain(|position| *position < durable);
-        positions.extend(durable..=failed.end);
-        let mut records = self.ledger.read_each(&positions)?;
-        records.retain(|record| record.envelope.activation == Some(failed.activation));
+        let mut records = self.records(turn.event.flow)?;
+        records.retain(|record| {
+            record.envelope.activation == Some(failed.activation) && record.index <= failed.end
+        });
         let mut read = Turn::of(turn.text(), &records);
         read.was_refused &= !failed.has_written;
         self.turns.insert((failed.event, usize::MAX), read);
-        // What the host has told this turn was lost with it.
-        self.turn_at(root)?
-            .map_or(Ok(()), |root| self.add_marked(&root))
+        self.add_unanswered(&turn);
+        Ok(())
     }
 
-    fn add_marked(&mut self, root: &turns::Turn) -> Result<(), LedgerError> {
-        let Some(mark) = &root.mark else {
-            return Ok(());
-        };
-        for (place, text) in mark.unanswered.iter().enumerate() {
+    fn add_unanswered(&mut self, turn: &turns::Turn) {
+        for (place, text) in turn
+            .mark
+            .iter()
+            .flat_map(|mark| &mark.unanswered)
+            .enumerate()
+        {
             self.turns
-                .insert((root.position, place), Turn::of(text.clone(), &[]));
+                .insert((turn.position, place), Turn::of(text.clone(), &[]));
         }
-        let Some(branch) = &mark.branch else {
-            return Ok(());
-        };
-        for position in branch.withdrawn.iter().chain(&branch.failed) {
-            let turn = self.turn_at(*position)?;
-            let Some(turn) = turn.filter(|turn| turn.event.thread == root.event.thread) else {
+    }
+
+    /// In an edited thread, the agent's memory is that of its last success in a turn that still counts, which the router does not know.
+    fn add_since_success(
+        &mut self,
+        current: &turns::Turn,
+        own: ActivationId,
+    ) -> Result<(), LedgerError> {
+        let thread = Tag::Thread(current.event.thread.unwrap_or_default());
+        let mut positions = self.ledger.positions(&RecordQuery::Tagged(thread))?;
+        positions.retain(|position| *position < current.position);
+        positions.push(current.position);
+        let mut counts_up_to = Some(current.position);
+        for position in positions.into_iter().rev().take(turns::TURNS_MAX) {
+            let Some(turn) = self
+                .turn_at(position)?
+                .filter(|turn| turn.event.original.is_none())
+            else {
                 continue;
             };
-            self.listed.push(turn.event.flow);
-            for records in self.activations(turn.event.flow)? {
+            let counts = turn.counts(&mut counts_up_to);
+            for (start, records) in self.activations(turn.event.flow, own)?.into_iter().rev() {
                 let mut read = Turn::of(turn.text(), &records);
+                if counts && read.end == Some(EndStatus::Done) {
+                    return Ok(());
+                }
                 let has_written = read.writes.as_ref().is_none_or(|writes| !writes.is_empty());
-                read.was_refused &= !has_written;
-                read.is_withdrawn = branch.withdrawn.contains(position);
-                if let Some(first) = records
-                    .first()
-                    .filter(|_| has_written || !read.is_withdrawn)
+                (read.is_withdrawn, read.was_refused) = (!counts, read.was_refused && !has_written);
+                let has_failed = counts && read.end.is_some();
+                if has_failed {
+                    self.add_unanswered(&turn);
+                }
+                if (has_failed && self.turns.len() < FAILED_MAX)
+                    || (has_written && (has_failed || !counts))
                 {
-                    self.turns.entry((first.index, 0)).or_insert(read);
+                    self.turns.insert((start, 0), read);
                 }
             }
         }
@@ -150,24 +161,37 @@ impl Found<'_> {
             .and_then(turns::Turn::of))
     }
 
-    /// The records of each activation of the agent in a flow.
-    fn activations(&self, flow: FlowId) -> Result<Vec<Vec<Entry>>, LedgerError> {
-        let mut all = BTreeMap::<_, Vec<Entry>>::new();
-        for record in self
-            .ledger
-            .read_each(&self.ledger.positions(&RecordQuery::Flow(flow))?)?
-        {
-            if let Some(activation) = record.envelope.activation {
-                all.entry(activation.0).or_default().push(record);
+    /// The records of the agent's activations in a flow, except `own`, by their first positions.
+    fn activations(
+        &self,
+        flow: FlowId,
+        own: ActivationId,
+    ) -> Result<BTreeMap<u64, Vec<Entry>>, LedgerError> {
+        let mut all = HashMap::<_, Vec<Entry>>::new();
+        for record in self.records(flow)? {
+            let is_first = record.envelope.flow == Some(flow)
+                && record.envelope.agent.as_deref() == Some(self.agent);
+            if let Some(id) = record
+                .envelope
+                .activation
+                .filter(|id| *id != own && (is_first || all.contains_key(id)))
+            {
+                all.entry(id).or_default().push(record);
             }
         }
-        let is_own = |records: &Vec<Entry>| {
-            records
-                .first()
-                .and_then(|first| first.envelope.agent.as_deref())
-                == Some(self.agent)
-        };
-        Ok(all.into_values().filter(is_own).collect())
+        Ok(all
+            .into_values()
+            .filter_map(|records| Some((records.first()?.index, records)))
+            .collect())
+    }
+
+    /// The records of a flow, and all that are not durable yet, because the index lacks those.
+    fn records(&self, flow: FlowId) -> Result<Vec<Entry>, LedgerError> {
+        let durable = *self.ledger.durable().borrow();
+        let mut positions = self.ledger.positions(&RecordQuery::Flow(flow))?;
+        positions.retain(|position| *position < durable);
+        positions.extend(durable..*self.ledger.ordered().borrow());
+        self.ledger.read_each(&positions)
     }
 }
 
@@ -175,7 +199,7 @@ struct Turn {
     message: String,
     /// `None` if the records are unreadable.
     writes: Option<Vec<Write>>,
-    was_cancelled: bool,
+    end: Option<EndStatus>,
     /// True if an edit has replaced it.
     is_withdrawn: bool,
     /// True if a model has refused its content before it wrote anything.
@@ -192,7 +216,7 @@ impl Turn {
         Self {
             message,
             writes: writes::of(records).ok(),
-            was_cancelled: status == Some(EndStatus::Cancelled),
+            end: status,
             is_withdrawn: false,
             was_refused: records.iter().any(was_content_refused),
         }
@@ -207,7 +231,7 @@ impl Turn {
         };
         let end = if self.is_withdrawn {
             "no longer counts"
-        } else if self.was_cancelled {
+        } else if self.end == Some(EndStatus::Cancelled) {
             "was cancelled before I answered"
         } else {
             "failed before I answered"

@@ -4,6 +4,7 @@ use crate::error::RouteError;
 use crate::ids;
 use crate::json::{Json, header};
 use crate::principal::Principal;
+use crate::sight::Sight;
 use crate::state::{HostState, LedgerState};
 use crate::waiting;
 use axum::extract::{Path, State};
@@ -157,7 +158,11 @@ pub(crate) async fn check(
         (RECIPIENT, request.to),
         (THREAD, thread),
         (USER, user),
-        (GRAPH, (is_customer && has_program).then(|| "{}".to_owned())),
+        (
+            GRAPH,
+            (is_customer && has_program)
+                .then(|| serde_json::json!({ "show": manifest.chat.show_state }).to_string()),
+        ),
     ];
     let submission = Submission {
         submitter: client.name.to_string(),
@@ -201,7 +206,8 @@ pub(crate) async fn submit(
         Err(error) => return Err(error.into()),
         Ok(None) => None,
         Ok(Some(ended)) => {
-            let mut outcome = outcome(&host, &ledger, &receipt, known, ended).await?;
+            let mut outcome =
+                outcome(&host, &ledger, &receipt, known, ended, &client.sight).await?;
             client.sight.flow(&mut outcome.flow);
             // After a time limit, these lines describe the work of all agents.
             if client.sight.is_customer()
@@ -295,7 +301,7 @@ pub(crate) async fn finish(
 ) -> Result<Json<SubmitReply>, RouteError> {
     let outcome = match wait(host, receipt, wait_ms).await? {
         None => None,
-        Some(ended) => Some(outcome(host, ledger, receipt, None, ended).await?),
+        Some(ended) => Some(outcome(host, ledger, receipt, None, ended, &Sight::All).await?),
     };
     Ok(Json(reply(receipt, outcome)))
 }
@@ -348,6 +354,7 @@ async fn outcome(
     receipt: &SubmissionReceipt,
     known: Option<Subscriptions>,
     end: WaitEnd,
+    sight: &Sight,
 ) -> Result<FlowOutcome, RouteError> {
     let SubmissionReceipt { flow, index, .. } = *receipt;
     let read = move |ledger: &_| -> Result<(FlowRecord, [u64; 2]), RouteError> {
@@ -371,7 +378,8 @@ async fn outcome(
         }
         Ok((record, used))
     };
-    let (record, used) = ledger.run(read).await?;
+    let (mut record, used) = ledger.run(read).await?;
+    sight.choose_answers(&mut record);
     let mut flow = query::view(flow, &record);
     [flow.tokens, flow.cost] = used;
     for attempt in &mut flow.activations {

@@ -148,6 +148,7 @@ pub(crate) async fn show(
     let read = move |ledger: &_| {
         let (flow, _) = client.find_flow(ledger, &id)?;
         let mut record = query::gather(ledger, flow)?;
+        client.sight.choose_answers(&mut record);
         let [tokens, cost] = query::used(&record);
         if calls == Some(false) {
             for attempt in &mut record.attempts {

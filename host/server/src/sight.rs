@@ -2,9 +2,11 @@
 
 use manes_api::FlowSummary;
 use manes_api::{ApiError, DeadLetter, ErrorCode, FlowView, QuestionView, RunEvent};
+use manes_ledger::Entry;
 use manes_policy::topic::Pattern;
 use manes_policy::wildcard::matches_text;
 use manes_runtime::manifest::Manifest;
+use manes_runtime::query::FlowRecord;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -31,7 +33,10 @@ impl Sight {
     /// True if the client may read the text of this agent's model before the flow has a result.
     pub(crate) fn has_text_of(&self, agent: &str) -> bool {
         match self {
-            Self::Customer(manifest) => answers_alone(manifest, agent),
+            Self::Customer(manifest) => match manifest.chat.answered_by.as_slice() {
+                [] => answers_alone(manifest, agent),
+                named => is_listed(named, agent),
+            },
             Self::All | Self::Application(_) => true,
         }
     }
@@ -42,6 +47,58 @@ impl Sight {
             Self::Customer(manifest) => is_listed(&manifest.chat.show_state, key),
             Self::All | Self::Application(_) => true,
         }
+    }
+
+    /// Decides which events of a flow are its answer. The result of an agent that only listens to a chat is none.
+    pub(crate) fn choose_answers(&self, flow: &mut FlowRecord) {
+        let Self::Customer(manifest) = self else {
+            return;
+        };
+        let topic = flow
+            .events
+            .first()
+            .and_then(|root| root.envelope.topic.as_deref());
+        let addressed = topic.filter(|topic| {
+            manifest.agent.get(*topic).is_some_and(|agent| {
+                agent
+                    .subscribe
+                    .iter()
+                    .any(|pattern| pattern.as_str() == *topic)
+            })
+        });
+        let is_answer = |event: &&Entry| {
+            let Some(agent) = event
+                .envelope
+                .principal
+                .as_deref()
+                .and_then(|name| name.strip_prefix("agent/"))
+            else {
+                return false;
+            };
+            let is_result = flow.answers.contains(&event.leaf);
+            match manifest.chat.answered_by.as_slice() {
+                [] => {
+                    is_result
+                        && (event.envelope.hops != Some(1)
+                            || addressed.is_none_or(|name| name == agent))
+                }
+                named => {
+                    let is_done = event
+                        .envelope
+                        .topic
+                        .as_ref()
+                        .is_some_and(|topic| topic.ends_with(".done"));
+                    is_listed(named, agent)
+                        && (is_result || (is_done && event.envelope.task.is_none()))
+                }
+            }
+        };
+        flow.answers = flow
+            .events
+            .iter()
+            .filter(is_answer)
+            .map(|event| event.leaf)
+            .collect();
     }
 
     /// Narrows an event of a run. Returns false if the client does not get it.

@@ -27,6 +27,9 @@ pub struct TurnMark {
     /// Set if the message replaces turns.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<Branch>,
+    /// True if this message or an earlier one has replaced turns.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_edited: bool,
     /// The earlier turns whose attachments models still get, the newest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<u64>,
@@ -53,10 +56,6 @@ pub enum Follows {
 pub struct Branch {
     /// The last turn that still counts.
     pub after: Option<u64>,
-    /// The turns that no longer count. Their writes do.
-    pub withdrawn: Vec<u64>,
-    /// The failed turns that still count, and that the restored memory lacks.
-    pub failed: Vec<u64>,
 }
 
 impl TurnMark {

@@ -18,6 +18,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 pub const CONFIRMED: &str =
     "A person has confirmed that this call took effect. Its own result was lost.";
 
+/// The target of a write that stands for a task.
+pub const TASK: &str = "a task of another agent";
+
 /// A write that has taken effect, or may have. A task counts, because its agent may have written. Writes to files are not listed, because they can be repeated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Write {
@@ -91,7 +94,7 @@ pub fn of(records: &[Entry]) -> Result<Vec<Write>, MissingRecord> {
                 writes.push((
                     key,
                     Write {
-                        target: "a task of another agent".to_owned(),
+                        target: TASK.to_owned(),
                         arguments: text(arguments(&call).first()),
                         result: None,
                         is_certain: false,

@@ -7,7 +7,9 @@ use crate::query;
 use crate::router::RouterCommand;
 use crate::turns::{TURNS_MAX, Turn, line, turns};
 use manes_engine::content::event::{HISTORY, THREAD, USER};
-use manes_engine::content::turn::{TURN, TurnMark};
+use manes_engine::content::pictures::references;
+use manes_engine::content::turn::{Branch, FILES, TURN, TurnMark};
+use manes_engine::recorded::writes;
 use manes_format::ids::{FlowId, ThreadId};
 use manes_ledger::{Ledger, LedgerError};
 use std::collections::{BTreeMap, HashMap};
@@ -90,9 +92,21 @@ impl Host {
         }
         let Place { after, is_edit } = edits::place(&all, &mut mark, &submission.submitter);
         let before = line(&all, after).find(|turn| turn.mark.is_some());
+        mark.is_edited = is_edit
+            || before
+                .and_then(|turn| turn.mark.as_ref())
+                .is_some_and(|mark| mark.is_edited);
+        // Some pages attach the same text to each message, which must not displace other files.
+        let text = submission.content.data.to_text();
+        let repeated = before
+            .filter(|turn| {
+                references(&turn.text()) == references(&text) && extensions.contains_key(FILES)
+            })
+            .map(|turn| turn.position);
         mark.files = before
             .into_iter()
             .flat_map(Turn::turns_with_files)
+            .filter(|position| Some(*position) != repeated)
             .take(TURNS_WITH_FILES)
             .collect();
         if after.is_some() {
@@ -103,14 +117,10 @@ impl Host {
             self.check(&submission).await?;
             self.end_after(&all, after, &submission.submitter).await?;
             let manifest = self.manifest();
-            let read = move |ledger: &_| {
-                Ok((
-                    edits::branch(ledger, &all, after)?,
-                    edits::restored(ledger, &manifest, &all, after)?,
-                ))
-            };
-            let (branch, entries) = self.reading(read).await?;
-            mark.branch = Some(branch);
+            let entries = self
+                .reading(move |ledger| edits::restored(ledger, &manifest, &all, after))
+                .await?;
+            mark.branch = Some(Branch { after });
             restored = entries.ok_or(HostError::Edit(
                 "its state at that time was erased or changed; send a new message instead",
             ))?;
@@ -171,9 +181,25 @@ impl Host {
     /// The host has stopped.
     pub async fn cancel_if_open(&self, flow: FlowId, principal: &str) -> Result<(), HostError> {
         match self.cancel(flow, principal).await {
-            Err(HostError::Ended { .. }) => Ok(()),
-            cancelled => cancelled,
+            Err(HostError::Ended { .. }) => return Ok(()),
+            cancelled => cancelled?,
         }
+        // No operator has watched this cancellation, and it leaves no dead letter.
+        for attempt in self
+            .reading(move |ledger| query::gather(ledger, flow))
+            .await?
+            .attempts
+        {
+            let calls = writes::of(&attempt.calls).unwrap_or_default();
+            if calls.iter().any(|write| {
+                !write.is_certain && write.result.is_none() && write.target != writes::TASK
+            }) {
+                tracing::error!(
+                    "a client has stopped a turn during a write, whose outcome may be unknown; check `manes flow {flow}`"
+                );
+            }
+        }
+        Ok(())
     }
 
     /// With `withdraw` in `[chat]`, cancels the earlier turns in the thread of a flow that have the same sender, and that wait for

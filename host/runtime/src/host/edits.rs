@@ -1,20 +1,20 @@
 //! Finds the turn that a message follows, and what its thread was after that turn.
 
 use crate::manifest::Manifest;
-use crate::query;
 use crate::turns::{Turn, line, parent};
-use manes_engine::content::turn::{Branch, Follows, TurnMark};
+use manes_engine::content::turn::{Follows, TurnMark};
 use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
+use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 /// The folders below `thread/` in which roles, and the checkpointers and sessions of the SDKs, keep conversations.
 const CONVERSATIONS: [&str; 4] = ["roles", "langgraph", "session", "sessions"];
-/// The folder with the files that a program has written. They are writes, so they stay.
-const KEPT_FILES: &str = "files";
+/// The folders with the files and variables of a program. They may be all that it knows of its writes, so they stay.
+const KEPT: [&str; 2] = ["files", "variables"];
 
 /// The place of a new message.
 pub(super) struct Place {
@@ -30,6 +30,7 @@ pub(super) fn continues(new: &TurnMark, newest: &Turn) -> bool {
         .mark
         .as_ref()
         .is_some_and(|mark| match (new.hashes(), mark.hashes()) {
+            (Some([before, _]), _) if before == Digest::default() && new.id.is_none() => true,
             (Some([before, _]), Some([_, through])) => before == through,
             _ => [Follows::Latest, Follows::Turn(Some(newest.position))].contains(&new.follows),
         })
@@ -52,7 +53,18 @@ pub(super) fn place(all: &[Turn], new: &mut TurnMark, sender: &str) -> Place {
                     |mark: &TurnMark| mark.hashes().is_some_and(|[_, through]| through == *hash);
                 Some((missing, own.clone().find(|(_, mark)| ends_there(mark))?.0))
             });
-            if let Some((missing, turn)) = known {
+            // The messages of a client that sends only its last ones can equal the beginning of the thread by chance.
+            let ends: HashSet<Digest> = own
+                .clone()
+                .filter_map(|(_, mark)| Some(mark.hashes()?[1]))
+                .collect();
+            let was_cut = |mark: &TurnMark| matches!(&mark.follows, Follows::Messages(hashes) if !hashes.iter().rev().skip(1).any(|hash| ends.contains(hash)));
+            let is_whole = |since| {
+                !own.clone().any(|(turn, mark)| {
+                    turn.position > since && mark.branch.is_none() && was_cut(mark)
+                })
+            };
+            if let Some((missing, turn)) = known.filter(|(_, turn)| is_whole(turn.position)) {
                 new.unanswered = unanswered.split_off(unanswered.len().saturating_sub(missing));
                 Some(Some(turn.position))
             } else {
@@ -89,32 +101,6 @@ pub(super) fn place(all: &[Turn], new: &mut TurnMark, sender: &str) -> Place {
             }
         }
     }
-}
-
-/// Lists the turns of which the memory after the turn `after` knows nothing.
-pub(super) fn branch(
-    records: &impl Records,
-    all: &[Turn],
-    after: Option<u64>,
-) -> Result<Branch, LedgerError> {
-    let (mut failed, mut known) = (Vec::new(), None);
-    for turn in line(all, after) {
-        let flow = query::gather_without_bodies(records, turn.event.flow)?;
-        if flow.open || !flow.failed {
-            known = Some(turn.position);
-            break;
-        }
-        failed.push(turn.position);
-    }
-    let positions = all.iter().map(|turn| turn.position);
-    let withdrawn = positions
-        .filter(|position| Some(*position) > known && !failed.contains(position))
-        .collect();
-    Ok(Branch {
-        after,
-        withdrawn,
-        failed,
-    })
 }
 
 /// The changes that undo what later turns have added to the conversations of agents. `None` if an earlier value is lost.
@@ -193,7 +179,7 @@ fn is_conversation(manifest: &Manifest, key: &str) -> bool {
     };
     match *key.split('/').collect::<Vec<_>>() {
         ["threads", _, _, folder, part, ..] => {
-            CONVERSATIONS.contains(&folder) || (is_program(folder) && part != KEPT_FILES)
+            CONVERSATIONS.contains(&folder) || (is_program(folder) && !KEPT.contains(&part))
         }
         _ => false,
     }

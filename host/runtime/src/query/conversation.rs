@@ -60,19 +60,27 @@ pub fn conversation(records: &impl Records, flow: FlowId) -> Result<Vec<MessageV
         .into_iter()
         .rev()
     {
-        add("user", &turn.text(), false);
+        texts(turn).for_each(|text| add("user", &text, false));
         let answer = end(turn.event.flow, gather(records, turn.event.flow)?, [0, 0]).text;
         if !answer.is_empty() {
             add("assistant", &answer, false);
         }
     }
-    add("user", &request.text(), false);
+    texts(&request).for_each(|text| add("user", &text, false));
     for turn in all.iter().filter(|turn| turn.position > request.position) {
-        add("user", &turn.text(), true);
+        texts(turn).for_each(|text| add("user", &text, true));
     }
     Ok(if messages.len() > 1 {
         messages
     } else {
         Vec::new()
     })
+}
+
+/// The messages that a turn has brought.
+fn texts(turn: &Turn) -> impl Iterator<Item = String> {
+    turn.mark
+        .iter()
+        .flat_map(|mark| mark.unanswered.clone())
+        .chain([turn.text()])
 }

@@ -19,13 +19,18 @@ use serde_json::Value;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// A part of the stream ends after the record that exceeds this size, because a slow client keeps its part in memory.
 const PART_BYTES_MAX: usize = 256 << 10;
 /// The size with which a record counts beside its body.
 const RECORD_BYTES: usize = 64;
+/// After a write, text gathers for this time for each other open run. So all streams together need a few thousand writes a second.
+const GATHERING: Duration = Duration::from_micros(250);
+const GATHERING_MAX: Duration = Duration::from_millis(250);
 
 /// A part of the stream.
 #[derive(Debug)]
@@ -62,6 +67,8 @@ pub(super) struct Run {
     cancels: bool,
     /// See [`graph_state`]. It is known at the end.
     graph_state: Value,
+    /// The time until which new text gathers.
+    gathers_until: Instant,
 }
 
 impl Run {
@@ -73,6 +80,7 @@ impl Run {
         cursor: Option<Cursor>,
     ) -> Self {
         let host = state.host.clone();
+        state.runs.fetch_add(1, Relaxed);
         Self {
             progress: FlowProgress::new(cursor, &host.manifest()),
             watch: state.watches.watch(Subject::Flow(receipt.flow)),
@@ -88,6 +96,7 @@ impl Run {
             stops_for_people: false,
             cancels: false,
             graph_state: Value::Null,
+            gathers_until: Instant::now(),
             state,
             client,
             receipt,
@@ -154,7 +163,11 @@ impl Run {
             if events.is_empty() && !self.is_behind && (self.has_ended || is_closed) {
                 events.push((self.progress.cursor(), RunEvent::End(self.end().await?)));
             }
-            if !events.is_empty() {
+            if let Some((_, last)) = events.last() {
+                if matches!(last, RunEvent::Text { .. }) {
+                    let others = self.state.runs.load(Relaxed) - 1;
+                    self.gathers_until = Instant::now() + GATHERING_MAX.min(GATHERING * others);
+                }
                 return Ok(Part::Events(events));
             }
             if self.is_behind {
@@ -162,7 +175,12 @@ impl Run {
             }
             let drafts = async {
                 match &mut self.drafts {
-                    Some(drafts) => drafts.changed().await,
+                    Some(drafts) => {
+                        drafts.changed().await;
+                        if Instant::now() < self.gathers_until {
+                            sleep_until(self.gathers_until).await;
+                        }
+                    }
                     None => pending().await,
                 }
             };
@@ -220,13 +238,15 @@ impl Run {
 
     async fn end(&mut self) -> Result<RunEnd, RouteError> {
         let SubmissionReceipt { flow, index, .. } = self.receipt;
+        let sight = self.client.sight.clone();
         let (known, tokens, has_ended) =
             (self.known.take(), self.progress.tokens(), self.has_ended);
         let read = move |ledger: &Arc<dyn Ledger>| {
-            let record = match known {
+            let mut record = match known {
                 Some(known) => query::gather_from(ledger, flow, index, known)?,
                 None => query::gather(ledger, flow)?,
             };
+            sight.choose_answers(&mut record);
             if record.open && !has_ended {
                 let message = format!(
                     "{}; the next host continues the flow {flow}",
@@ -248,6 +268,7 @@ impl Run {
 
 impl Drop for Run {
     fn drop(&mut self) {
+        self.state.runs.fetch_sub(1, Relaxed);
         if self.cancels
             && let Ok(runtime) = Handle::try_current()
         {

@@ -243,7 +243,7 @@ impl Chat {
         }
     }
 
-    /// Takes the attachments. With `has_earlier`, the newest ones of earlier messages fill the remaining room.
+    /// Takes the attachments. Those of the unanswered messages fill the remaining room, or with `has_earlier` those of all messages.
     pub(super) fn take_files(&mut self, has_earlier: bool) -> Result<Vec<Picture>, RouteError> {
         let mut files = std::mem::take(&mut self.files);
         let mut bytes: usize = files.iter().map(|file| file.data.len()).sum();
@@ -251,7 +251,11 @@ impl Chat {
             let why = format!("the attachments of a message can have {FILES_MIB_MAX} MiB together");
             return Err(RouteError::new(ErrorCode::TooLarge, why));
         }
-        let earlier = self.earlier.iter_mut().rev().filter(|_| has_earlier);
+        let earlier = self
+            .earlier
+            .iter_mut()
+            .rev()
+            .take_while(|message| has_earlier || message.role == "user");
         files.extend(
             earlier
                 .flat_map(|message| std::mem::take(&mut message.files))

@@ -50,7 +50,7 @@ impl Sending {
             mut follows,
             id,
             has_instructions,
-            graph,
+            mut graph,
             data,
         } = self;
         match header(headers, "Manes-History")?.as_deref() {
@@ -91,6 +91,14 @@ impl Sending {
             unanswered,
             ..TurnMark::default()
         };
+        if client.sight.is_customer()
+            && let Some(Value::Object(options)) = &mut graph
+        {
+            options.insert(
+                "show".to_owned(),
+                json!(state.host.manifest().chat.show_state),
+            );
+        }
         let extensions = [
             (HISTORY, chat.history(instructs)),
             (FILES, (!files.is_empty()).then(|| json!(files).to_string())),

@@ -133,7 +133,8 @@ impl Answer {
         client: &Principal,
         flow: FlowId,
     ) -> Result<Self, RouteError> {
-        let record = query::gather(ledger, flow)?;
+        let mut record = query::gather(ledger, flow)?;
+        client.sight.choose_answers(&mut record);
         let (mut answer, mut progress) = (Self::default(), FlowProgress::new(None, manifest));
         ledger.each_at(&ledger.positions(&RecordQuery::Flow(flow))?, |entry| {
             answer.was_cancelled |=

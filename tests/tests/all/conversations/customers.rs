@@ -238,3 +238,30 @@ fn a_workflow_passes_unstreamed_text_to_no_token() {
     assert!(seen.contains("shop/note") && seen.contains("people/leads"));
     assert_eq!(seen.lines().find(|line| line.contains("CANARY")), None);
 }
+
+#[test]
+fn the_result_of_an_agent_that_listens_is_no_answer() {
+    let model = Mock::new(|request| {
+        Reply::say(if request.text.contains("Audit.") {
+            "CANARY"
+        } else {
+            "Hello"
+        })
+    });
+    for more in [
+        "subscribe = [\"clerk\"]",
+        "subscribe = [\"clerk.done\"]\n[chat]\nanswered_by = [\"clerk\"]",
+    ] {
+        let desk = clerk(&[
+            "[role.audit]\nprompt = \"Audit.\"",
+            more,
+            &model.section(""),
+        ]);
+        let (up, _) = start(&desk);
+        let ada = client(&desk, &up, "page --chat --topics clerk --users ada");
+        let streams = submissions("clerk", "hi").map(|(path, body)| ada.post(&path, &body).text());
+        for seen in streams.into_iter().chain([everything(&ada, &ada, "clerk")]) {
+            assert!(seen.contains("Hello") && !seen.contains("CANARY"), "{seen}");
+        }
+    }
+}

@@ -103,3 +103,36 @@ fn a_header_lets_a_page_without_ids_edit_its_first_message() {
     }
     counts(&shop.prompt(), &[("Oslo", 0), ("Bergen", 1)]);
 }
+
+#[test]
+fn an_agent_learns_of_its_writes_whenever_it_next_succeeds() {
+    let shop = Shop::new("", "[role.faq]\nprompt = \"Explain.\"");
+    shop.say(&["hi"]);
+    shop.say(&["hi", "pay"]);
+    let mut texts = vec!["hi", "hours?"];
+    shop.ada
+        .post(
+            "/v1/chat/completions",
+            &json!({ "model": "faq", "metadata": { "thread": "t" }, "messages": messages(&texts) }),
+        )
+        .json(200);
+    for text in ["fail"; 12].into_iter().chain(["done?", "bye"]) {
+        texts.push(text);
+        counts(&shop.say(&texts), &[("order-1", 1)]);
+    }
+}
+
+#[test]
+fn a_client_that_sends_only_its_last_messages_edits_nothing() {
+    let shop = Shop::new("", "");
+    shop.say(&["hi"]);
+    for window in ["hi", "Ada", "4411", "hi", "which?"].windows(2) {
+        let sent = [
+            json!({ "role": "user", "content": window[0] }),
+            json!({ "role": "assistant", "content": "Yes." }),
+            json!({ "role": "user", "content": window[1] }),
+        ];
+        shop.post(&sent, false).json(200);
+    }
+    counts(&shop.prompt(), &[("Ada", 1), ("4411", 1)]);
+}

@@ -64,7 +64,7 @@ impl Shop {
             more,
         ]);
         let (up, _) = start(&desk);
-        let ada = client(&desk, &up, "page --chat --topics clerk --users ada");
+        let ada = client(&desk, &up, "page --chat --topics clerk,faq --users ada");
         let staff = client(&desk, &up, "lena --approve leads --read");
         Self {
             up,

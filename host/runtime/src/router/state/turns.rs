@@ -2,12 +2,9 @@
 
 use super::RouterState;
 use crate::open_activations::OpenActivation;
-use crate::unfinished::FailedTurn;
+use crate::unfinished::{FAILED_MAX, FailedTurn};
 use manes_format::absent::Erasure;
 use manes_ledger::{Entry, RecordRanges};
-
-/// Beyond this number of failed turns, a thread forgets the oldest ones that have written nothing.
-const TURNS_MAX: usize = 10;
 
 impl RouterState {
     /// Notes how an activation has ended with the record at `position`.
@@ -26,7 +23,7 @@ impl RouterState {
         }
         let turns = agent.failed_turns.entry(thread).or_default();
         turns.retain(|turn| turn.activation != work.id);
-        if turns.len() >= TURNS_MAX
+        if turns.len() >= FAILED_MAX
             && let Some(oldest) = turns.iter().position(|turn| !turn.has_written)
         {
             turns.remove(oldest);
