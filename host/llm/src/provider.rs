@@ -25,6 +25,8 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
+use tokio::task::JoinSet;
+use tracing::Instrument as _;
 
 /// The name of the provider in records.
 pub(crate) const NAME: &str = "llm";
@@ -323,8 +325,44 @@ impl ModelInstance {
 impl Provider for ModelInstance {
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         Box::pin(async move {
-            let answer = self.answer(call).await;
-            answer.unwrap_or_else(|failure| Err(failure).into())
+            // In a task of its own, the pieces of a stream do not wake the guest. Dropping the set ends the task.
+            let (this, function, mut task) = (self.clone(), call.function.clone(), JoinSet::new());
+            let ProviderCall {
+                number,
+                agent_call,
+                key,
+                is_repeated,
+                effect,
+                allowance,
+                pass,
+                pieces,
+                args,
+                ..
+            } = call;
+            let answer = async move {
+                this.answer(ProviderCall {
+                    function: &function,
+                    number,
+                    agent_call,
+                    key,
+                    is_repeated,
+                    effect,
+                    allowance,
+                    pass,
+                    pieces,
+                    args,
+                })
+                .await
+            };
+            task.spawn(answer.in_current_span());
+            match task.join_next().await {
+                Some(Ok(answer)) => answer.unwrap_or_else(|failure| Err(failure).into()),
+                Some(Err(error)) if error.is_panic() => {
+                    std::panic::resume_unwind(error.into_panic())
+                }
+                // The runtime shuts down, and drops this call too.
+                _ => std::future::pending().await,
+            }
         })
     }
 

@@ -1,6 +1,6 @@
 //! OpenAI's Chat Completions, with the additions of DeepSeek, OpenRouter and Google's compatible endpoint.
 
-use super::{WireRequest, append, count, list, present, text};
+use super::{WireRequest, append, count, find, list, present, text};
 use crate::calls::CallPiece;
 use crate::error::EndpointError;
 use crate::prompt::{Entry, OfferedTool, Part, Prompt, SentTurn, StatePart, pictures_of};
@@ -127,8 +127,11 @@ fn assistant(turn: &SentTurn, prompt: &Prompt) -> Json {
 #[expect(clippy::unnecessary_wraps, reason = "all readers have one type")]
 fn read(answer: &mut Received, chunk: &Json) -> Result<(), EndpointError> {
     // Groq and Moonshot have places of their own.
-    for usage in ["/x_groq/usage", "/choices/0/usage", "/usage"].map(|path| chunk.pointer(path)) {
-        read_usage(answer, usage.unwrap_or(&Json::Null));
+    for usage in ["/x_groq/usage", "/choices/0/usage", "/usage"]
+        .into_iter()
+        .filter_map(|path| find(chunk, path))
+    {
+        read_usage(answer, usage);
     }
     // Further choices are other answers to the same request.
     let Some(choice) = list(chunk, "/choices")

@@ -91,23 +91,29 @@ pub(crate) fn present(mut object: Json) -> Json {
     object
 }
 
+/// The value at a JSON pointer without escapes. Unlike [`Json::pointer`], it allocates nothing, which counts in streams.
+pub(crate) fn find<'a>(json: &'a Json, path: &str) -> Option<&'a Json> {
+    path.split('/')
+        .skip(1)
+        .try_fold(json, |json, key| match json {
+            Json::Array(items) => items.get(key.parse::<usize>().ok()?),
+            _ => json.get(key),
+        })
+}
+
 /// The text at a JSON pointer. Empty if there is none.
 pub(crate) fn text<'a>(json: &'a Json, path: &str) -> &'a str {
-    json.pointer(path)
-        .and_then(Json::as_str)
-        .unwrap_or_default()
+    find(json, path).and_then(Json::as_str).unwrap_or_default()
 }
 
 /// The count at a JSON pointer. Zero if there is none.
 pub(crate) fn count(json: &Json, path: &str) -> u64 {
-    json.pointer(path)
-        .and_then(Json::as_u64)
-        .unwrap_or_default()
+    find(json, path).and_then(Json::as_u64).unwrap_or_default()
 }
 
 /// The list at a JSON pointer. Empty if there is none.
 pub(crate) fn list<'a>(json: &'a Json, path: &str) -> &'a [Json] {
-    json.pointer(path)
+    find(json, path)
         .and_then(Json::as_array)
         .map_or(&[], Vec::as_slice)
 }

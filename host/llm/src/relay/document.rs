@@ -212,7 +212,11 @@ fn update(document: &mut Json, path: &str, from: &Json, except: &[&str]) {
     let fields =
         fields.filter(|(name, value)| has_value(value) && !except.contains(&name.as_str()));
     if let Some(Json::Object(known)) = document.pointer_mut(path) {
-        known.extend(fields.map(|(name, value)| (name.clone(), value.clone())));
+        for (name, value) in fields {
+            if known.get(name) != Some(value) {
+                known.insert(name.clone(), value.clone());
+            }
+        }
     }
 }
 
