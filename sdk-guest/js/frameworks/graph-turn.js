@@ -2,7 +2,7 @@
 
 import { Reject } from '../errors.js';
 import { activation, warnOnce } from '../program/activation.js';
-import { graphRequest, isObject, withClientInput } from '../program/graph-request.js';
+import { graphRequest, isObject, shown, withClientInput } from '../program/graph-request.js';
 import { plain } from '../program/result.js';
 import { people } from './people.js';
 
@@ -56,7 +56,7 @@ export async function serve({ graph, runnable, input, config, text, Command, may
   }
   const isChat = all || interrupts.length > 0 || next.length > 0;
   if (isChat && (continues || text !== undefined)) return answer(messages, interrupts, next);
-  return interrupts.length > 0 ? { ...state, __interrupt__: interrupts } : state;
+  return shown(interrupts.length > 0 ? { ...state, __interrupt__: interrupts } : state);
 }
 
 /** @type {(snapshot?: { tasks: any[] }) => { name: string, interrupts: Question[] }[]} */

@@ -18,7 +18,12 @@ export function graphRequest() {
     // The check below reports it.
   }
   if (!isObject(asked)) throw new Reject('the attribute manesgraph must be a JSON object');
-  const kinds = { input: isObject, configurable: isObject, modes: Array.isArray };
+  const kinds = {
+    input: isObject,
+    configurable: isObject,
+    modes: Array.isArray,
+    show: Array.isArray,
+  };
   for (const [key, fits] of Object.entries(kinds)) {
     if ((asked[key] ?? null) !== null && !fits(asked[key]))
       throw new Reject(`\`${key}\` in the attribute manesgraph has the wrong type`);
@@ -40,4 +45,24 @@ export function withClientInput(given) {
   if (Object.keys(more).length === 0) return given;
   if (!given || isObject(given)) return { ...more, ...given };
   throw new Reject('the graph keeps no messages, so it cannot take both a text and further input');
+}
+
+/** @param {any} state Returns the part that the client may get as the result. */
+export function shown(state) {
+  /** @type {string[] | undefined} */
+  const patterns = graphRequest().show;
+  if (!patterns || !isObject(state)) return state;
+  const sources = patterns.map((each) =>
+    each.replace(/\W/g, (sign) => (sign === '*' ? '.*' : `\\${sign}`)),
+  );
+  const kept = Object.entries(state).filter(([key]) =>
+    sources.some((each) => key.match(`^${each}$`)),
+  );
+  if (kept.length === 0)
+    throw new Reject(
+      'the graph returns no `messages`; name the key with its answer in `show_state` of `[chat]`',
+    );
+  return kept.length === 1 && typeof kept[0][1] === 'string'
+    ? kept[0][1]
+    : Object.fromEntries(kept);
 }

@@ -311,3 +311,11 @@ def test_a_part_of_the_state_that_cannot_be_sent_is_named(serve, notes):
     answer, state = serve(f"single(lambda _: say('done') | dict(city='Oslo', notes={notes}))")
     assert (answer, state["values"]) == ("done", {"city": "Oslo"})
     assert state["left_out"] == ["values.notes"] and "values.notes" in testing.log()[-1].message
+
+
+def test_a_graph_without_messages_returns_only_the_keys_that_the_client_may_see(serve):
+    graph = "StateGraph(dict).add_node('a', lambda _: dict(reply='Hi', rest=1, risk=9)).add_edge('__start__', 'a')"
+    assert serve(graph, show=["reply"])[0] == "Hi"
+    assert serve(graph, show=["re*"])[0] == '{"reply":"Hi","rest":1}'
+    with pytest.raises(Reject, match="show_state"):
+        serve(graph, show=[])

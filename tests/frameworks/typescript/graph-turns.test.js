@@ -84,6 +84,17 @@ test('a client chooses neither the user nor the thread, and sends no command as 
   await assert.rejects(ask({ input: { lg_name: 'Command' } }), /lg_name/);
 });
 
+test('a graph without messages returns only the keys that the client may see', async () => {
+  const ask = served(
+    () => ({ messages: null, city: 'Oslo', notes: 9 }),
+    {},
+    { messages: Annotation() },
+  );
+  assert.equal((await ask({ show: ['city'] })).answer, 'Oslo');
+  assert.deepEqual((await ask({ show: ['*t*'] })).answer, { city: 'Oslo', notes: 9 });
+  await assert.rejects(ask({ show: [] }), /show_state/);
+});
+
 test('a client answers interrupts', async () => {
   for (const resume of ['yes', false, null, {}, { seat: 1 }]) {
     const ask = served(() => say(interrupt('Sure?'), interrupt({ n: 2 })));

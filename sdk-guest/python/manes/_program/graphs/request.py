@@ -10,7 +10,7 @@ from manes._program import activation
 ATTRIBUTE = "manesgraph"
 
 _RESERVED = re.compile(r"__|checkpoint_|langgraph_|(user_id|userId|thread_id|thread_ts|run_id)$")
-_KINDS = {"input": dict, "configurable": dict, "modes": list}
+_KINDS = {"input": dict, "configurable": dict, "modes": list, "show": list}
 
 
 def options() -> dict[str, Any]:
@@ -41,3 +41,19 @@ def with_input(given: Any) -> Any:
     if more and given and not isinstance(given, dict):
         raise Reject("the graph keeps no messages, so it cannot take both a text and further input")
     return {**more, **(given or {})} if more else given
+
+
+def shown(state: Any) -> Any:
+    """Returns the part of a state that the client may get as the result."""
+    if (patterns := options().get("show")) is None or not isinstance(state, dict):
+        return state
+    allowed = "|".join(".*".join(map(re.escape, each.split("*"))) for each in patterns)
+    kept = {key: value for key, value in state.items() if key and re.fullmatch(allowed, str(key))}
+    match list(kept.values()):
+        case []:
+            raise Reject(
+                "the graph returns no `messages`; name the key with its answer in `show_state` of `[chat]`"
+            )
+        case [str(text)]:
+            return text
+    return kept

@@ -42,8 +42,8 @@ async def serve(
     is_chat = "messages" in fields or questions or waiting
     if is_chat and (continues or isinstance(values.data(event), str)):
         state = _answer(added, questions, bool(waiting))
-    elif questions:
-        state = {**fields, "__interrupt__": questions}
+    else:
+        state = request.shown({**fields, "__interrupt__": questions} if questions else state)
     draft = values.draft(f"{event.topic}.done", state)
     if not asked.get("state"):
         return draft
