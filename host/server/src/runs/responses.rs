@@ -2,7 +2,7 @@
 
 use super::chat::{Replies, WAITING, WITHDRAWN, malformed, named_frame};
 use super::follow::{Part, Run};
-use super::messages::{Chat, first_text};
+use super::messages::{Chat, first_text, role};
 use super::openai::{NO_CALLS, UNFINISHED, WAIT_MAX, demands_call, may_retry, with_error_body};
 use super::sending::Sending;
 use super::transcript::Answer;
@@ -17,7 +17,7 @@ use http::HeaderMap;
 use manes_api::{ApiError, ErrorCode, RunEnd, RunEvent};
 use manes_engine::content::turn::Follows;
 use manes_format::ids::FlowId;
-use manes_runtime::turns::Turn;
+use manes_runtime::turns::{self, TURNS_MAX, Turn};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -72,6 +72,7 @@ impl ResponseRequest {
             text => vec![json!({ "role": "user", "content": text })],
         };
         // Vercel's client sends the ids of earlier answers instead of their texts.
+        let repeats_messages = self.previous_response_id.is_none();
         let mut previous = self.previous_response_id;
         for item in items
             .iter_mut()
@@ -105,15 +106,49 @@ impl ResponseRequest {
             let is_own = message.user.as_deref() == audience.user_name()
                 && turn.event.source == *client.name;
             message.thread = Some(audience.thread.filter(|_| is_own).ok_or_else(missing)?.name);
-            (message.follows, message.chat) = (
-                Some(Follows::Turn(Some(turn.position))),
-                message.chat.joined(),
-            );
+            let mut after = turn.position;
+            if let Some(thread) = turn.event.thread.filter(|_| repeats_messages) {
+                let all = state
+                    .ledger
+                    .run(move |ledger| Ok(turns::turns(ledger, thread, TURNS_MAX)?))
+                    .await?;
+                after = skip_stopped(&all, &turn, &mut items);
+                message.chat = Chat::read(&items)?;
+            }
+            (message.follows, message.chat) =
+                (Some(Follows::Turn(Some(after))), message.chat.joined());
         } else if conversation.is_some() {
             (message.follows, message.chat) = (Some(Follows::Latest), message.chat.joined());
         }
         Ok(message)
     }
+}
+
+/// Removes the unanswered messages that have had their turn after `answered`, and returns the position of the last such turn.
+/// As a part of the new message, a request that the user has stopped would be carried out after all.
+fn skip_stopped(all: &[Turn], answered: &Turn, items: &mut Vec<Value>) -> u64 {
+    let first = items
+        .iter()
+        .rposition(|item| role(item) != Some("user"))
+        .map_or(0, |place| place + 1);
+    let mut after = answered.position;
+    while let Some([item, _, ..]) = items.get(first..)
+        && let Ok(sent) = Chat::read(std::slice::from_ref(item))
+        && let Some(turn) = all.iter().rfind(|turn| {
+            let (text, bytes) = (
+                turn.text(),
+                turn.mark.as_ref().and_then(|mark| mark.text_bytes),
+            );
+            turn.position > after
+                && turn.event.source == answered.event.source
+                && text.get(..bytes.unwrap_or(text.len())) == Some(&sent.text)
+                && turns::line(all, Some(turn.position)).any(|earlier| earlier.position == after)
+        })
+    {
+        after = turn.position;
+        items.remove(first);
+    }
+    after
 }
 
 fn missing() -> RouteError {
@@ -282,7 +317,7 @@ impl Reply {
             "tools": [], "tool_choice": "none", "parallel_tool_calls": false, "manes": { "flow": self.flow },
             "usage": {
                 "input_tokens": input, "output_tokens": written, "total_tokens": input + written,
-                "input_tokens_details": { "cached_tokens": 0 }, "output_tokens_details": { "reasoning_tokens": 0 },
+                "input_tokens_details": { "cached_tokens": 0, "cache_write_tokens": 0 }, "output_tokens_details": { "reasoning_tokens": 0 },
             },
         })
     }

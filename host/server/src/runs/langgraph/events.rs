@@ -60,15 +60,30 @@ impl GraphEvents {
             .unwrap_or_default()
     }
 
+    /// Older clients read no other key of an event that has interrupts.
     fn values(&self) -> String {
-        self.frame("values", |own| self.states.outcome(own).into())
+        let newest = self.states.newest();
+        let plain = self.frame("values", |_| self.states.values(newest, true).into());
+        if newest.interrupts().is_empty() {
+            return plain;
+        }
+        plain + &self.frame("values", |own| self.states.outcome(own).into())
     }
 
     fn add(&mut self, run: &Run, event: &RunEvent) -> String {
         let Some(Exchange { answer, .. }) = self.states.transcript.exchanges.last_mut() else {
             return String::new();
         };
+        let is_interrupted = run.graph_state().pointer("/interrupts/0").is_some();
         match (answer.apply(event), event) {
+            // The result has no agent. It only repeats the interrupt.
+            (_, RunEvent::Text { agent, .. }) if is_interrupted && agent.is_empty() => {
+                String::new()
+            }
+            (_, RunEvent::Approval { .. } | RunEvent::Answer { .. }) => {
+                answer.waits_for_people = matches!(event, RunEvent::Approval { .. });
+                self.values()
+            }
             (Some((item @ Item::Text { id, .. }, _)), RunEvent::Text { agent, text, .. }) => {
                 let (chunk, whole) = (
                     json!({ "type": "AIMessageChunk", "id": id, "content": text }),
@@ -100,10 +115,7 @@ impl GraphEvents {
 
     fn last_frames(&self) -> String {
         let States {
-            transcript,
-            sight,
-            has_graph_messages,
-            ..
+            transcript, sight, ..
         } = &self.states;
         let Some(own) = transcript.exchanges.last() else {
             return String::new();
@@ -115,7 +127,7 @@ impl GraphEvents {
                     frames += &self.frame("custom", |_| chunk.clone())
                 }
                 (Some("updates"), Some(chunk))
-                    if *has_graph_messages && chunk.get("__interrupt__").is_none() =>
+                    if self.states.has_graph_messages() && chunk.get("__interrupt__").is_none() =>
                 {
                     frames += &self.frame("updates", |_| chunk.clone());
                     has_updates = true;

@@ -42,7 +42,7 @@ pub(crate) struct GraphRunRequest {
     /// One or several of `values`, `updates`, `custom`, `messages` and `messages-tuple`.
     stream_mode: Value,
     /// True if the client can join the stream again.
-    stream_resumable: Option<bool>,
+    pub(super) stream_resumable: Option<bool>,
     /// `cancel` or `continue`.
     on_disconnect: Option<String>,
     /// What happens to open runs of the thread: `enqueue`, `reject` or `interrupt`.

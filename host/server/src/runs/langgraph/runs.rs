@@ -18,6 +18,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
 use manes_api::ErrorCode;
 use manes_engine::content::time::rfc3339;
+use manes_format::ids::Digest;
 use manes_policy::percent;
 use serde_json::{Value, json};
 
@@ -87,6 +88,13 @@ async fn awaited(state: HostState, client: Principal, thread: String, mut run: R
     .await
 }
 
+/// The thread for a run that names none. A repeated request has to get the same one.
+fn new_thread(headers: &HeaderMap) -> String {
+    headers
+        .get("idempotency-key")
+        .map_or_else(random_id, |key| Digest::of(key.as_bytes()).to_string())
+}
+
 fn view(thread: &str, Exchange { turn, answer, .. }: &Exchange) -> Value {
     let time = rfc3339(turn.event.time_ns);
     json!({
@@ -103,14 +111,14 @@ pub(crate) async fn stream(
     Json(request): Json<GraphRunRequest>,
 ) -> Result<Response, RouteError> {
     let cancels = request.cancels(client.sight.is_customer()) && !retries::has_key(&headers);
+    // A page does not ask again by itself, so it would never show the answer after an approval.
+    // But a request that waits for staff has to outlast a closed tab.
+    let is_cancelled_anyway =
+        client.sight.is_customer() && state.host.manifest().chat.cancel_on_close;
+    let stays = request.stream_resumable == Some(true) && !cancels && !is_cancelled_anyway;
     let run = start(&state, &client, &thread, headers, request).await?;
-    streamed(
-        &state,
-        &client,
-        &thread,
-        run.stop_for_people().cancel_on_leaving(cancels),
-    )
-    .await
+    let run = if stays { run } else { run.stop_for_people() };
+    streamed(&state, &client, &thread, run.cancel_on_leaving(cancels)).await
 }
 
 pub(crate) async fn stream_alone(
@@ -119,7 +127,7 @@ pub(crate) async fn stream_alone(
     headers: HeaderMap,
     request: Json<GraphRunRequest>,
 ) -> Result<Response, RouteError> {
-    stream(state, client, Path(random_id()), headers, request).await
+    stream(state, client, Path(new_thread(&headers)), headers, request).await
 }
 
 pub(crate) async fn wait(
@@ -146,7 +154,7 @@ pub(crate) async fn wait_alone(
     headers: HeaderMap,
     request: Json<GraphRunRequest>,
 ) -> Result<Response, RouteError> {
-    wait(state, client, Path(random_id()), headers, request).await
+    wait(state, client, Path(new_thread(&headers)), headers, request).await
 }
 
 pub(crate) async fn create(

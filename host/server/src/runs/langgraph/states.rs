@@ -3,6 +3,7 @@
 use crate::error::RouteError;
 use crate::events::GRAPH;
 use crate::runs::chat::{WAITING, malformed};
+use crate::runs::messages::first_text;
 use crate::runs::transcript::{Answer, Exchange, Item, Transcript};
 use crate::sight::Sight;
 use manes_engine::content::time::rfc3339;
@@ -36,7 +37,8 @@ impl<'a> Checkpoint<'a> {
     pub(super) fn interrupts(self) -> Vec<Value> {
         match self {
             Self::Answered(Exchange { turn, answer, .. }) if answer.waits_for_people => {
-                vec![json!({ "id": turn.event.flow, "value": WAITING })]
+                // agent-chat-ui would show a text as a table of its letters.
+                vec![json!({ "id": turn.event.flow, "value": { "status": WAITING } })]
             }
             Self::Answered(exchange) => list(&exchange.answer, "interrupts").to_vec(),
             Self::Empty | Self::Asked(_) => Vec::new(),
@@ -76,20 +78,44 @@ pub(super) struct States {
     pub(super) thread: String,
     pub(super) transcript: Transcript,
     pub(super) sight: Sight,
-    /// True if the messages of a graph's state may replace those of its stream.
-    pub(super) has_graph_messages: bool,
+    /// True if the manifest lists no agent in `unstreamed`.
+    pub(super) is_streamed: bool,
 }
 
 impl States {
+    /// True if the messages of a graph's state may replace those of its stream.
+    pub(super) const fn has_graph_messages(&self) -> bool {
+        self.is_streamed && !self.sight.is_customer()
+    }
+
     /// All checkpoints, the newest first.
     pub(super) fn all(&self) -> impl Iterator<Item = Checkpoint<'_>> {
         let exchanges = &self.transcript.exchanges;
-        let both = |exchange| [Checkpoint::Answered(exchange), Checkpoint::Asked(exchange)];
+        let both = |exchange| {
+            let is_first = std::ptr::eq(self.original(exchange), exchange);
+            [Checkpoint::Answered(exchange)]
+                .into_iter()
+                .chain(is_first.then_some(Checkpoint::Asked(exchange)))
+        };
         exchanges
             .iter()
             .rev()
             .flat_map(both)
             .chain((!exchanges.is_empty()).then_some(Checkpoint::Empty))
+    }
+
+    /// The first exchange with this message. A page looks for a regenerated answer below its checkpoint.
+    fn original<'a>(&'a self, exchange: &'a Exchange) -> &'a Exchange {
+        let is_same = |other: &&Exchange| {
+            other.parent == exchange.parent
+                && other.id() == exchange.id()
+                && other.text() == exchange.text()
+        };
+        self.transcript
+            .exchanges
+            .iter()
+            .find(is_same)
+            .unwrap_or(exchange)
     }
 
     pub(super) fn newest(&self) -> Checkpoint<'_> {
@@ -118,6 +144,14 @@ impl States {
                     .and_then(Value::as_object)
                     .or(values);
             }
+        }
+        // agent-chat-ui shows an interrupt only below an answer, and this client does not see the call that waits.
+        let last = messages
+            .last()
+            .and_then(|last| first_text(last, &["/type"]));
+        if self.sight.is_customer() && last == Some("human") && !checkpoint.interrupts().is_empty()
+        {
+            messages.push(ai(Some(&checkpoint.id()), ""));
         }
         let mut values = values.cloned().unwrap_or_default();
         values.retain(|key, _| self.sight.has_state(key));
@@ -160,10 +194,24 @@ impl States {
     }
 
     pub(super) fn answer(&self, answer: &Answer) -> Vec<Value> {
-        if self.has_graph_messages && answer.graph_state.get("messages").is_some() {
-            return list(answer, "messages").to_vec();
+        let of_graph = list(answer, "messages");
+        if self.has_graph_messages() && !of_graph.is_empty() {
+            return of_graph.to_vec();
         }
-        answer.items.iter().flat_map(messages).collect()
+        if list(answer, "interrupts").is_empty() {
+            return answer.items.iter().flat_map(messages).collect();
+        }
+        // The result only repeats the interrupt, and has replaced the text that the question is about.
+        let calls = answer
+            .items
+            .iter()
+            .filter(|item| matches!(item, Item::Tool { .. }));
+        let text = of_graph
+            .iter()
+            .rev()
+            .find_map(ai_text)
+            .filter(|_| self.is_streamed);
+        calls.flat_map(messages).chain(text).collect()
     }
 
     pub(super) fn state(&self, checkpoint: Checkpoint<'_>, has_files: bool) -> Value {
@@ -178,7 +226,7 @@ impl States {
                 (Some(parent), vec![json!(exchange.turn.event.topic)], None)
             }
             Checkpoint::Answered(exchange @ Exchange { answer, .. }) => (
-                Some(Checkpoint::Asked(exchange)),
+                Some(Checkpoint::Asked(self.original(exchange))),
                 list(answer, "next").to_vec(),
                 answer.error().filter(|_| !answer.was_cancelled),
             ),
@@ -206,11 +254,30 @@ impl States {
     }
 }
 
+fn ai(id: Option<&str>, text: &str) -> Value {
+    json!({ "type": "ai", "id": id, "content": text, "tool_calls": [] })
+}
+
+/// An AI message of a graph without its calls, reasoning and metadata, if it has a text.
+fn ai_text(message: &Value) -> Option<Value> {
+    let content = message.get("content")?;
+    let parts = content
+        .as_array()
+        .map_or(std::slice::from_ref(content), Vec::as_slice);
+    let text: String = parts
+        .iter()
+        .filter(|part| matches!(first_text(part, &["/type"]), None | Some("text")))
+        .filter_map(|part| first_text(part, &["", "/text"]))
+        .collect();
+    (message.get("type")? == "ai" && !text.is_empty())
+        .then(|| ai(first_text(message, &["/id"]), &text))
+}
+
 /// A part of an answer as LangChain's messages.
 pub(super) fn messages(item: &Item) -> Vec<Value> {
     match item {
         Item::Text { id, text, .. } => {
-            vec![json!({ "type": "ai", "id": id, "content": text, "tool_calls": [] })]
+            vec![ai(Some(id), text)]
         }
         Item::Tool {
             id,

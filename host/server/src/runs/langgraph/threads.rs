@@ -22,6 +22,8 @@ use serde_json::{Map, Value, json};
 /// The number of threads or states in an answer, unless the request has a `limit`.
 const LIMIT: usize = 10;
 const LIMIT_MAX: usize = 1000;
+/// The size after which a history ends, without its first state. Clients get the rest with `before`.
+const HISTORY_BYTES_MAX: usize = 16 << 20;
 
 type Metadata = Map<String, Value>;
 
@@ -88,8 +90,7 @@ pub(super) async fn read(
         thread: thread.to_owned(),
         transcript: Transcript::read(state, client, thread, has_files).await?,
         sight: client.sight.clone(),
-        has_graph_messages: !client.sight.is_customer()
-            && state.host.manifest().unstreamed.is_empty(),
+        is_streamed: state.host.manifest().unstreamed.is_empty(),
     })
 }
 
@@ -254,9 +255,13 @@ pub(crate) async fn history(
         .filter(is_wanted)
         .enumerate()
         .map(|(place, checkpoint)| states.state(checkpoint, place == 0));
-    Ok(Json(
-        all.filter(|found| search.matches(found))
-            .take(search.limit())
-            .collect(),
-    ))
+    let mut found = all
+        .filter(|found| search.matches(found))
+        .take(search.limit());
+    let (first, mut bytes) = (found.next(), 0);
+    let rest = found.take_while(|state| {
+        bytes += state.to_string().len();
+        bytes <= HISTORY_BYTES_MAX
+    });
+    Ok(Json(first.into_iter().chain(rest).collect()))
 }
