@@ -160,8 +160,15 @@ setup-browser:
 # Install the official clients with which the tests use the front door, and schemathesis. This needs Node.js.
 setup-clients:
     python3 -m venv target/clients
-    target/clients/bin/pip install --quiet openai==3.76.1 mcp==2.4.1 schemathesis==4.32.5
+    target/clients/bin/pip install --quiet openai==3.76.1 mcp==2.4.1 schemathesis==4.32.5 langgraph-sdk==0.4.17
     npm install --silent --no-save --prefix target/clients openai@6.49.0 @ag-ui/client@1.0.5 @modelcontextprotocol/sdk@1.32.3
+    npm install --silent --no-save --prefix target/front-ends ai@7.1.5 @ai-sdk/react@4.0.192 @ai-sdk/openai@4.0.133 \
+        @langchain/langgraph-sdk@1.17.0 @langchain/core@1.5.1 react@19.3.1 react-dom@19.3.1 esbuild@0.28.2 playwright-core@1.66.1
+
+# This needs Debian's nginx and Chromium. tests/front-ends/run.mjs has the options.
+# Hold conversations through unchanged clients: `./justw front-ends`, or `./justw front-ends useChat`.
+front-ends PATTERN=".": dev setup-clients
+    node --test-reporter=spec --test-name-pattern={{quote(PATTERN)}} tests/front-ends/run.mjs
 
 # Take the pictures of the documentation. This needs Chromium.
 screenshots: build dev guests

@@ -1,0 +1,23 @@
+//! Runs `tests/front-ends`: unchanged clients and chat pages behind nginx.
+
+use crate::cli::cmd::{Cmd, binary};
+use crate::cli::desk::repository;
+
+#[test]
+fn unchanged_clients_hold_whole_conversations() {
+    let needed = [
+        "target/front-ends/node_modules",
+        "/usr/sbin/nginx",
+        "/usr/bin/chromium",
+    ];
+    if !needed.iter().all(|path| repository().join(path).exists()) {
+        let need = "install Debian's nginx and chromium, and run `./justw setup-clients`";
+        assert!(std::env::var_os("MANES_TEST_CLIENTS").is_none(), "{need}");
+        manes_tests::skip(need);
+        return;
+    }
+    Cmd::program("node")
+        .arg(repository().join("tests/front-ends/run.mjs"))
+        .env("MANES_BINARY", binary("manes"))
+        .ok();
+}
