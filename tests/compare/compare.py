@@ -1,6 +1,6 @@
 """Runs the same work with several frameworks, in turns, and prints a table.
 
-    compare.py [--only conversations|pipelines] [--rounds N] [--json FILE] [OPTIONS OF conversations/run.py]
+    compare.py [--only chat|conversations|pipelines] [--rounds N] [--json FILE] [OPTIONS OF conversations/run.py]
 
 Run it as `./justw compare`, which installs the frameworks first. The waiting conversations come first, and `--rows`
 runs only the named rows of them. `--rounds` and `--json` are for the pipelines.
@@ -64,11 +64,14 @@ def shown(values):
 
 def main():
     parser = argparse.ArgumentParser(epilog="Other options go to conversations/run.py.", allow_abbrev=False)
-    parser.add_argument("--only", choices=["conversations", "pipelines"])
+    parser.add_argument("--only", choices=["chat", "conversations", "pipelines"])
     parser.add_argument("--rows", help="measure only these rows of the conversations")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--json")
     arguments, others = parser.parse_known_args()
+    chat = [sys.executable, os.path.join(HERE, "chat", "run.py"), "--rounds", str(arguments.rounds)]
+    if arguments.only == "chat":
+        os.execv(sys.executable, chat + others)
     if arguments.rows is not None:
         others += ["--rows", arguments.rows]
     conversations = [sys.executable, os.path.join(HERE, "conversations", "run.py"), *others]
@@ -77,7 +80,7 @@ def main():
             parser.error("the pipelines do not take %s" % " ".join(others))
     elif arguments.only or arguments.rows:
         os.execv(sys.executable, conversations)
-    elif status := subprocess.call(conversations):
+    elif status := subprocess.call(chat) or subprocess.call(conversations):
         sys.exit(status)
     names = [MANES, *FRAMEWORKS]
     runs = {model_ms: {name: [] for name in names} for model_ms in (0, 20)}

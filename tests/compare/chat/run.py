@@ -1,0 +1,62 @@
+"""Compares streamed chat in Manes with its peers, as medians of alternating rounds: run.py [--rounds N] [WORD…]
+
+Only the rows whose titles contain one of the words are measured.
+"""
+
+import argparse
+import json
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+TARGET = HERE.parents[2] / "target"
+#: The title, the server in Manes and its peer, the arguments of measure.py, and the figures.
+ROWS = [
+    ("a graph, 100 users", ["graph", "graph-sqlite"], "100 3", ["cpu_ms_per_turn", "peak_mib"]),
+    ("a role, 150 users", ["role", "asyncio"], "150 2", ["cpu_ms_per_turn"]),
+    ("a role, 1,500 users", ["role", "asyncio"], "1500 2", ["cpu_ms_per_turn", "first_word_p95_s"]),
+    ("a graph, 100 tool steps", ["graph", "graph-memory"], "1 1 0 100", ["seconds"]),
+    *(
+        (f"a {kind}, {turns} turns", [kind], f"1 {turns} 0", ["stored_kib_per_turn"])
+        for kind in ("graph", "role")
+        for turns in (5, 50)
+    ),
+]
+
+
+def measure(server, arguments):
+    environment = {"MANES": str(TARGET / "release/manes"), "MANES_HOME": str(TARGET / "languages"), **os.environ}
+    if server == "graph":
+        # The folder keeps the build, and each round gets a new ledger.
+        folder = TARGET / "compare/chat"
+        shutil.rmtree(folder / ".manes/ledger", ignore_errors=True)
+        environment["FOLDER"] = str(folder)
+    command = [sys.executable, HERE / "measure.py", server, *arguments.split()]
+    found = json.loads(subprocess.run(command, env=environment, stdout=subprocess.PIPE, check=True).stdout)
+    print(found, file=sys.stderr)
+    if found["errors"]:
+        sys.exit(f"{server} {arguments}: {found['error'][0]}")
+    return found
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("words", nargs="*", default=[""])
+    options = parser.parse_args()
+    print("| work | Manes | peer | ratio |\n|---|---|---|---|")
+    for title, servers, arguments, figures in ROWS:
+        if any(word in title for word in options.words):
+            rounds = [[measure(server, arguments) for server in servers] for _ in range(options.rounds)]
+            for figure in figures:
+                own, *peer = (statistics.median(run[figure] for run in runs) for runs in zip(*rounds, strict=True))
+                beside = f"{servers[1]}: {peer[0]} | {own / peer[0]:.2f}" if peer else " | "
+                print(f"| {title}, {figure} | {own} | {beside} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()
