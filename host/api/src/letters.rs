@@ -50,7 +50,7 @@ pub struct DeadLetter {
     #[serde(default)]
     pub writes: Vec<WriteView>,
     /// The messages around the request for which the activation waits, the oldest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default)]
     pub conversation: Vec<MessageView>,
 }
 

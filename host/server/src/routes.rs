@@ -144,7 +144,9 @@ fn langgraph_routes() -> Vec<Route<HostState>> {
             Topics,
             runs::stream,
         )
-        .about("Starts a run, and streams it until it ends or waits."),
+        .about(
+            "Starts a run, and streams it. Only a resumable stream stays open while staff decide.",
+        ),
         post(
             "/v1/langgraph/threads/{thread}/runs/wait",
             Topics,

@@ -129,7 +129,9 @@ pub(crate) struct History {
 impl History {
     pub(crate) fn of(event: &Event) -> Result<Self, Failure> {
         let unfinished = unfinished(event)?;
-        let Some(room) = context::config("history").and_then(|bytes| bytes.parse().ok()) else {
+        let is_chat = event.thread().or(event.extension("maneshistory")).is_some();
+        let room = is_chat.then(|| context::config("history")).flatten();
+        let Some(room) = room.and_then(|bytes| bytes.parse().ok()) else {
             return Ok(Self {
                 turns: unfinished,
                 ..Self::default()

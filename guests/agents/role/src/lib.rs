@@ -75,6 +75,7 @@ impl Agent for Role {
             instructions += &recall.remembered(&history.turns)?;
         }
         let mut conversation = Conversation::new(&instructions).with_model(&setting("model"));
+        let tools = tools::available();
         let schema = context::config("schema");
         if let Some(schema) = &schema {
             conversation = conversation.with_schema(schema);
@@ -89,7 +90,6 @@ impl Agent for Role {
             };
             conversation = conversation.with_example(&text_of(event), &answer);
         }
-        let tools = tools::available();
         conversation = conversation
             .with_messages(turn::messages(&history.turns, &tools))
             .with_tools(tools);

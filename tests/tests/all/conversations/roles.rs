@@ -65,7 +65,16 @@ fn a_thread_keeps_calls_without_their_reasoning_and_outlives_their_tool() {
     ]);
     say(&desk, "Find a train.");
     say(&desk, "Book it.");
-    assert_eq!(last(&model).results(), ["OF-7781"]);
+    let sent = last(&model).body["messages"].take();
+    let results = sent
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|message| message["role"] == "tool");
+    assert_eq!(
+        Vec::from_iter(results.map(|message| &message["content"])),
+        ["OF-7781"]
+    );
     assert!(!last(&model).text.contains("Hm."));
     desk.write_manifest(
         &std::fs::read_to_string(desk.manifest())

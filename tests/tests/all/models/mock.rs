@@ -23,10 +23,18 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// The texts of the tool results in a request to Chat Completions.
+    /// The texts of the tool results since the model's last answer, in a request to Chat Completions.
     pub(crate) fn results(&self) -> Vec<&str> {
-        let messages = self.body["messages"].as_array().into_iter().flatten();
-        let results = messages.filter(|message| message["role"] == "tool");
+        let messages = self.body["messages"]
+            .as_array()
+            .map_or(&[][..], Vec::as_slice);
+        let mut turns = messages
+            .rsplit(|message| message["role"] == "assistant" && message["tool_calls"].is_null());
+        let results = turns
+            .next()
+            .into_iter()
+            .flatten()
+            .filter(|message| message["role"] == "tool");
         results
             .filter_map(|message| message["content"].as_str())
             .collect()
