@@ -33,7 +33,8 @@ fn shop() -> (Desk, [Mock; 2]) {
             .unwrap()["content"]
             .as_str()
             .unwrap();
-        if question == "fail" {
+        // The host shortens a conversation that is too long, and adds a note.
+        if question.contains("fail") {
             Reply::error(400, "the prompt is too long")
         } else if request.results().is_empty() {
             Reply::chat(
