@@ -260,6 +260,25 @@ def test_a_module_that_cannot_load_fails_only_when_it_is_used(tmp_path):
     ] * 9
 
 
+def test_a_cycle_that_a_library_handles_leaves_no_placeholder(tmp_path):
+    modules = {
+        "messages": "try: import splitters\nexcept ImportError: pass\nTEXT = 'real'",
+        "splitters": "import callbacks",
+        "callbacks": "from messages import TEXT",
+    }
+    for name, text in modules.items():
+        (tmp_path / f"{name}.py").write_text(text)
+    script = f"""
+        import sys
+        from manes._program import imports
+        sys.path.append("{tmp_path}")
+        imports.install({{}}, [])
+        import messages, callbacks
+        print(callbacks.TEXT)
+    """
+    assert printed(script) == ["real"]
+
+
 def test_written_files_and_databases_come_back_in_a_new_process():
     begin = """
         import json, os, sqlite3

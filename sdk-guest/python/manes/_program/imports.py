@@ -121,10 +121,24 @@ def _note(error: Exception, importer: str) -> str | None:
     elif missing or not tops or not isinstance(error, _OF_THE_PLATFORM):
         # The build reports or adds a missing package. Other errors would also occur outside.
         return None
+    elif _is_handled_cycle(error):
+        return None
     else:
         why = f"the import of {culprit} fails with {type(error).__name__}: {str(error)[:200]}"
     broken[culprit] = why
     return culprit
+
+
+def _is_handled_cycle(error: Exception) -> bool:
+    """Returns whether a half-imported package lacks a name, and handles that. A later import may work."""
+    if not isinstance(error, ImportError) or not error.name:
+        return False
+    return any(
+        frame.f_code.co_name == "<module>"
+        and _above(frame.f_globals.get("__name__", ""), [error.name])
+        and _has_fallback(frame)
+        for frame, _ in traceback.walk_stack(sys._getframe())
+    )
 
 
 def _has_fallback(frame: FrameType | None) -> bool:
