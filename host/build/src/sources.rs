@@ -62,6 +62,8 @@ pub struct BuildTarget {
     pub(crate) private: Vec<PathBuf>,
     /// The names in the `.env` of that program, which gets a warning if it misses one of these variables.
     pub(crate) dotenv: Vec<String>,
+    /// The folders that are granted to its code outside of the sandbox.
+    pub(crate) outside_folders: Vec<PathBuf>,
     /// The program's own tools that the manifest names.
     pub(crate) own: Option<Wanted>,
     /// The manifest's folder.
@@ -119,6 +121,7 @@ impl BuildTarget {
                 .function
                 .map(|_| program::dotenv_names(&[&manifest.folder, &project]))
                 .unwrap_or_default(),
+            outside_folders: program::outside_folders(manifest, files.name),
             own: manifest
                 .agent
                 .get(files.name)

@@ -115,8 +115,15 @@ def data_files(sources: Sources) -> dict[str, list[Path]]:
         else:
             verdict = PACKED
             room -= file.stat().st_size
+        if verdict != PACKED and _is_granted_outside(file):
+            verdict = "that only the code outside can read"
         verdicts.setdefault(verdict, []).append(file)
     return verdicts
+
+
+def _is_granted_outside(file: Path) -> bool:
+    folders = os.environ.get("MANES_OUTSIDE_FOLDERS", "").splitlines()
+    return any(file.is_relative_to(Path(folder).resolve()) for folder in folders)
 
 
 def _named(sources: Sources) -> Iterator[Path]:

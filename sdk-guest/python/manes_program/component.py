@@ -11,7 +11,7 @@ from typing import Any
 import manes_build
 import manes_extensions
 
-from manes_program import Problem, interpreter, libraries, native
+from manes_program import Problem, interpreter, libraries, native, size
 from manes_program.outline import Import, Need
 from manes_program.packages import Installed, Package
 
@@ -35,6 +35,8 @@ class Component:
         self._names = {name for each in imports for name in self._owners(each)}
         self._projects = {name for name, each in installed.packages.items() if each.own}
         self._native = native.packages(installed)
+        #: The packages for which there is no room.
+        self._dropped: set[str] = set()
 
     def is_current(self) -> bool:
         """Returns whether the last build has the same packages, and has imported all modules."""
@@ -61,7 +63,11 @@ class Component:
             print(
                 f"importing {names}" if is_trial else "taking a snapshot, which later edits reuse"
             )
-            report = self._run(is_trial)
+            try:
+                report = self._run(is_trial)
+            except interpreter.TooLarge as error:
+                self._make_room(packages, error)
+                continue
             if missing := self._missing(report) - undeclared - {each.name for each in packages}:
                 undeclared |= missing
                 continue
@@ -80,11 +86,22 @@ class Component:
             json.dumps({**report, "key": self._key(undeclared), "undeclared": sorted(undeclared)})
         )
 
+    def _make_room(self, packages: list[Package], error: interpreter.TooLarge) -> None:
+        """Drops the dispensable packages, or fails with the largest imports."""
+        dispensable = size.DISPENSABLE & {each.name for each in packages}
+        if not dispensable:
+            sizes = json.loads((self._work / "entry/report.json").read_text())["sizes"]
+            raise Problem(f"{error}. {size.advice(self._imports, sizes)}") from None
+        print(f"{error}; leaving out {', '.join(sorted(dispensable))}")
+        self._dropped |= dispensable
+
     def _placeholders(self, found: dict[str, str], advise: Callable[[Import], str]) -> Iterator[str]:
         for each in self._imports:
             if each.place and (target := next(filter(found.__contains__, each.targets), None)):
                 name = target.replace(":", ".")
-                yield f"{each.place}: {name} will fail if it is used, because {found[target]}. {advise(each)}"
+                warning = f"{each.place}: {name} will fail if it is used, because {found[target]}"
+                # The client of a model cannot move outside.
+                yield warning if self._owners(each) & self._dropped else f"{warning}. {advise(each)}"
 
     def _left_out(self) -> set[str]:
         """Returns the packages that cannot load, so that they take no room in the snapshot."""
@@ -130,7 +147,7 @@ class Component:
         shutil.copytree(manes_build.SDK / "manes", site / "manes")
         manes_build._write_modules(self._project, site, "import")
         packages = self._installed.closure(
-            self._names | self._projects | undeclared, self._left_out()
+            self._names | self._projects | undeclared, self._left_out() | self._dropped
         )
         for package in packages:
             package.copy(site)
@@ -160,6 +177,10 @@ class Component:
         plan: dict[str, object] = {"imports": imports, "required": required, "is_trial": is_trial}
         reasons = native.reasons(self._installed)
         left_out = [top for name in sorted(self._left_out()) for top in self._native[name]]
+        for name in sorted(self._dropped):
+            tops = self._installed.tops(name)
+            reasons |= dict.fromkeys(tops, size.NO_ROOM.format(name))
+            left_out += tops
         plan |= {
             "native": reasons,
             "left_out": [*left_out, *sorted(reasons.keys() & native.LACKING)],

@@ -34,6 +34,10 @@ class Stopped(Exception):
     """The interpreter has ended before the snapshot. The message is its output."""
 
 
+class TooLarge(Problem):
+    """The host would refuse the component."""
+
+
 def snapshot(wit: Path, folder: Path, site: Path) -> bytes:
     """Runs ``manes._program.snapshot`` on a folder and on the packages in ``site``, and returns the component."""
     home = store.manes_home()
@@ -46,9 +50,9 @@ def snapshot(wit: Path, folder: Path, site: Path) -> bytes:
     shared = {f"/{each.name}": each for each in sorted((bare / "mounts").iterdir())}
     result = wasm.with_memory(component, run(component, folder, {**shared, "/1": site}, cache))
     if len(result) > COMPONENT_MIB_MAX << 20:
-        raise Problem(
+        raise TooLarge(
             f"the libraries take {len(result) >> 20} MiB after their import, and a component can have "
-            f"{COMPONENT_MIB_MAX}; import fewer of them, or split the program into several agents"
+            f"{COMPONENT_MIB_MAX}"
         )
     return result
 

@@ -13,7 +13,7 @@ ANSWER = "\ndef answer(data): ...\n"
 class Project:
     def __init__(self, folder):
         self.folder, self.snapshots, self.failed = folder, 0, lambda: {}
-        self.placeholders = {}
+        self.placeholders, self.mib = {}, {}
         self.write({".manes/world.wit": ""})
 
     def write(self, files):
@@ -34,7 +34,10 @@ class Project:
         self.staged = {each.name for each in (work / "lib/site-packages").iterdir()} - {"manes"}
         report = {"failed": self.failed(), "notes": [], "loaded": self.imported}
         report |= {"placeholders": self.placeholders, "broken": self.placeholders}
-        (work / "entry/report.json").write_text(json.dumps(report))
+        sizes = {name: mib << 20 for name, mib in self.mib.items() if name not in plan["left_out"]}
+        (work / "entry/report.json").write_text(json.dumps(report | {"sizes": sizes}))
+        if not plan["is_trial"] and sum(sizes.values()) > interpreter.COMPONENT_MIB_MAX << 20:
+            raise interpreter.TooLarge("too large")
         self.snapshots += not plan["is_trial"]
         return b""
 
@@ -202,6 +205,37 @@ def test_a_package_that_cannot_load_stays_out_of_the_snapshot(project, capsys):
     assert (
         "agent.py:1: fast will fail if it is used, because it is native" in capsys.readouterr().out
     )
+
+
+@pytest.mark.parametrize(("mib", "stays"), [(100, True), (300, False)])
+def test_a_dispensable_package_stays_only_if_there_is_room(project, mib, stays):
+    project.install("langchain_google_vertexai")
+    project.mib = {"langchain_google_vertexai": mib}
+    for _ in range(2):
+        project.build("import langchain_google_vertexai" + ANSWER)
+    assert bool(project.staged) == stays and project.snapshots == 1
+
+
+def test_a_component_that_is_too_large_names_its_largest_libraries(project):
+    for name in ("small", "large", "tiny"):
+        project.install(name)
+    project.mib = {"small": 60, "large": 50, "large:lazy": 150}
+    with pytest.raises(Problem) as raised:
+        project.build("import small, tiny\nfrom large import lazy\nimport large" + ANSWER)
+    _, *largest, advice = str(raised.value).splitlines()
+    assert largest == ["  200 MiB  large (agent.py:2)", "   60 MiB  small (agent.py:1)"]
+    assert "outside.names" in advice
+
+
+def test_a_file_that_is_granted_outside_needs_no_other_grant(project, monkeypatch, capsys):
+    monkeypatch.setenv("MANES_OUTSIDE_FOLDERS", str(project.folder / "data"))
+    project.write({"data/shop.db": "", "data/prompt.md": "", "other.db": ""})
+    project.build('FILES = "data/shop.db", "data/prompt.md", "other.db"' + ANSWER)
+    assert capsys.readouterr().out.splitlines()[:3] == [
+        "data files in the program: data/prompt.md",
+        "data files that only the code outside can read: data/shop.db",
+        "data files left out, as this kind of file needs `directories`: other.db",
+    ]
 
 
 def test_editable_installations_are_followed(project, tmp_path_factory):

@@ -52,9 +52,12 @@ pub(super) async fn build(
     let progress = std::io::stderr().as_fd().try_clone_to_owned()?;
     let private = target.private.iter().map(|path| path.to_string_lossy());
     let private: Vec<_> = private.collect();
+    let granted = target.outside_folders.iter();
+    let granted: Vec<_> = granted.map(|path| path.to_string_lossy()).collect();
     command
         .envs(own)
         .env("MANES_PRIVATE_PATHS", private.join("\n"))
+        .env("MANES_OUTSIDE_FOLDERS", granted.join("\n"))
         .env("MANES_DOTENV_NAMES", target.dotenv.join("\n"))
         .env("MANES_HOME", std::path::absolute(home)?)
         .env("MANES_BINARY", std::env::current_exe()?)

@@ -45,6 +45,17 @@ pub(super) fn private_paths(manifest: &Manifest) -> Vec<PathBuf> {
     named.chain(super::named_data(manifest)).collect()
 }
 
+/// The folders in `outside.directories` of an agent.
+pub(super) fn outside_folders(manifest: &Manifest, agent: &str) -> Vec<PathBuf> {
+    let section = manifest.agent.get(agent);
+    section
+        .into_iter()
+        .flat_map(|section| &section.outside)
+        .flat_map(|outside| &outside.directories)
+        .map(|folder| manifest.resolve(&folder.host))
+        .collect()
+}
+
 /// The names of the variables in the `.env` of these folders.
 pub(super) fn dotenv_names(folders: &[&Path]) -> Vec<String> {
     let files = folders

@@ -39,9 +39,13 @@ async def send_async(request: Request) -> Answer:
     return send(request)
 
 
+def heap_end() -> int:
+    """Estimates the used memory by the address of a block that fits in no gap of the heap."""
+    return id(bytes(3 << 20))
+
+
 def _room_mib() -> int:
-    """Estimates the free memory by the address of a block that fits in no gap of the heap."""
-    return _SNAPSHOT_MIB - (id(bytes(3 << 20)) >> 20)
+    return _SNAPSHOT_MIB - (heap_end() >> 20)
 
 
 def _chat(calls: bool) -> Iterator[_Json]:
