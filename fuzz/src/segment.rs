@@ -7,6 +7,7 @@
 use crate::golden::{SEGMENTS, golden};
 use manes_format::block::Block;
 use manes_format::ids::sha256;
+use manes_format::packed::unpack_in;
 use manes_format::segment::{
     FRAME_HEAD_BYTES, FRAME_MAGIC, FrameError, Frames, SEGMENT_HEAD, frame,
 };
@@ -43,13 +44,14 @@ pub fn check(data: &[u8]) {
             "frames follow each other without a gap"
         );
         written.extend(frame(found.payload).expect("it was read from one"));
-        let Ok(block) = Block::decode(found.payload) else {
+        let encoded = unpack_in(&data, found).unwrap_or_default();
+        let Ok(block) = Block::decode(&encoded) else {
             verifier = None;
             continue;
         };
         assert_eq!(
             block.encode(),
-            found.payload,
+            *encoded,
             "the decoded block has another encoding"
         );
         verifier = verifier

@@ -381,7 +381,7 @@ pub(crate) async fn ledger(
     let open = || {
         let options = LedgerOptions {
             accept,
-            ..LedgerOptions::default()
+            ..paths::ledger_options(global)
         };
         EmbeddedLedger::open(&folder, &home, System::real(), options)
     };

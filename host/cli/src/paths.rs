@@ -4,6 +4,7 @@ use crate::args::Global;
 use crate::exit::usage;
 use anyhow::Context as _;
 use manes_cluster::{AddressError, SharedAddress};
+use manes_ledger::LedgerOptions;
 use manes_runtime::manifest::text_file;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -37,13 +38,22 @@ pub(crate) fn shared_ledger(global: &Global) -> anyhow::Result<Option<SharedAddr
     })
 }
 
-/// The ledger's folder that a manifest names. The rest of the manifest is not checked, so that a
-/// ledger can be read beside an invalid manifest.
-fn ledger_in_manifest(manifest: &Path) -> Option<PathBuf> {
+/// A key of a manifest. The rest of the manifest is not checked, so that a ledger can be read beside an invalid manifest.
+fn in_manifest(manifest: &Path, key: &str) -> Option<toml::Value> {
     let text = text_file::read(manifest).ok()?;
-    let table: toml::Table = toml::from_str(&text).ok()?;
-    table
-        .get("ledger")?
+    toml::from_str::<toml::Table>(&text).ok()?.remove(key)
+}
+
+/// How the manifest wants the ledger to be written.
+pub(crate) fn ledger_options(global: &Global) -> LedgerOptions {
+    LedgerOptions {
+        packs: in_manifest(&global.manifest, "packed").and_then(|value| value.as_bool()),
+        ..LedgerOptions::default()
+    }
+}
+
+fn ledger_in_manifest(manifest: &Path) -> Option<PathBuf> {
+    in_manifest(manifest, "ledger")?
         .as_str()
         .filter(|path| !path.is_empty())
         .map(PathBuf::from)

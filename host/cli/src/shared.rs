@@ -8,7 +8,6 @@ use manes_cluster::{
     ClusterError, ConnectError, CopyPlace, Credentials, HostInfo, SharedAddress, SharedLedger,
 };
 use manes_format::ids::LedgerId;
-use manes_ledger::LedgerOptions;
 use manes_runtime::activation;
 use manes_system::System;
 use std::time::Duration;
@@ -110,7 +109,7 @@ pub(crate) fn place(global: &Global) -> anyhow::Result<CopyPlace> {
         folder: paths::ledger(global),
         home: paths::home()?,
         system: System::real(),
-        options: LedgerOptions::default(),
+        options: paths::ledger_options(global),
     })
 }
 

@@ -245,7 +245,8 @@ fn compare<'a>(known: &[u8], args: &'a [u8]) -> Vec<Edit<'a>> {
 }
 
 /// Number of equal bytes at the beginning.
-fn common_prefix(one: &[u8], other: &[u8]) -> usize {
+#[must_use]
+pub fn common_prefix(one: &[u8], other: &[u8]) -> usize {
     const CHUNK: usize = 64;
     let chunks = one.chunks_exact(CHUNK).zip(other.chunks_exact(CHUNK));
     let start = CHUNK * chunks.take_while(|(one, other)| one == other).count();
@@ -254,7 +255,8 @@ fn common_prefix(one: &[u8], other: &[u8]) -> usize {
 }
 
 /// Number of equal bytes at the end.
-fn common_suffix(one: &[u8], other: &[u8]) -> usize {
+#[must_use]
+pub fn common_suffix(one: &[u8], other: &[u8]) -> usize {
     let bytes = one.iter().rev().zip(other.iter().rev());
     bytes.take_while(|(one, other)| one == other).count()
 }

@@ -14,6 +14,7 @@ pub mod history;
 pub mod ids;
 pub mod keys;
 pub mod next_step;
+pub mod packed;
 pub mod program;
 pub mod receipt;
 pub mod record;

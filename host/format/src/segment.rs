@@ -52,8 +52,16 @@ pub fn frame(payload: &[u8]) -> Option<Vec<u8>> {
 pub struct Frame<'a> {
     /// Offset of the frame.
     pub at: usize,
-    /// The encoded block.
+    /// The encoded block, which may be [packed](crate::packed).
     pub payload: &'a [u8],
+}
+
+impl Frame<'_> {
+    /// Offset of the payload.
+    #[must_use]
+    pub const fn payload_at(&self) -> usize {
+        self.at + FRAME_HEAD_BYTES
+    }
 }
 
 /// Iterates over the frames in the bytes of a segment. It ends at the zeros after the last frame,

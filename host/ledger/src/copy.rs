@@ -23,6 +23,7 @@ use bytes::Bytes;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, LedgerId, PublicKey};
 use manes_format::keys;
+use manes_format::packed;
 use manes_format::record::{Envelope, RecordKind};
 use manes_format::segment::FRAME_HEAD_BYTES;
 use manes_system::System;
@@ -252,7 +253,7 @@ impl LedgerWriter {
             health.poison(&format!("the shared ledger has an invalid block: {reason}"))
         };
         let block = Block::decode(bytes).map_err(|error| refused(&error))?;
-        let frame_bytes = (FRAME_HEAD_BYTES + bytes.len()) as u64;
+        let frame_bytes = (FRAME_HEAD_BYTES + packed::OVERHEAD_BYTES + bytes.len()) as u64;
         self.tail
             .reserve(frame_bytes)
             .map_err(|error| self.failed(error))?;

@@ -13,7 +13,9 @@ use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
 use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, LocatedBlock};
+use crate::packing::Packer;
 use crate::ranges::erase_in;
+use crate::scan::sealed;
 use crate::shared_log::{NextBlock, PendingCut};
 use crate::store::BlockStore;
 use crate::stored_blocks::StoredBlocks;
@@ -21,7 +23,9 @@ use crate::writer::LedgerWriter;
 use manes_format::absent::Erasure;
 use manes_format::block::{Block, BlockHeader, StoredBody};
 use manes_format::ids::Digest;
-use manes_format::segment::{FRAME_HEAD_BYTES, FrameError, Frames, SEGMENT_HEAD, frame};
+use manes_format::packed::{is_packed, unpack_in};
+use manes_format::record::Envelope;
+use manes_format::segment::{FRAME_HEAD_BYTES, Frame, FrameError, Frames, SEGMENT_HEAD, frame};
 use manes_system::disk::{OpenMode, RealDisk};
 use manes_system::disk::{put_new, remove_if_exists, write_new};
 use std::collections::HashSet;
@@ -149,7 +153,17 @@ impl BlockStore {
         segment: u32,
         records: &[Range<u64>],
     ) -> Result<ErasedBodies, LedgerError> {
-        Ok(self.rewrite(segment, records)?.erased)
+        let path = self.files.segment(segment);
+        let bytes = self
+            .files
+            .disk
+            .read(&path)
+            .map_err(LedgerError::read(&path))?;
+        // Each compaction asks for all old segments, and packing takes much longer than reading.
+        match stores_any(&bytes, records) {
+            Some(false) => Ok(ErasedBodies::default()),
+            _ => Ok(self.rewrite(segment, records)?.erased),
+        }
     }
 
     /// Writes the new segment beside the old one, which must not get more blocks.
@@ -217,13 +231,13 @@ impl BlockStore {
         located: &LocatedBlock,
     ) -> Result<Option<LocatedBlock>, LedgerError> {
         let segment = located.place.segment;
-        let Ok(found) = self.rewrite(segment, &[]) else {
+        let file = self.files.disk.read(&self.files.segment(segment));
+        let Some(found) = file.ok().and_then(|file| locations(&file, segment)) else {
             return Ok(None);
         };
         let known = self.block_hashes_of(segment)?;
         // The file may contain more blocks, if the segment has grown since this process read it.
         let same = found
-            .blocks
             .iter()
             .map(|(_, hash)| hash)
             .zip(&known)
@@ -232,13 +246,13 @@ impl BlockStore {
         if same < known.len() {
             return Ok(None);
         }
-        let moved = found.blocks.iter().find(|(_, hash)| *hash == located.hash);
+        let moved = found.iter().find(|(_, hash)| *hash == located.hash);
         let moved = moved.map(|(place, hash)| LocatedBlock {
             number: located.number,
             place: *place,
             hash: *hash,
         });
-        self.update_block_locations(segment, found.blocks);
+        self.update_block_locations(segment, found);
         Ok(moved)
     }
 
@@ -260,36 +274,75 @@ impl BlockStore {
 
 /// The content of a segment without the bodies of `records`. `None` if a block is malformed.
 fn rewrite(bytes: &[u8], segment: u32, records: &[Range<u64>]) -> Option<RewrittenSegment> {
-    let mut new = RewrittenSegment {
-        file: SEGMENT_HEAD.to_vec(),
-        blocks: Vec::new(),
-        erased: ErasedBodies::default(),
-    };
-    // In the last segment, an incomplete block may follow, because it is being written.
-    for found in Frames::new(bytes).ok()?.map_while(Result::ok) {
-        let mut block = Block::decode(found.payload).ok()?;
-        let first = BlockHeader::decode(&block.header).ok()?.first;
-        let old = bytes.get(found.at..found.at + FRAME_HEAD_BYTES + found.payload.len())?;
-        let offset = new.file.len();
-        let bodies = erase_in(&mut block, first, records);
-        match bodies {
-            0 => new.file.extend(old),
-            _ => new.file.extend(frame(&block.encode())?),
-        }
-        let length = new.file.len() - offset;
-        new.blocks.push((
-            BlockLocation {
-                first,
-                segment,
-                length: length as u32,
-                offset: offset as u64,
-            },
-            block.hash(),
-        ));
-        new.erased.bodies += bodies;
-        new.erased.bytes += (old.len() - length) as u64;
+    let frames = Frames::new(bytes).ok()?.map_while(Result::ok);
+    let frames: Vec<_> = frames.collect();
+    let mut packer = frames
+        .iter()
+        .any(|found| is_packed(found.payload))
+        .then(Packer::default);
+    let (mut file, mut bodies) = (SEGMENT_HEAD.to_vec(), 0);
+    for found in &frames {
+        let (block, erased) = without(bytes, *found, records)?;
+        bodies += erased;
+        let encoded = block.encode();
+        file.extend(match &mut packer {
+            Some(packer) => {
+                let envelopes = block
+                    .envelopes
+                    .iter()
+                    .map(|bytes| Envelope::decode(bytes).ok());
+                let envelopes: Vec<_> = envelopes.collect::<Option<_>>()?;
+                frame(&packer.pack(&encoded, &envelopes, file.len()).ok()?)?
+            }
+            None => frame(&encoded)?,
+        });
     }
-    Some(new)
+    let last = frames.last().filter(|_| bodies > 0);
+    let end = last.map_or(0, |last| last.payload_at() + last.payload.len());
+    Some(RewrittenSegment {
+        erased: ErasedBodies {
+            bodies,
+            bytes: end.saturating_sub(file.len()) as u64,
+        },
+        blocks: locations(&file, segment)?,
+        file,
+    })
+}
+
+/// True if a segment stores the body of one of `records`. `None` if a block is malformed.
+fn stores_any(bytes: &[u8], records: &[Range<u64>]) -> Option<bool> {
+    for found in Frames::new(bytes).ok()?.map_while(Result::ok) {
+        if without(bytes, found, records)?.1 > 0 {
+            return Some(true);
+        }
+    }
+    Some(false)
+}
+
+/// The block of a frame without the bodies of `records`, and the number of removed bodies.
+fn without(segment: &[u8], found: Frame<'_>, records: &[Range<u64>]) -> Option<(Block, u64)> {
+    let mut block = Block::decode(&unpack_in(segment, found).ok()?).ok()?;
+    let first = BlockHeader::decode(&block.header).ok()?.first;
+    let bodies = erase_in(&mut block, first, records);
+    Some((block, bodies))
+}
+
+/// The locations and hashes of the blocks in a segment. `None` if a block is malformed.
+fn locations(bytes: &[u8], segment: u32) -> Option<Vec<(BlockLocation, Digest)>> {
+    // In the last segment, an incomplete block may follow, because it is being written.
+    let frames = Frames::new(bytes).ok()?.map_while(Result::ok);
+    frames
+        .map(|found| {
+            let (hash, header) = sealed(found.payload)?;
+            let place = BlockLocation {
+                first: header.first,
+                segment,
+                length: (FRAME_HEAD_BYTES + found.payload.len()) as u32,
+                offset: found.at as u64,
+            };
+            Some((place, hash))
+        })
+        .collect()
 }
 
 /// Removes blobs to which no block refers. Returns their size in bytes. Only earlier versions wrote
@@ -335,7 +388,9 @@ pub fn remove_unnamed_blobs(folder: &Path) -> Result<u64, LedgerError> {
                 Err(FrameError::Head) => return Err(damaged(0)),
                 Err(FrameError::Damaged { at }) => return Err(damaged(at)),
             };
-            let block = Block::decode(found.payload).map_err(|_| damaged(found.at))?;
+            let block = unpack_in(&bytes, found)
+                .and_then(|block| Block::decode(&block))
+                .map_err(|_| damaged(found.at))?;
             named.extend(block.bodies.iter().filter_map(|body| match body {
                 StoredBody::Blob { digest, .. } => Some(files.blob(digest)),
                 StoredBody::Absent | StoredBody::Inline { .. } => None,

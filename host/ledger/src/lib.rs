@@ -10,6 +10,7 @@
 //! | `writer`, `rekey` | the writer thread: group commit and key changes |
 //! | `positions` | positions of records that are not durable yet |
 //! | `open_segment`, `artifacts`, `files` | file layout, and when bytes are durable |
+//! | `packing` | storing once what a conversation repeats |
 //! | `opening`, `scan`, `snapshot` | verification at a start; telling a torn end from damage |
 //! | `store`, `index`, `decoded` | reads, checked against the verified chain; finding records |
 //! | `derived` | files that can be rebuilt from the blocks; they speed up starts and lookups |
@@ -49,6 +50,7 @@ mod open_segment;
 mod opening;
 mod options;
 mod pace;
+mod packing;
 mod positions;
 mod ranges;
 mod reader;

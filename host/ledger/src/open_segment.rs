@@ -12,9 +12,13 @@
 use crate::files::LedgerFiles;
 use crate::health::is_full;
 use crate::index::BlockLocation;
+use crate::packing::{Packer, unpacked_bytes};
+use manes_format::packed::is_packed;
+use manes_format::record::Envelope;
 use manes_format::segment::SEGMENT_HEAD;
 use manes_system::disk::remove_if_exists;
 use manes_system::disk::{DiskFile, OpenMode, read_range};
+use std::borrow::Cow;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -30,6 +34,10 @@ const ZEROED_FRAME_BYTES_MAX: u64 = 64 << 10;
 
 /// Number of bytes that are read and written again at a time.
 const COPY_BYTES: usize = 1 << 20;
+
+/// A segment is also full when its packed blocks stand for this many times its size. This limits the work of an erasure, and the
+/// size of its result, in which fewer bytes may repeat.
+const UNPACKED_FACTOR_MAX: u64 = 8;
 
 /// Bytes of a segment's head.
 pub(super) const HEAD_BYTES: u64 = SEGMENT_HEAD.len() as u64;
@@ -72,6 +80,10 @@ pub(super) struct OpenSegment {
     is_copy: bool,
     /// True if a block of a copy was written after the last sync.
     is_unsynced: bool,
+    /// Knows the blocks that this process has packed into the segment.
+    packer: Packer,
+    /// The size of its packed blocks after unpacking. It is counted when the first one is added.
+    unpacked_bytes: Option<u64>,
 }
 
 impl OpenSegment {
@@ -94,6 +106,8 @@ impl OpenSegment {
             segment_bytes,
             is_copy,
             is_unsynced: false,
+            packer: Packer::default(),
+            unpacked_bytes: None,
         })
     }
 
@@ -138,6 +152,8 @@ impl OpenSegment {
             segment_bytes,
             is_copy,
             is_unsynced: false,
+            packer: Packer::default(),
+            unpacked_bytes: None,
         })
     }
 
@@ -212,12 +228,43 @@ impl OpenSegment {
         self.at = HEAD_BYTES;
         self.room = room;
         self.zeroed = HEAD_BYTES;
+        self.packer = Packer::default();
+        self.unpacked_bytes = Some(0);
         // This only frees disk space. Zeros after the last block have no meaning.
         if let Err(error) = old.truncate(end) {
             let segment = number - 1;
             tracing::warn!(segment, %error, "cannot free the unused end of a full segment");
         }
         Ok(())
+    }
+
+    /// The payload for the next block, whose disk space is reserved.
+    pub(super) fn pack<'b, 'e>(
+        &mut self,
+        block: &'b [u8],
+        envelopes: impl IntoIterator<Item = &'e Envelope>,
+    ) -> Result<Cow<'b, [u8]>, SegmentError> {
+        if self.unpacked_bytes > Some(UNPACKED_FACTOR_MAX * self.segment_bytes) {
+            match self.end_segment() {
+                Err(SegmentError::Full(_)) => return Ok(block.into()),
+                ended => ended?,
+            }
+        }
+        let failed = |error| SegmentError::Failed(self.files.segment(self.number), error);
+        let payload = self
+            .packer
+            .pack(block, envelopes, self.at as usize)
+            .map_err(|error| failed(io::Error::other(error)))?;
+        if is_packed(&payload) {
+            let before = match self.unpacked_bytes {
+                Some(bytes) => bytes,
+                None => {
+                    unpacked_bytes(&read_range(&*self.file, 0, self.at as usize).map_err(failed)?)
+                }
+            };
+            self.unpacked_bytes = Some(before + block.len() as u64);
+        }
+        Ok(payload)
     }
 
     /// Writes the frame of a block and makes it durable. Its disk space must already be reserved. In

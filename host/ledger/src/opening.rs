@@ -195,6 +195,7 @@ struct LedgerOpener {
     heads: CheckpointSigner,
     system: System,
     segment_bytes: u64,
+    packs: Option<bool>,
     accept: RollbackPolicy,
     derives: bool,
     /// True if the blocks are also in a log that other hosts share.
@@ -240,6 +241,7 @@ impl LedgerOpener {
             heads,
             system,
             segment_bytes: options.segment_bytes.min(SEGMENT_BYTES_MAX),
+            packs: options.packs,
             accept: options.accept,
             derives: options.stores_derived_files,
             is_copy,
@@ -608,6 +610,7 @@ impl LedgerOpener {
             room_checked_ns: 0,
             log_checked_ns: 0,
             pace: BlockPace::default(),
+            packs: self.packs,
             bytes_since_snapshot: 0,
             store,
             chain,

@@ -35,6 +35,8 @@ pub struct LedgerOptions {
     /// needs this, because all its steps happen in one order. A slow disk then blocks the whole
     /// runtime.
     pub writes_in_task: bool,
+    /// Whether new blocks of conversations are packed. By default, the genesis record decides.
+    pub packs: Option<bool>,
 }
 
 impl Default for LedgerOptions {
@@ -48,6 +50,7 @@ impl Default for LedgerOptions {
             accept: RollbackPolicy::Refuse,
             stores_derived_files: true,
             writes_in_task: false,
+            packs: None,
         }
     }
 }

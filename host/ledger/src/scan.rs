@@ -16,14 +16,16 @@ use crate::error::OpenError;
 use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, ScannedBlock};
 use crate::open_segment::HEAD_BYTES;
+use crate::packing::unpack;
 use manes_format::block::{Block, BlockHeader, FORMAT, SUITE};
 use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::ids::{Digest, LedgerId, PublicKey};
 use manes_format::keys;
+use manes_format::packed;
 use manes_format::segment::{FRAME_HEAD_BYTES, FRAME_MAGIC, FrameError, Frames};
 use manes_format::verify::ChainVerifier;
 use manes_system::disk::read_if_exists;
-use manes_system::disk::{OpenMode, read_from};
+use manes_system::disk::{DiskFile, OpenMode, read_from};
 use std::io::ErrorKind::NotFound;
 
 /// Upper bound for the size of a block in flight: a batch of the maximum size, and the overhead of
@@ -202,7 +204,7 @@ impl LedgerScan {
             match frame {
                 Ok(frame) => {
                     let offset = base + frame.at as u64;
-                    found(self.block(files, frame.payload, offset)?);
+                    found(self.block(files, file.as_ref(), frame.payload, offset)?);
                     self.at = base + frames.position() as u64;
                 }
                 Err(FrameError::Head | FrameError::Damaged { .. }) => {
@@ -239,18 +241,22 @@ impl LedgerScan {
     fn block(
         &mut self,
         files: &LedgerFiles,
+        segment: &dyn DiskFile,
         payload: &[u8],
         offset: u64,
     ) -> Result<ScannedBlock, OpenError> {
         let path = || files.segment(self.segment);
-        let block = Block::decode(payload).map_err(|why| {
-            let what = format!("the block is malformed: {why}");
-            OpenError::Damaged {
-                path: path(),
-                offset,
-                what,
-            }
-        })?;
+        let block = unpack(segment, payload, offset).map_err(OpenError::io(&path()))?;
+        let block = block
+            .and_then(|block| Block::decode(&block))
+            .map_err(|why| {
+                let what = format!("the block is malformed: {why}");
+                OpenError::Damaged {
+                    path: path(),
+                    offset,
+                    what,
+                }
+            })?;
         let mut unreadable = None;
         self.is_unusable = true;
         let checked = self.verifier.push(&block, |digest| {
@@ -407,9 +413,9 @@ fn header_prefix(ledger: &LedgerId) -> Vec<u8> {
     w.finish()
 }
 
-/// The hash and the header of an encoded block.
-fn sealed(payload: &[u8]) -> Option<(Digest, BlockHeader)> {
-    let (header, ..) = read_sealed_header(payload).ok()?;
+/// The hash and the header of the block in a payload.
+pub(super) fn sealed(payload: &[u8]) -> Option<(Digest, BlockHeader)> {
+    let (header, ..) = read_sealed_header(packed::beginning(payload)).ok()?;
     Some((Digest::of(header), BlockHeader::decode(header).ok()?))
 }
 

@@ -11,8 +11,7 @@ use crate::derived::DerivedFiles;
 use crate::error::OpenError;
 use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, LedgerIndex, OpenIndex};
-use crate::scan::{LedgerEnd, LedgerScan};
-use manes_format::block::Block;
+use crate::scan::{LedgerEnd, LedgerScan, sealed};
 use manes_format::ids::Digest;
 use manes_format::segment::Frames;
 use manes_format::verify::ChainVerifier;
@@ -116,5 +115,5 @@ fn block_hash(files: &LedgerFiles, place: &BlockLocation) -> Option<Digest> {
         .ok()?;
     let frame = read_range(&*file, place.offset, place.length as usize).ok()?;
     let block = Frames::starting_at(&frame, 0).next()?.ok()?;
-    Some(Block::decode(block.payload).ok()?.hash())
+    sealed(block.payload).map(|(hash, _)| hash)
 }

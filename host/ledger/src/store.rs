@@ -13,6 +13,7 @@ use crate::index::{
     BlockCache, BlockLocation, IndexEntry, LedgerIndex, LocatedBlock, OpenIndex, ScannedBlock,
     moved_name,
 };
+use crate::packing::unpack;
 use crate::positions::RecordPositions;
 use bytes::Bytes;
 use manes_format::block::Block;
@@ -334,7 +335,10 @@ impl BlockStore {
                 ));
             }
         };
-        Block::decode(payload).map_err(|_| self.damaged(&located.place, "the block is malformed"))
+        unpack(&*file, payload, located.place.offset)
+            .map_err(LedgerError::read(&path))?
+            .and_then(|block| Block::decode(&block))
+            .map_err(|_| self.damaged(&located.place, "the block is malformed"))
     }
 
     fn damaged(&self, place: &BlockLocation, what: &str) -> LedgerError {

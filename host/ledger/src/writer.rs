@@ -15,6 +15,7 @@ use crate::decoded::DecodedBlock;
 use crate::error::{LedgerError, SharedLogError};
 use crate::open_segment::{OpenSegment, SegmentError};
 use crate::pace::BlockPace;
+use crate::packing::PACKED;
 use crate::positions::OrderedBatch;
 use crate::shared_log::{CommittedLog, NextBlock, PendingCut};
 use crate::snapshot;
@@ -108,6 +109,8 @@ pub(super) struct LedgerWriter {
     pub(super) heads: CheckpointSigner,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pace: BlockPace,
+    /// See [`LedgerWriter::packs`].
+    pub(super) packs: Option<bool>,
     /// Batches that wait for room, in order.
     pub(super) waiting: VecDeque<PendingBatch>,
     /// When the disk was last checked for room, on the monotonic clock.
@@ -536,11 +539,15 @@ impl LedgerWriter {
         block: &Block,
         header: &BlockHeader,
         hash: Digest,
-        envelopes: impl IntoIterator<Item = &'a Envelope>,
+        envelopes: impl IntoIterator<Item = &'a Envelope> + Clone,
     ) -> Result<(), LedgerError> {
         let bytes = block.encode();
         self.append_to_log(&bytes)?;
-        let frame = segment::frame(&bytes);
+        let payload = match self.packs() {
+            true => self.tail.pack(&bytes, envelopes.clone()),
+            false => Ok(bytes.as_slice().into()),
+        };
+        let frame = segment::frame(&payload.map_err(|error| self.failed(error))?);
         let frame = frame.ok_or_else(|| {
             self.store
                 .health
@@ -552,8 +559,17 @@ impl LedgerWriter {
             .map_err(|error| self.failed(error))?;
         // The block is durable. Readers see it before the sender of the batch gets an answer.
         self.store.push(place, hash, envelopes);
-        self.bytes_since_snapshot += frame.len() as u64;
+        self.bytes_since_snapshot += bytes.len() as u64;
         Ok(())
+    }
+
+    /// True if blocks are packed. Unless the options say so, it is known once the genesis record can be read.
+    fn packs(&mut self) -> bool {
+        self.packs = self.packs.or_else(|| {
+            let genesis = self.store.read(0, 1).ok()?.pop()?;
+            Some(genesis.envelope.rule.as_deref() == Some(PACKED))
+        });
+        self.packs == Some(true)
     }
 
     /// Appends a block to the log that several hosts share, if there is one. While the log is not

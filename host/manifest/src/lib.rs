@@ -129,6 +129,9 @@ pub struct Manifest {
     /// `MANES_LEDGER` override it. The default is `.manes/ledger` in the manifest's folder.
     #[schemars(length(min = 1), extend("examples" = ["/var/lib/manes/hello"]))]
     pub ledger: Option<PathBuf>,
+    /// Whether the ledger [stores once](retention.md#the-size-of-conversations) what a conversation repeats. Manes 0.3 and its verifiers cannot read such
+    /// a ledger, so the default is `false` for ledgers that 0.3 or an earlier version has created, and otherwise `true`. A host reads this key when it starts.
+    pub packed: Option<bool>,
     /// How long a flow keeps its content after it has ended. `manes up` then [erases](retention.md) it for good. Without
     /// this key, the content stays.
     #[serde(deserialize_with = "times::retain")]

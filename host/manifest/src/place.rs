@@ -73,8 +73,8 @@ pub(super) fn parsed(error: &toml::de::Error) -> String {
         (
             true,
             Some((
-                key @ &("ledger" | "retain" | "retain_threads" | "results" | "cloudevents"
-                | "budget" | "unstreamed"),
+                key @ &("ledger" | "packed" | "retain" | "retain_threads" | "results"
+                | "cloudevents" | "budget" | "unstreamed"),
                 _,
             )),
         ) => {

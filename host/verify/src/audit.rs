@@ -11,8 +11,9 @@ use manes_format::block::{Block, StoredBody};
 use manes_format::cbor::Item;
 use manes_format::checkpoint::{self, TreeHead};
 use manes_format::ids::{Digest, LedgerId};
+use manes_format::packed::unpack_in;
 use manes_format::record::RecordKind;
-use manes_format::segment::{FrameError, Frames};
+use manes_format::segment::{Frame, FrameError, Frames};
 use manes_format::verify::{ChainVerifier, ExtendsError, VerifiedBlock};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -109,7 +110,7 @@ impl Audit<'_> {
                 block: Some(self.chain.head().size),
                 ..damaged(error)
             })?;
-            self.check_block(&file, frame.at as u64, frame.payload)?;
+            self.check_block(&file, &bytes, frame)?;
             self.check_ledger_id(&file, expected)?;
             watch(AuditProgress {
                 blocks: self.chain.head().size,
@@ -135,9 +136,15 @@ impl Audit<'_> {
         }
     }
 
-    fn check_block(&mut self, file: &str, at: u64, payload: &[u8]) -> Result<(), AuditFinding> {
-        let place = self.chain.head().size;
-        let block = Block::decode(payload)
+    fn check_block(
+        &mut self,
+        file: &str,
+        segment: &[u8],
+        frame: Frame<'_>,
+    ) -> Result<(), AuditFinding> {
+        let (at, place) = (frame.at as u64, self.chain.head().size);
+        let block = unpack_in(segment, frame)
+            .and_then(|block| Block::decode(&block))
             .map_err(|error| AuditFinding::of(file, Problem::Block(error)).at(at, place))?;
         // If a blob cannot be read, that problem is reported, because it is more precise than an
         // absent body.

@@ -3,9 +3,11 @@
 use super::run::{HOME, LEDGER, Sim};
 use super::world::ServerEffect;
 use crate::host::engine;
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use manes_format::block::{Block, BlockHeader};
+use anyhow::{Context as _, Result, bail, ensure};
+use manes_format::block::BlockHeader;
+use manes_format::cbor::CborReader;
 use manes_format::ids::{Digest, EventKey};
+use manes_format::packed;
 use manes_format::record::RecordKind;
 use manes_format::segment::FRAME_HEAD_BYTES;
 use manes_ledger::keystore::Keystore;
@@ -203,18 +205,19 @@ impl Sim {
             let payload = frame
                 .get(FRAME_HEAD_BYTES..)
                 .context("a frame is shorter than its head")?;
-            let block = Block::decode(payload)
-                .map_err(|error| anyhow!("cannot decode a block: {error}"))?;
-            let header = BlockHeader::decode(&block.header)?;
+            let mut block = CborReader::new(packed::beginning(payload));
+            block.array()?;
+            let encoded = block.bytes()?;
+            let (header, hash) = (BlockHeader::decode(encoded)?, Digest::of(encoded));
             let place = (
                 header.ledger,
                 header.host,
                 header.incarnation,
                 header.number,
             );
-            let other = places.insert(place, block.hash());
+            let other = places.insert(place, hash);
             ensure!(
-                other.is_none_or(|other| other == block.hash()),
+                other.is_none_or(|other| other == hash),
                 "two different blocks were signed for {place:?}"
             );
         }

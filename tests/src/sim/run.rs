@@ -226,6 +226,7 @@ pub(super) fn options(disk: &SimDisk) -> LedgerOptions {
         accept: RollbackPolicy::Refuse,
         stores_derived_files: true,
         writes_in_task: true,
+        packs: None,
     }
 }
 

@@ -7,6 +7,7 @@ zero. A refusal without a code means damage.
 from .errors import Refused
 from .hashing import sha256
 from .limits import SEGMENT_BYTES
+from .packed import unpack
 
 HEAD = b"MANES-SEGMENT\x01\x00\x00"
 MAGIC = b"MNSB"
@@ -15,7 +16,7 @@ CHUNK = 1 << 20
 
 
 def frames(stream, size):
-    """Yields (offset of the payload, payload) for each frame of a segment.
+    """Yields (offset of the payload, encoded block) for each frame of a segment.
 
     `stream` contains the segment, which is `size` bytes long.
     """
@@ -41,7 +42,7 @@ def frames(stream, size):
             raise Refused("the file became shorter while it was read", at)
         if sha256(payload)[:8] != frame[8:]:
             raise Refused("the payload of the frame does not have the frame's digest", at)
-        yield at + FRAME_HEAD, payload
+        yield at + FRAME_HEAD, unpack(stream, at + FRAME_HEAD, payload)
         at += FRAME_HEAD + length
 
 

@@ -39,7 +39,7 @@ fn names(erase: &EraseRequest, entry: &Entry) -> bool {
 }
 
 /// Checks that the entries are the same, except for the erased bodies.
-fn assert_erased(before: &[Entry], after: &[Entry], erased: impl Fn(&Entry) -> bool) {
+pub(super) fn assert_erased(before: &[Entry], after: &[Entry], erased: impl Fn(&Entry) -> bool) {
     for (old, new) in before.iter().zip(after) {
         assert_eq!(
             (old.index, &old.envelope, old.leaf),

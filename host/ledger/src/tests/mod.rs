@@ -8,6 +8,7 @@ mod fault_disk;
 mod faults;
 mod folder;
 mod keys;
+mod packing;
 mod refusal;
 mod shared;
 

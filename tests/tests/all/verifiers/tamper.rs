@@ -1,5 +1,6 @@
 //! Ledger folders in memory, and the frames in their segments.
 
+use manes_format::packed::unpack_in;
 use manes_format::segment::{FRAME_HEAD_BYTES, Frames, SEGMENT_HEAD, frame};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -54,11 +55,15 @@ pub(crate) fn used(bytes: &[u8]) -> usize {
     })
 }
 
-/// The payloads of a segment's frames.
+/// The unpacked payloads of a segment's frames.
 pub(crate) fn payloads(bytes: &[u8]) -> Vec<Vec<u8>> {
     Frames::new(bytes)
         .expect("a segment")
-        .map(|frame| frame.expect("a whole frame").payload.to_vec())
+        .map(|frame| {
+            unpack_in(bytes, frame.expect("a whole frame"))
+                .expect("a block")
+                .into_owned()
+        })
         .collect()
 }
 
