@@ -11,6 +11,8 @@ use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, copy, repository};
 use crate::shared::server::NatsServer;
 use crate::verifiers::check::{Verdict, python, rust};
+use manes_format::packed::is_packed;
+use manes_format::segment::Frames;
 use serde_json::Value;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -168,4 +170,27 @@ fn a_ledger_of_0_3_continues_with_its_users() {
         assert!(release.finish("ada").to_string().contains("Hello, ada"));
         assert!(!release.flow("bob").to_string().contains("Hello, bob"));
     });
+}
+
+#[test]
+fn an_old_ledger_is_packed_only_if_its_manifest_says_so() {
+    let release = Release::copy("0.3.0");
+    let (checkpoint, manifest) = (
+        release.checkpoint(),
+        fs::read_to_string(release.desk.manifest()).unwrap(),
+    );
+    for key in ["", "packed = true"] {
+        release.desk.write_manifest(&format!("{key}\n{manifest}"));
+        release
+            .manes(&["run", "notes.find", "\"tea\"", "--user", "ada"])
+            .ok();
+        let segment = fs::read(release.ledger.join("segments/00000001.seg")).unwrap();
+        let mut frames = Frames::new(&segment).unwrap();
+        assert_eq!(
+            frames.any(|frame| is_packed(frame.unwrap().payload)),
+            !key.is_empty()
+        );
+    }
+    release.verify(&checkpoint);
+    release.finish("ada");
 }

@@ -5,6 +5,7 @@ mod credentials;
 mod customers;
 mod edits;
 mod front_ends;
+mod packing;
 mod retention;
 mod roles;
 mod shop;
