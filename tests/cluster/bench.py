@@ -21,6 +21,7 @@ from pathlib import Path
 
 from cluster import HERE, PATIENCE_S, Cluster, Failed, Host, run, until
 from mock_server import Call, Mock, Reply, sections
+from network import joined, request
 
 PROMPT = random.Random(0).randbytes(8000).hex()
 ROLES = f"""
@@ -105,6 +106,15 @@ class Bench(Cluster):
         answer = await self.ask("/v1/chat/completions", body, PATIENCE_S, door, idempotency_key=question)
         if answer["choices"][0]["message"]["content"] != answer_to(question):
             raise Failed(f"a wrong answer to {question}: {answer}")
+
+    async def stream(self, user: str) -> None:
+        """A streamed turn in a thread, at the door of the last host."""
+        await asyncio.sleep(random.random() * self.seconds)
+        body = {"model": "converse", "stream": True, "user": user, "metadata": {"thread": "t"}}
+        body["messages"] = [{"role": "user", "content": user}]
+        parts = request(self.hosts[-1].port, "/v1/chat/completions", body, authorization=self.authorization)
+        if '"finish_reason":"stop"' not in (answer := await joined(parts)):
+            raise Failed(f"an incomplete answer to {user}: {answer[-300:]}")
 
     async def load(self, topic: str, events: int, clients: int | None = None) -> float:
         """The seconds until all events have their answers. Without `clients`, they arrive at once."""
@@ -201,6 +211,27 @@ async def ceiling(options: argparse.Namespace) -> None:
             row(f"model calls a second through one leader, pieces of an answer: {pieces}", figure)
 
 
+async def served(options: argparse.Namespace) -> None:
+    for pieces in [150, 1]:
+        with Bench(options) as bench:
+            await bench.start(hosts=2)
+            # A leader that is stopping gives all new attempts to others, until its own have ended.
+            held = await bench.hold(1)
+            stopping = asyncio.create_task(bench.hosts[0].stop(signal.SIGTERM))
+            await asyncio.sleep(0.5)
+            bench.seconds, bench.pieces, users = 3, pieces, bench.scaled(300)
+            bench.mock.calls.clear()
+            before = {host: host.processor_seconds() for host in bench.hosts}
+            await asyncio.gather(*(bench.stream(f"converse-{user}") for user in range(users)))
+            leader, worker = (1000 * (host.processor_seconds() - began) / users for host, began in before.items())
+            if bench.shares()[0] or stopping.done():
+                raise Failed("the leader has served a turn, or has stopped too early")
+            bench.release.set()
+            await asyncio.gather(held, stopping)
+        figure = f"{leader / worker:.2f}× ({leader:.1f} against {worker:.1f} ms)"
+        row(f"the leader's time for a turn that another host serves, pieces of an answer: {pieces}", figure)
+
+
 async def kill(options: argparse.Namespace) -> None:
     with Bench(options) as bench:
         await bench.start(hosts=3)
@@ -278,7 +309,7 @@ async def join(options: argparse.Namespace) -> None:
     row(work, f"{large / small:.2f}× ({large:.1f} s against {small:.1f} s)", "at most 1.5×", large <= 1.5 * small)
 
 
-PARTS = {part.__name__: part for part in [share, python, conversations, ceiling, kill, sigterm, join]}
+PARTS = {part.__name__: part for part in [share, python, conversations, ceiling, served, kill, sigterm, join]}
 
 
 def main() -> None:

@@ -10,7 +10,7 @@ use crate::dialect::{Dialect, Format};
 use crate::error::EndpointError;
 use crate::fitting::Fitting;
 use crate::formats::bedrock::BedrockStream;
-use crate::formats::{Reader, WireRequest};
+use crate::formats::{Readers, WireRequest};
 use crate::frames::Frames;
 use crate::listener::Listener;
 use crate::prompt::{Prompt, RequestSettings};
@@ -296,7 +296,8 @@ impl Connection {
         answer: &mut Received,
         listener: Listener<'_>,
     ) -> Result<(), EndpointError> {
-        let (read, binary) = (request.read, request.is_binary.then(BedrockStream::default));
+        let read = (request.read_text, request.read);
+        let binary = request.is_binary.then(BedrockStream::default);
         let response = self.post(request).await?;
         self.receive(response, read, binary, answer, listener).await
     }
@@ -347,7 +348,7 @@ impl Connection {
     async fn receive(
         &self,
         mut response: Response,
-        read: Reader,
+        read: Readers,
         mut binary: Option<BedrockStream>,
         answer: &mut Received,
         listener: Listener<'_>,
@@ -416,12 +417,20 @@ impl Connection {
 
 fn add(
     frame: &str,
-    read: Reader,
+    (read_text, read): Readers,
     answer: &mut Received,
     listener: Listener<'_>,
 ) -> Result<(), EndpointError> {
     if frame == "[DONE]" || answer.is_over {
         answer.is_over = true;
+        return Ok(());
+    }
+    if !listener.takes_events
+        && !answer.is_commenting
+        && let Some(text) = read_text(frame)
+    {
+        answer.text += &text;
+        listener.text(answer.new_text());
         return Ok(());
     }
     let event: Json = match serde_json::from_str(&protected(frame)) {

@@ -14,6 +14,7 @@ use manes_engine::provider::{
 use manes_engine::recorded::ends::CONTENT_REFUSED;
 use manes_engine::recorded::kept::TURN_STATES;
 use manes_engine::scheduling::gate::{Gate, GatePass};
+use manes_engine::scheduling::threads::beside_guests;
 use manes_engine::shared::live_text::{DraftSource, LiveText};
 use manes_engine::shared::spending::{CallCost, CostRange};
 use manes_format::ids::Digest;
@@ -25,7 +26,6 @@ use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
-use tokio::task::JoinSet;
 use tracing::Instrument as _;
 
 /// The name of the provider in records.
@@ -324,46 +324,25 @@ impl ModelInstance {
 
 impl Provider for ModelInstance {
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
-        Box::pin(async move {
-            // In a task of its own, the pieces of a stream do not wake the guest. Dropping the set ends the task.
-            let (this, function, mut task) = (self.clone(), call.function.clone(), JoinSet::new());
-            let ProviderCall {
-                number,
-                agent_call,
-                key,
-                is_repeated,
-                effect,
-                allowance,
-                pass,
-                pieces,
-                args,
-                ..
-            } = call;
-            let answer = async move {
-                this.answer(ProviderCall {
-                    function: &function,
-                    number,
-                    agent_call,
-                    key,
-                    is_repeated,
-                    effect,
-                    allowance,
-                    pass,
-                    pieces,
-                    args,
-                })
-                .await
+        let (this, function) = (self.clone(), call.function.clone());
+        let answer = async move {
+            let call = ProviderCall {
+                function: &function,
+                number: call.number,
+                agent_call: call.agent_call,
+                key: call.key,
+                is_repeated: call.is_repeated,
+                effect: call.effect,
+                allowance: call.allowance,
+                pass: call.pass,
+                pieces: call.pieces,
+                args: call.args,
             };
-            task.spawn(answer.in_current_span());
-            match task.join_next().await {
-                Some(Ok(answer)) => answer.unwrap_or_else(|failure| Err(failure).into()),
-                Some(Err(error)) if error.is_panic() => {
-                    std::panic::resume_unwind(error.into_panic())
-                }
-                // The runtime shuts down, and drops this call too.
-                _ => std::future::pending().await,
-            }
-        })
+            this.answer(call)
+                .await
+                .unwrap_or_else(|failure| Err(failure).into())
+        };
+        Box::pin(beside_guests(Box::pin(answer).in_current_span()))
     }
 
     fn share(&self) -> Option<Box<dyn Provider>> {

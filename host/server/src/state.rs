@@ -13,7 +13,6 @@ use manes_runtime::manifest::Manifest;
 use manes_runtime::query::UsageCounter;
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Weak};
 use std::thread;
 use tokio::sync::{Mutex, Semaphore, oneshot};
@@ -95,8 +94,6 @@ pub(crate) struct HostState {
     pub(crate) usage: Arc<Mutex<CountedUsage>>,
     pub(crate) requests: Arc<Requests>,
     pub(crate) mcp_calls: McpCalls,
-    /// The number of open runs.
-    pub(crate) runs: Arc<AtomicU32>,
 }
 
 impl HostState {
@@ -110,7 +107,6 @@ impl HostState {
             usage: Arc::default(),
             requests: Arc::default(),
             mcp_calls: McpCalls::default(),
-            runs: Arc::default(),
             host,
             ledger,
         }

@@ -75,7 +75,7 @@ impl Pictures {
 #[must_use]
 pub fn references(text: &str) -> Vec<&str> {
     let mut seen = HashSet::new();
-    let ids = text.match_indices("(a ").filter_map(|(at, _)| {
+    let ids = text.match_indices('(').filter_map(|(at, _)| {
         REFERENCES
             .iter()
             .find_map(|start| text.get(at..)?.strip_prefix(start))

@@ -19,12 +19,12 @@ use std::collections::HashMap;
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 use tokio::sync::Semaphore;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
 /// The number of tasks that a thread runs before it checks timers and sockets. Each task may take a
@@ -78,6 +78,7 @@ impl AgentThreads {
     /// # Errors
     /// Fails if the operating system does not provide the threads.
     pub fn new() -> io::Result<Self> {
+        LazyLock::force(&STREAMS);
         Ok(Self {
             light: ThreadGroup::new("manes-light", NICE_LIGHT)?,
             heavy: ThreadGroup::new("manes-heavy", NICE)?,
@@ -138,6 +139,35 @@ impl ThreadGroup {
             handle: runtime.handle().clone(),
             _own: Some(Arc::new(OwnedRuntime(Some(runtime)))),
         })
+    }
+}
+
+/// The threads for streams. New threads inherit the priority of their creator, so [`AgentThreads::new`] starts them.
+static STREAMS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    Builder::new_multi_thread()
+        .thread_name("manes-streams")
+        .on_thread_start(|| lower_priority(NICE_LIGHT))
+        .enable_all()
+        .build()
+});
+
+/// Runs work that mostly passes on the pieces of a stream. Dropping the future stops it.
+///
+/// In the task of an attempt, each piece would wake the guest. And the threads of guests check their sockets after
+/// every few tasks, so streams have threads of their own, with the priority of light agents.
+pub async fn beside_guests<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
+    let mut task = JoinSet::new();
+    match Handle::current().runtime_flavor() {
+        RuntimeFlavor::MultiThread if let Ok(streams) = &*STREAMS => {
+            task.spawn_on(work, streams.handle())
+        }
+        _ => task.spawn(work),
+    };
+    match task.join_next().await {
+        Some(Ok(result)) => result,
+        Some(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime shuts down, and drops this future too.
+        _ => std::future::pending().await,
     }
 }
 

@@ -5,10 +5,13 @@
 use manes_format::ids::{ActivationId, FlowId};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// The number of ended calls whose text a flow keeps for its readers. The ledger has the older ones.
 const ENDED_MAX: usize = 64;
+/// The longest time for which text gathers on one host.
+const PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// The texts of all flows that have a call of a model or a reader.
 #[derive(Debug, Clone, Default)]
@@ -95,7 +98,7 @@ impl LiveText {
         let flow = self.of(flow);
         DraftReader {
             drafts: flow.drafts.subscribe(),
-            _flow: flow,
+            flow,
         }
     }
 }
@@ -163,7 +166,7 @@ impl Drop for DraftWriter {
 #[derive(Debug)]
 pub struct DraftReader {
     drafts: watch::Receiver<Vec<Draft>>,
-    _flow: Arc<FlowDrafts>,
+    flow: Arc<FlowDrafts>,
 }
 
 impl DraftReader {
@@ -171,6 +174,13 @@ impl DraftReader {
     pub async fn changed(&mut self) {
         // This value keeps the sender alive.
         let _is_open = self.drafts.changed().await;
+    }
+
+    /// The time for which text should gather between two messages: `each` for each other flow of this host.
+    #[must_use]
+    pub fn pause(&self, each: Duration) -> Duration {
+        let others = self.flow.all.flows().len().saturating_sub(1);
+        PAUSE_MAX.min(each * others as u32)
     }
 
     /// Looks at the texts. Their calls wait meanwhile.

@@ -77,6 +77,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
     WireRequest {
         credential: ("x-api-key", ""),
         header: Some(("anthropic-version", "2023-06-01")),
+        read_text: super::text_piece::of_anthropic,
         ..WireRequest::new(path, body, read)
     }
 }

@@ -51,7 +51,10 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         "stream": true,
         "stream_options": { "include_usage": true },
     });
-    WireRequest::new("chat/completions", body, read)
+    WireRequest {
+        read_text: super::text_piece::of_chat,
+        ..WireRequest::new("chat/completions", body, read)
+    }
 }
 
 fn cache_up_to(message: &mut Json) {

@@ -9,6 +9,7 @@ mod chat;
 mod gemini;
 mod ollama;
 mod responses;
+mod text_piece;
 
 pub(crate) use chat::call as chat_call;
 
@@ -18,6 +19,7 @@ use crate::prompt::{Part, Prompt};
 use crate::received::Received;
 use crate::types::Attachment;
 use serde_json::Value as Json;
+use text_piece::TextReader;
 
 /// A request in one format.
 #[derive(Debug, Clone)]
@@ -32,6 +34,7 @@ pub(crate) struct WireRequest {
     pub(crate) betas: String,
     pub(crate) body: Json,
     pub(crate) read: Reader,
+    pub(crate) read_text: TextReader,
     /// True if the answer has the frames of Bedrock.
     pub(crate) is_binary: bool,
 }
@@ -50,6 +53,7 @@ impl WireRequest {
             betas: String::new(),
             body: present(body),
             read,
+            read_text: |_| None,
             is_binary: false,
         }
     }
@@ -127,3 +131,6 @@ pub(crate) fn append(block: &mut Json, field: &str, more: &str) {
         }
     }
 }
+
+/// Both ways to read the frames of one format.
+pub(crate) type Readers = (TextReader, Reader);

@@ -54,7 +54,10 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         "store": false,
         "stream": true,
     });
-    WireRequest::new("responses", body, read)
+    WireRequest {
+        read_text: super::text_piece::of_responses,
+        ..WireRequest::new("responses", body, read)
+    }
 }
 
 /// The text of a turn with its phase, after the commentary that came before a final answer.

@@ -19,7 +19,6 @@ use serde_json::Value;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -30,7 +29,6 @@ const PART_BYTES_MAX: usize = 256 << 10;
 const RECORD_BYTES: usize = 64;
 /// After a write, text gathers for this time for each other open run. So all streams together need a few thousand writes a second.
 const GATHERING: Duration = Duration::from_micros(250);
-const GATHERING_MAX: Duration = Duration::from_millis(250);
 
 /// A part of the stream.
 #[derive(Debug)]
@@ -80,7 +78,6 @@ impl Run {
         cursor: Option<Cursor>,
     ) -> Self {
         let host = state.host.clone();
-        state.runs.fetch_add(1, Relaxed);
         Self {
             progress: FlowProgress::new(cursor, &host.manifest()),
             watch: state.watches.watch(Subject::Flow(receipt.flow)),
@@ -164,9 +161,8 @@ impl Run {
                 events.push((self.progress.cursor(), RunEvent::End(self.end().await?)));
             }
             if let Some((_, last)) = events.last() {
-                if matches!(last, RunEvent::Text { .. }) {
-                    let others = self.state.runs.load(Relaxed) - 1;
-                    self.gathers_until = Instant::now() + GATHERING_MAX.min(GATHERING * others);
+                if let (RunEvent::Text { .. }, Some(drafts)) = (last, &self.drafts) {
+                    self.gathers_until = Instant::now() + drafts.pause(GATHERING);
                 }
                 return Ok(Part::Events(events));
             }
@@ -176,10 +172,10 @@ impl Run {
             let drafts = async {
                 match &mut self.drafts {
                     Some(drafts) => {
-                        drafts.changed().await;
                         if Instant::now() < self.gathers_until {
                             sleep_until(self.gathers_until).await;
                         }
+                        drafts.changed().await;
                     }
                     None => pending().await,
                 }
@@ -268,7 +264,6 @@ impl Run {
 
 impl Drop for Run {
     fn drop(&mut self) {
-        self.state.runs.fetch_sub(1, Relaxed);
         if self.cancels
             && let Ok(runtime) = Handle::try_current()
         {

@@ -52,6 +52,7 @@ const SMALL_POOL_INSTANCES: u32 = 64;
 /// limit.
 const POOL_MEMORY_BYTES: usize = 1 << 30;
 /// The memory that an unused slot of the pool clears and keeps for the next instance. Most agents use less.
+/// More would spare programs page faults, but the pool never returns it, so a host would stay at the peak of each burst.
 const KEPT_MEMORY_BYTES: usize = 64 << 10;
 /// The same for a table.
 const KEPT_TABLE_BYTES: usize = 4 << 10;

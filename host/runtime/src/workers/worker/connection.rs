@@ -10,6 +10,7 @@ use crate::workers::task::TaskMessage;
 use crate::workers::wire::{Incoming, Outgoing};
 use futures_util::FutureExt as _;
 use manes_engine::deploy::Deployment;
+use manes_engine::scheduling::threads::beside_guests;
 use manes_format::ids::Digest;
 use std::collections::{HashMap, VecDeque};
 use std::panic::AssertUnwindSafe;
@@ -232,7 +233,7 @@ impl Connection {
             let executed = tokio::select! {
                 biased;
                 executed = AssertUnwindSafe(activation::execute(&system, Arc::new(own.clone()), &deployment, task, None, cancelled)).catch_unwind() => executed,
-                never = own.forward_text(text) => match never {},
+                never = beside_guests(own.clone().forward_text(text)) => match never {},
             };
             slot.release();
             let Some(worker) = worker.upgrade() else { return };

@@ -25,6 +25,8 @@ use tokio::sync::oneshot;
 
 /// The least time between two messages with the text of models.
 const TEXT_PAUSE: Duration = Duration::from_millis(40);
+/// The same for each other flow of this worker, so that its text takes a bounded share of the leader.
+const TEXT_PAUSE_EACH: Duration = Duration::from_millis(2);
 
 #[derive(Debug, Clone)]
 pub(super) struct AttemptLink(Arc<Mutex<LinkState>>);
@@ -240,7 +242,7 @@ impl AttemptLink {
     }
 
     /// Passes the text of the attempt's models to the leader, for the clients that follow its flow.
-    pub(super) async fn forward_text(&self, flow: Option<DraftReader>) -> Infallible {
+    pub(super) async fn forward_text(self, flow: Option<DraftReader>) -> Infallible {
         let Some(mut flow) = flow else {
             return std::future::pending().await;
         };
@@ -272,7 +274,7 @@ impl AttemptLink {
                     }
                 }
             });
-            tokio::time::sleep(TEXT_PAUSE).await;
+            tokio::time::sleep(flow.pause(TEXT_PAUSE_EACH).max(TEXT_PAUSE)).await;
         }
     }
 }
