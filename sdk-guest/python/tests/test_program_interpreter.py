@@ -20,7 +20,11 @@ COMPONENT = """
   (core module $python
     (import "env" "shared" (memory 0))
     (import "env" "random" (func $random (result i64)))
-    (func (export "malloc") (param i32) (result i32) (i32.const 100))
+    (func (export "malloc") (param i32) (result i32)
+      (select (i32.const {size}) (i32.const 100) (i32.eq (i32.popcnt (local.get 0)) (i32.const 1))))
+    (func (export "free") (export "_Py_SetImmortalUntracked") (param i32))
+    (func (export "PySys_GetObject") (export "PyIter_Next") (param i32) (result i32) (i32.const 0))
+    (func (export "PyErr_Occurred") (result i32) (i32.const 0))
     (func (export "PyGILState_Ensure") (result i32) (i32.wrap_i64 (call $random)))
     (func (export "PyGILState_Release") (param i32))
     (func (export "PyRun_SimpleString") (param i32) (result i32)

@@ -1,6 +1,5 @@
 """Prepares the interpreter while the component is built. Each activation starts from the result."""
 
-import gc
 import io
 import json
 import os
@@ -18,6 +17,7 @@ from manes._program import (
     fresh,
     hooks,
     imports,
+    lasting,
     patches,
     placeholders,
     scratch,
@@ -46,7 +46,7 @@ def prepare(folder: Path) -> dict[str, object]:
     if _started.tool_calls:
         __import__("manes._program.own.setup")
     hooks.after_import("langgraph.pregel._utils", graphs.cache_disassembly)
-    failed = {target: why for target in plan["imports"] if (why := _import(target))}
+    failed, sizes = _import_all(plan["imports"])
     is_broken = bool(failed.keys() & plan["required"])
     stops = is_broken or plan["is_trial"]
     if not stops:
@@ -54,7 +54,7 @@ def prepare(folder: Path) -> dict[str, object]:
     notes = [] if is_broken else rehearsal.run(plan["imports"])
     loaded = {*sys.modules, *(each.replace(":", ".") for each in plan["imports"] - failed.keys())}
     report = {"failed": failed, "notes": notes, "loaded": sorted(loaded), "has_stopped": stops}
-    report |= {"placeholders": _placeholders, "broken": imports.broken}
+    report |= {"placeholders": _placeholders, "broken": imports.broken, "sizes": sizes}
     (folder / "report.json").write_text(json.dumps(report))
     if stops:
         os._exit(1)
@@ -75,6 +75,19 @@ def _adapt() -> None:
     threads.install()
     hooks.after_import("sqlite3", databases.adapt)
     patches.install()
+
+
+def _import_all(targets: list[str]) -> tuple[dict[str, Any], dict[str, int]]:
+    """Returns the failures, and the bytes by which each import has grown the heap."""
+    from manes._program.rehearsal.answers import heap_end
+
+    failed, sizes, end = {}, {}, heap_end()
+    for target in targets:
+        if why := _import(target):
+            failed[target] = why
+        sizes[target] = max(heap_end() - end, 0)
+        end += sizes[target]
+    return failed, sizes
 
 
 def _import(target: str) -> dict[str, Any] | None:
@@ -127,6 +140,4 @@ def _seal(work: Path) -> None:
         if isinstance(stream, io.TextIOWrapper):
             # Each write is recorded.
             stream.reconfigure(line_buffering=True, write_through=False)
-    gc.collect()
-    # A collection would write to the pages of the snapshot, which activations otherwise share.
-    gc.freeze()
+    vars(sys)["_lasting"] = lasting.objects()

@@ -9,6 +9,7 @@ from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not
 
 from manes._program import activation
 from manes.frameworks._document import Document
+from manes.frameworks._versions import Versions
 
 _TABLES = ("storage", "writes", "blobs", "transcripts", "transcript_entries")
 
@@ -18,6 +19,7 @@ class _Shared:
 
     def __init__(self) -> None:
         self.tables = {key: value for key, value in vars(InMemorySaver()).items() if key in _TABLES}
+        self.tables["blobs"] = Versions()
         #: For each thread, its document and a saver whose serializer can read it.
         self.threads: dict[Any, tuple[Document, ThreadSaver]] = {}
 
