@@ -57,7 +57,6 @@ impl AgentSection {
             outside: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
-            renewed: Renewed::default(),
             ..self
         }
     }

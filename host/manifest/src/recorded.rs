@@ -5,7 +5,6 @@
 
 use super::{AgentSection, CapabilitySection, Manifest};
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
-use manes_engine::limits::Renewed;
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
 use manes_format::record::RecordKind;
@@ -63,7 +62,12 @@ impl Manifest {
                 manifest.budget.clone_from(&body.grants.budgets.shared);
                 manifest.people.extend(body.grants.people.clone());
                 let section = agent(body, file);
-                let own = self.agent_of(&name).filter(|own| {
+                // Versions up to 0.3 have renewed no limits, so this alone is no other section.
+                let own = self.agent_of(&name).map(|own| AgentSection {
+                    renewed: section.renewed,
+                    ..own
+                });
+                let own = own.filter(|own| {
                     let same = AgentSection {
                         component: section.component.clone(),
                         ..own.clone().deployed()
@@ -157,7 +161,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         outside: None,
         model_names: BTreeMap::new(),
         memory_is_default: false,
-        renewed: Renewed::default(),
+        renewed: body.renewed,
         subscribe: body.subscribe,
         publish: body.grants.publish,
         http: body.grants.http,
