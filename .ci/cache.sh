@@ -31,7 +31,8 @@ keep() {
     shift
     if [ ${#paths[@]} -gt 0 ]; then
         mkdir -p "$place"
-        find "${paths[@]}" "$@" -print0 | tar --create --file "$place/new" --no-recursion --null --files-from -
+        find "${paths[@]}" "$@" -print0 | tar --create --file "$place/new" --no-recursion --null --files-from - ||
+            { rm -f "$place/new"; return 1; }
         rm -f "$place"/*.tar
         mv "$place/new" "$file"
     fi
