@@ -53,6 +53,9 @@ pub struct RoleSection {
     #[serde(default = "default_history")]
     #[schemars(range(max = HISTORY_KIB_MAX))]
     pub history_kib: u32,
+    /// The number of times that the model may answer in one turn, if its work needs more than 50 rounds of tool calls.
+    #[schemars(range(min = 50), extend("examples" = [500]))]
+    pub answers_max: Option<u32>,
     /// The most that the role may use.
     #[serde(default)]
     pub budget: Vec<Budget>,
@@ -109,6 +112,14 @@ impl RoleSection {
         if self.memory {
             config.push(("memory", "true".to_owned()));
             memory.extend(["agent/*".to_owned(), format!("user/roles/{name}/*")]);
+        }
+        match self.answers_max {
+            Some(..50) => {
+                return Err(
+                    "answers_max must be at least 50; a budget can stop a role earlier".to_owned(),
+                );
+            }
+            max => config.extend(max.map(|max| ("answers", max.to_string()))),
         }
         if self.history_kib > HISTORY_KIB_MAX {
             return Err(format!("history_kib must be from 0 to {HISTORY_KIB_MAX}"));

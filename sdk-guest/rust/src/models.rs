@@ -233,8 +233,28 @@ impl Conversation {
     /// # Errors
     /// The model did not answer, its answer is incomplete, or it called tools again and again.
     pub fn answer(&mut self, text: &str) -> Result<String, Failure> {
+        self.answer_while(text, |answers| match answers {
+            ..TURNS_MAX => Ok(()),
+            _ => Err(reject(format!(
+                "the model still calls tools after {answers} answers"
+            ))),
+        })
+    }
+
+    /// Like [`Self::answer`], but `check` decides how long the model may call tools. Before each request, it gets the number of answers so far.
+    ///
+    /// # Errors
+    /// The model did not answer, its answer is incomplete, or `check` has failed.
+    pub fn answer_while(
+        &mut self,
+        text: &str,
+        mut check: impl FnMut(usize) -> Result<(), Failure>,
+    ) -> Result<String, Failure> {
         self.request.messages.push(Message::User(text.to_owned()));
-        for _ in 0..TURNS_MAX {
+        let mut answers = 0;
+        loop {
+            check(answers)?;
+            answers += 1;
             let turn = chat::complete(&self.request)?.whole()?;
             self.request.messages.push(Message::Assistant(turn.clone()));
             if turn.calls.is_empty() {
@@ -250,9 +270,6 @@ impl Conversation {
                 self.request.messages.push(Message::Tool(result));
             }
         }
-        Err(reject(format!(
-            "the model still calls tools after {TURNS_MAX} answers"
-        )))
     }
 }
 

@@ -98,7 +98,7 @@ impl Agent for Role {
         if context::config("topics").is_some() {
             question = format!("# topic\n\n{}\n\n{question}", event.topic);
         }
-        let answer = conversation.answer(&question)?;
+        let answer = conversation.answer_while(&question, may_continue)?;
         let (_, new) = conversation.messages().split_at(earlier);
         history.add(Turn::new(&question, &answer).with_calls(new));
         if let Some(recall) = recall {
@@ -110,6 +110,16 @@ impl Agent for Role {
             None => Draft::text(topic, answer),
         }])
     }
+}
+
+/// Stops a model that only calls tools. Most turns are short, and need no record of the setting.
+fn may_continue(answers: usize) -> Result<(), Failure> {
+    if answers < 50 || Some(answers) < context::config("answers").and_then(|max| max.parse().ok()) {
+        return Ok(());
+    }
+    Err(reject(format!(
+        "the model still calls tools after {answers} answers; `answers_max` allows more"
+    )))
 }
 
 manes_sdk::agent!(Role);

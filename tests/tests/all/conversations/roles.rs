@@ -3,6 +3,7 @@
 use crate::cli::desk::Desk;
 use crate::front_door::start;
 use crate::models::mock::{Mock, Reply, Request, ask, call, clerk, mcp};
+use crate::users::manes;
 use crate::waiting::overlap::{results, run};
 use crate::waiting::{juggler, replays};
 use base64::Engine as _;
@@ -353,4 +354,23 @@ fn a_program_gets_the_error_of_a_full_context() {
     let [(_, step, _), ..] = conversations("Why?", &"x".repeat(1_000));
     assert!(results(&desk, &run(&desk, &json!([step, ["all"]])).json())[0].contains(FULL));
     assert_eq!(model.requests().len(), 1);
+}
+
+#[test]
+fn a_role_makes_as_many_rounds_of_calls_as_its_manifest_allows() {
+    let shop = Mock::obliging(&["look"]);
+    for (key, code, requests) in [("", 3, 50), ("answers_max = 53", 0, 53)] {
+        let model = Mock::new(|request| match request.results().len() {
+            52 => Reply::say("done"),
+            round => Reply::call("shop__look", &format!(r#"{{"order":"{round}"}}"#)),
+        });
+        let desk = clerk(&[
+            key,
+            "tools = [\"shop/look\"]",
+            &model.section(""),
+            &shop.server("shop"),
+        ]);
+        manes(&desk, "run clerk go").exits(code);
+        assert_eq!(model.requests().len(), requests);
+    }
 }
