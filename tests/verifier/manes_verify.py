@@ -119,8 +119,10 @@ def print_report(report):
     for name, value in sorted(report.items()):
         if name in ("verified", "finding"):
             continue
-        if isinstance(value, dict):
+        if isinstance(value, dict) and "root" in value:
             value = "%d blocks, root %s" % (value["size"], value["root"])
+        elif isinstance(value, dict):
+            value = json.dumps(value, sort_keys=True)
         elif isinstance(value, list):
             value = ", ".join(map(item_text, value)) or "none"
         print("  %-18s %s" % (name, value))

@@ -101,6 +101,7 @@ class OnDisk(unittest.TestCase):
         receipt = os.path.join(self.base, "receipt.json")
         with open(receipt, "w", encoding="utf-8") as file:
             file.write(vectors()["The receipt of its record 2"])
+        self.assertEqual(self.run_main("receipt", receipt)[0], 0)
         held = os.path.join(self.base, "held")
         for data in (b"\xff", b"x" * 65537):
             with open(held, "wb") as file:
