@@ -16,6 +16,7 @@ HERE = Path(__file__).resolve().parent
 TARGET = HERE.parents[2] / "target"
 #: The title, the server in Manes and its peer, the arguments of measure.py, and the figures.
 ROWS = [
+    ("a graph, 10 users", ["graph", "graph-sqlite"], "10 3", ["cpu_ms_per_turn"]),
     ("a graph, 100 users", ["graph", "graph-sqlite"], "100 3", ["cpu_ms_per_turn", "peak_mib"]),
     ("a role, 150 users", ["role", "asyncio"], "150 2", ["cpu_ms_per_turn"]),
     ("a role, 1,500 users", ["role", "asyncio"], "1500 2", ["cpu_ms_per_turn", "first_word_p95_s"]),

@@ -362,7 +362,7 @@ fn a_role_makes_as_many_rounds_of_calls_as_its_manifest_allows() {
     for (key, code, requests) in [("", 3, 50), ("answers_max = 53", 0, 53)] {
         let model = Mock::new(|request| match request.results().len() {
             52 => Reply::say("done"),
-            round => Reply::call("shop__look", &format!(r#"{{"order":"{round}"}}"#)),
+            round => Reply::call("shop__look", format!(r#"{{"order":"{round}"}}"#)),
         });
         let desk = clerk(&[
             key,
