@@ -4,16 +4,27 @@
 // The engine never resumes a native async function, and esbuild, which rewrites them for other
 // components, does not exist at run time. So `compile` turns those of a snippet into generators.
 
-import { CallError, Reject, Toolbox } from 'manes';
+import { CallError, Reject, Toolbox, log as hostLog } from 'manes';
 import * as host from 'manes/tools';
+import { checkZone } from './locales.js';
+import {
+  LongFraction,
+  conversions,
+  divisor,
+  exact,
+  exactArguments,
+  looksExact,
+  numberOf,
+  roundedLiterals,
+} from './numbers.js';
 
 export default new Toolbox().local({
   name: 'javascript',
   description: `Runs JavaScript, and returns what it logs and the value of its last expression.
 Use it to calculate, or to make many tool calls in one step. Your other tools are functions with the same names
 and arguments: \`const result = tools.SERVER__TOOL({ key: value })\`. They need no await, return parsed JSON or else
-text, and throw ToolError. \`Object.keys(tools)\` lists them.
-There are no modules, Intl, files or network. No variable survives a run.`,
+text, and throw ToolError. \`Object.keys(tools)\` lists them. Integers beyond 2^53 in JSON and in code are BigInts.
+There are no modules, Intl, time zones, locales, files or network. No variable survives a run.`,
   parameters: { code: String },
   call: ({ code }) => run(unwrap(code)),
 });
@@ -38,6 +49,7 @@ async function run(source) {
   const output = new Output();
   const timers = new Timers();
   unhandled.clear();
+  roundedLiterals.clear();
   try {
     const globals = globalsOf(output, timers);
     /** @type {unknown[]} */
@@ -53,12 +65,9 @@ async function run(source) {
     const [value] = results;
     if (value !== undefined && !(value instanceof Timer)) output.addLine(show(value));
   } catch (error) {
-    if (error !== EXIT) {
-      output.addLine(explain(error, source));
-      throw new Reject(output.text());
-    }
+    if (error !== EXIT) throw new Reject(explain(error, source));
   }
-  return output.text() || '(no output; log what you need)';
+  return output.last ? '' : '(no output; log what you need)';
 }
 
 /** @type {(output: Output, timers: Timers) => Record<string, unknown>} */
@@ -76,17 +85,21 @@ function globalsOf(output, timers) {
     assert: (holds, ...values) => (holds ? undefined : log('Assertion failed:', ...values)),
     dir: (value) => log(value),
   };
+  const env = Object.defineProperty({}, 'TZ', { set: checkZone });
   const module = { exports: {} };
   /** @type {string[] | undefined} */
   let granted;
   return {
+    ...conversions,
     $async: runtime,
+    $divisor: divisor,
+    $exact: exact,
     Promise: Watched,
     ToolError,
     tools: toolsAt('', () => (granted ??= host.available().map(({ name }) => name))),
     console: new Proxy(console, { get: (own, name) => Reflect.get(own, name) ?? log }),
     print: log,
-    process: { argv: [], env: {}, exit, stdout: { write }, stderr: { write } },
+    process: { argv: [], env, exit, stdout: { write }, stderr: { write } },
     module,
     require: Object.assign(refuse, { main: module }),
     fetch: refuse,
@@ -159,51 +172,24 @@ class Timers {
 
 // Output
 
-/** A long result keeps this many bytes of each end. With the note between them, it fits into 32 KiB. */
-const END_BYTES = 16 * 1024 - 64;
+/** This much text fits into one call of the host. */
+const PIECE_CHARS = 1_000_000;
 
-/** Keeps the beginning and the end of what is written, because the result or the error comes last. */
+/** Hands each text to the host at once, which puts it before the result, or before the error of a limit. */
 class Output {
-  #kept = '';
-  #length = 0;
+  /** The last character. */
+  last = '';
 
   /** @param {string} text */
   write(text) {
-    this.#length += text.length;
-    this.#kept += text;
-    if (this.#kept.length > 4 * END_BYTES)
-      this.#kept = this.#kept.slice(0, END_BYTES) + this.#kept.slice(-END_BYTES);
+    for (let at = 0; at < text.length; at += PIECE_CHARS) hostLog.trace(text.slice(at, at + PIECE_CHARS));
+    this.last = text.at(-1) ?? this.last;
   }
 
   /** @param {string} text */
   addLine(text) {
-    this.write(this.#kept === '' || this.#kept.endsWith('\n') ? text : `\n${text}`);
+    this.write(this.last === '' || this.last === '\n' ? text : `\n${text}`);
   }
-
-  text() {
-    const kept = this.#kept;
-    const headLength = fitting(kept.length, (at) => kept.charCodeAt(at));
-    const tailLength = fitting(kept.length - headLength, (at) => kept.charCodeAt(kept.length - 1 - at));
-    const cut = this.#length - headLength - tailLength;
-    const note = cut > 0 ? `\n[${cut} characters were cut here; log less]\n` : '';
-    const text = kept.slice(0, headLength) + note + kept.slice(kept.length - tailLength);
-    return text.endsWith('\n') ? text.slice(0, -1) : text;
-  }
-}
-
-/**
- * Counts the code units that are sure to fit into `END_BYTES` of UTF-8.
- *
- * @type {(length: number, unitAt: (at: number) => number) => number}
- */
-function fitting(length, unitAt) {
-  if (3 * length <= END_BYTES) return length;
-  for (let at = 0, bytes = 0; at < length; at += 1) {
-    const unit = unitAt(at);
-    bytes += unit < 0x80 ? 1 : unit < 0x800 ? 2 : 3;
-    if (bytes > END_BYTES) return at;
-  }
-  return length;
 }
 
 /** @param {unknown[]} values The arguments of `console.log`. */
@@ -219,7 +205,10 @@ const show = (value) => (typeof value === 'string' ? value : literal(value, []))
 
 /** @type {(value: unknown, parents: unknown[]) => string} Like JSON, but NaN, maps and so on stay visible. */
 function literal(value, parents) {
+  if (value instanceof Date && Number.isNaN(value.getTime())) return 'Invalid Date';
   if (typeof value === 'string' || value instanceof Date) return JSON.stringify(value);
+  if (looksExact(value)) return `${Number(value).toExponential()} [may be rounded; use BigInt]`;
+  if (value instanceof LongFraction) return value.digits;
   if (typeof value === 'function') return '[function]';
   if (typeof value !== 'object' || !value || value instanceof Error || value instanceof RegExp)
     return String(value);
@@ -271,14 +260,16 @@ function callTool(name, [given = {}]) {
     throw new TypeError(`name the arguments, as in tools.${identifier(name)}({ key: value })`);
   let output;
   try {
-    output = host.call(name, given);
+    output = host.call(name, exactArguments(given));
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     throw new ToolError(`${name}: ${error.code}: ${error.message}`, error.code);
   }
   try {
-    return output.data ?? JSON.parse(output.text);
-  } catch {
+    // A hash such as 123e456 is no number.
+    return output.data ?? (/^\s*\d+e\d+\s*$/i.test(output.text) ? output.text : JSON.parse(output.text));
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
     return output.text;
   }
 }
@@ -430,6 +421,7 @@ const runtime = {
 
 const SPACE = /(?:\s+|\/\/.*|\/\*[^]*?\*\/)*/y;
 const ATOM = /#?[\p{ID_Continue}$]+|"(?:[^"\\\n]+(?=["\\])|\\[^])*"|'(?:[^'\\\n]+(?=['\\])|\\[^])*'/uy;
+const NUMBER = /0[box]\w+|(?:\d[\d_]*\.?|\.\d)[\d_]*(?:e[+-]?[\d_]+)?n?/iy;
 const TEMPLATE = /[`}](?:\\[^]|[^\\])*?(?:`|\$\{)/y;
 const REGEX = /\/(?:\\.|\[(?:\\.|[^\]\\\n])*\]|[^/\\[\n])+\/\w*/y;
 const SIGN = /=>|\.\.\.|\?\.(?!\d)|\?\?|\+\+|--|!=|[^]/y;
@@ -458,7 +450,8 @@ function tokenize(source) {
     const previous = tokens.at(-1);
     const opener = open.at(-1) ?? -1;
     const isTemplate = first === '`' || (first === '}' && tokens[opener]?.text[0] === '`');
-    const atom = take(isTemplate ? TEMPLATE : first === '/' && !previous?.endsValue ? REGEX : ATOM);
+    const isRegex = first === '/' && (!previous?.endsValue || previous.text === '}');
+    const atom = take(NUMBER) || take(isTemplate ? TEMPLATE : isRegex ? REGEX : ATOM);
     const text = atom || take(SIGN);
     const word = previous?.text === '.' || previous?.text === '?.' ? '' : atom;
     const closes = !text || ')]}'.includes(first);
@@ -581,6 +574,40 @@ function refuseImport(tokens, at) {
   if (tokens[at + 1].text !== ':') throw new SyntaxError(`cannot import: ${ABSENT}`);
 }
 
+/** @param {Token} token */
+const isNumber = ({ text }) => /^\.?\d/.test(text);
+
+/** @param {Token} token A long integer becomes a BigInt, and a template checks its values. */
+function rewriteLiteral(token) {
+  const { text } = token;
+  if (isNumber(token) && !text.endsWith('n')) {
+    const value = numberOf(text.replaceAll('_', ''));
+    if (typeof value === 'bigint') token.code += 'n';
+    if (value instanceof LongFraction) roundedLiterals.add(+value.digits).add(-value.digits);
+  }
+  if (text.endsWith('${')) token.code += '$exact((';
+  if (text[0] === '}' && text.length > 1) token.code = `))${token.code}`;
+}
+
+/** @type {Rewrite} */
+function rewriteDivision(tokens, at) {
+  const next = tokens[at + 1];
+  if (next.closes || (isNumber(next) && next.code === next.text)) return;
+  const assigns = next.text === '=';
+  tokens[assigns ? at + 1 : at].code += ' $divisor(';
+  tokens[assigns ? expressionEnd(tokens, at + 2) : operandEnd(tokens, at + 1)].code += ')';
+}
+
+/** @type {Rewrite} Checks the product or the value that `+` appends to a string. */
+function rewriteJoin(tokens, at) {
+  if (!/['"`]$/.test(tokens[at - 1]?.text) || tokens[at + 1].closes) return;
+  let last = operandEnd(tokens, at + 1);
+  while (['*', '/', '%'].includes(tokens[last + 1].text))
+    last = operandEnd(tokens, last + (tokens[last + 2].text === '*' ? 3 : 2));
+  tokens[at].code += ' $exact(';
+  tokens[last].code += ')';
+}
+
 const REWRITES = new Map([
   ['async', rewriteAsync],
   ['await', rewriteAwait],
@@ -605,8 +632,14 @@ function lastStatement(tokens) {
 /** @type {(source: string, names: string[]) => Function} The result takes the globals, and returns a generator. */
 function compile(source, names) {
   const tokens = tokenize(source);
+  const expectsBigInt = tokens.some((token) => token.word === 'BigInt' || (isNumber(token) && token.text.endsWith('n')));
+  tokens.forEach(rewriteLiteral);
   // From the end, so that an outer construct wraps the finished inner ones.
-  for (let at = tokens.length - 1; at >= 0; at -= 1) REWRITES.get(tokens[at].word)?.(tokens, at);
+  for (let at = tokens.length - 1; at >= 0; at -= 1) {
+    if (tokens[at].text === '/' && !expectsBigInt) rewriteDivision(tokens, at);
+    if (tokens[at].text === '+') rewriteJoin(tokens, at);
+    REWRITES.get(tokens[at].word)?.(tokens, at);
+  }
   /** @param {Token} [returned] */
   const evaluate = (returned) => {
     const body = tokens.map((token) => token.space + (token === returned ? ';$last = ' : '') + token.code);

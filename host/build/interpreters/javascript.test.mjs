@@ -3,21 +3,53 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { runInNewContext } from 'node:vm';
 import { CallError } from '../../../sdk-guest/js/index.js';
 import { mock } from '../../../sdk-guest/js/testing.js';
+import { logs } from '../../../sdk-guest/js/testing/state.js';
+
+// Node has the data of locales, so it is the reference.
+const AS_IN_NODE = [
+  '[0, 1.005, -1234567.8915, 999.9996, 1e-7, 12345678901234567890n, NaN, -Infinity].toLocaleString("en-US")',
+  '[5, 1.005, 1234.5].toLocaleString("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 })',
+  '[0, 432e5, 1782873e6, NaN].map((ms) => new Date(ms)).toLocaleString("en", { timeZone: "UTC" }).replace(/\\s/g, " ")',
+  `const all = [...'áàăâǎåäőãȧçąāÄÉñ–—£€', ...Array.from({ length: 95 }, (_, n) => String.fromCharCode(32 + n))];
+   all.flatMap((a) => [a, a + 'b', 'A' + a, 'ä' + a]).sort((a, b) => a.localeCompare(b, 'en')).join()`,
+].map((code) => [code, runInNewContext(code)]);
 
 // This folder is no project, so Node cannot find the package `manes` by its name.
 const sdk = new URL('../../../sdk-guest/js', import.meta.url);
-const source = readFileSync(new URL('javascript.js', import.meta.url), 'utf8').replace(
-  /from 'manes(\/\w+)?'/g,
-  (_, module = '/index') => `from "${sdk}${module}.js"`,
-);
+const source = readFileSync(new URL('javascript.js', import.meta.url), 'utf8')
+  .replace(/from 'manes(\/\w+)?'/g, (_, module = '/index') => `from "${sdk}${module}.js"`)
+  .replaceAll("from './", `from '${new URL('.', import.meta.url)}`);
 const { default: toolbox } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
-const run = (code) => toolbox.call('javascript', { code });
+const printed = () => logs.splice(0).reduce((all, { message }) => all + message, '');
+
+/** Puts the output before the result, as the host does. */
+async function run(code) {
+  try {
+    const result = await toolbox.call('javascript', { code });
+    return (printed() + result).trimEnd();
+  } catch (error) {
+    error.message = printed() + error.message;
+    throw error;
+  }
+}
 
 const LONG = `long/${'x'.repeat(70)}`;
 const GRANTED = ['shop/echo', 'my-shop/get.order', 'a/same', 'b/same', LONG];
+const ID = '7123456789012345678';
 const RESULTS = [
+  ...AS_IN_NODE,
+  [`tools.echo(tools.echo({ id: -${ID}, text: '${ID}' }))`, `{"id":-${ID},"text":"${ID}"}`],
+  [`JSON.parse('[${ID}]')[0] === ${ID}`, 'true'],
+  [`JSON.stringify(JSON.parse('[0.${ID},0.10000000000000001,1e999]'))`, `[0.${ID},0.1,1e999]`],
+  [`JSON.stringify({ a: ${ID}, b: 1 }, ['a'])`, `{"a":${ID}}`],
+  ['tools.echo({ a: new Set([6.022e23]), b: new Map([[1, 0.1 + 0.2]]) })', '{"a":[6.022e+23],"b":{"1":0.30000000000000004}}'],
+  ['2 ** 64', '1.8446744073709552e+19 [may be rounded; use BigInt]'],
+  ['const b = 2n; [7n / b, BigInt(1e30) === 10n ** 30n]', '[3,true]'],
+  ['let a = 8, b = [2]; a /= b[0] + 2; `${a / b?.[0] ** 2} ${a / -1e-1} ${.5 / await a}`', '0.5 -20 0.25'],
+  ['if (1) {}\n/a/.test("a") && print(1..toFixed(1))', '1.0'],
   ["process.stdout.write('a')\n1 + 1", 'a\n2'],
   ['let [x] = [1]', '(no output; log what you need)'],
   ['```js\nconst x = 2; x * 3; // six\n```', '6'],
@@ -43,6 +75,18 @@ const RESULTS = [
   ['a: for await (const n of [1, Promise.resolve(2)]) { print(n); continue a }', '1\n2'],
 ];
 const ERRORS = [
+  ...[`Number(${ID})`, `parseInt('${ID}')`, `JSON.parse('0.${ID}') + 1`].map((code) => [code, /too many digits/]),
+  ...[`tools.echo({ id: +'${ID}' })`, `tools.echo({ n: 0.${ID} })`].map((code) => [code, /lost digits/]),
+  ...['`${3 ** 40}`', 'String(3 ** 40)', 'BigInt(3 ** 40)', '(3 ** 40).toFixed()'].map((code) => [code, /lost digits/]),
+  [`${ID} / 1000000000000000000`, /drops the fraction/],
+  ['"is " + 2 * 3 ** 40 + "."', /lost digits/],
+  ['tools.echo({ n: 0 / 0 })', /the argument n is NaN/],
+  ['process.env.TZ = "Asia/Tokyo"', /no time zone/],
+  ['new Date().toLocaleDateString("en", { weekday: "long" })', /option weekday/],
+  ['[1.5].toLocaleString("de")', /not de/],
+  ['"i".toLocaleUpperCase("tr")', /not tr/],
+  ['"a2".localeCompare("a10", undefined, { numeric: true })', /option numeric/],
+  ['"ø".localeCompare("z")', /order of "ø"/],
   ['print(1)\nasync function f() {\n  await 1; null.x\n}\nf(); 2', /^1\nTypeError: .*\n {2}line 3: await 1; null.x$/],
   ['await tools.bank.pay()', /^ToolError: bank\/pay: denied: no grant\n {2}line 1/],
   ['tools.same()', /several tools; you have tools\["a\/same"\], tools\["b\/same"\]\n/],
@@ -80,10 +124,4 @@ test('tools are listed once, and only to find a name', async () => {
   const code = `print(tools.my_shop__get_order(), tools.long__${'x'.repeat(49)}_0123abcd())`;
   assert.equal(await run(code), `my-shop/get.order ${LONG}`);
   assert.equal(listings, 1);
-});
-
-test('long output keeps both ends', async () => {
-  const text = await run('print("first", "€".repeat(99999)); "last"');
-  assert.ok(Buffer.byteLength(text) <= 32 * 1024);
-  assert.match(text, /^first €+\n\[\d+ characters were cut.*\n€+\nlast$/);
 });

@@ -6,13 +6,10 @@ The top level of this file runs when the component is built, so it costs a snipp
 import ast
 import asyncio
 import contextlib
-import datetime
-import decimal
 import functools
 import importlib
 import inspect
 import io
-import json
 import os
 import random
 import re
@@ -21,19 +18,19 @@ import textwrap
 import time
 import traceback
 import types
-import uuid
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
-from manes import Denied, Failed, Invalid, OverBudget, Toolbox, Unavailable
+import true_values
+from manes import Denied, Failed, Invalid, OverBudget, Toolbox, Unavailable, log
 from manes import tools as host
 from manes._component.loop import Loop
 from manes._program import threads
 from manes._program.hooks import replace
 
 FILE = "<snippet>"
-#: A long result keeps this many bytes of each end. With the note between them, it fits into 32 KiB.
-END_BYTES = 16 * 1024 - 64
+#: This much text fits into one call of the host.
+PIECE_CHARS = 500_000
 MESSAGE_CHARS = 2000
 #: Other standard modules work too, but each snippet that imports one has to compile it.
 MODULES = """
@@ -60,10 +57,11 @@ def python(code: str) -> str:
     Use it to calculate, or to make many tool calls in one step. Your other tools are functions with the same names
     and arguments: `result = tools.SERVER__TOOL(key=value)`. They need no await, return parsed JSON or else text,
     and raise ToolError. `dir(tools)` lists them.
-    Only the standard library exists, without files, network or zoneinfo. No variable survives a run.
+    Only the standard library exists, without files, network, zoneinfo or locales. No variable survives a run.
     """
     source = unwrap(code)
     output = Output()
+    true_values.note_literals(source)
     random.seed(os.urandom(32))
     try:
         with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
@@ -72,9 +70,8 @@ def python(code: str) -> str:
                 output.add_line(str(value))
     except BaseException as error:
         if not (isinstance(error, SystemExit) and error.code in (None, 0)):
-            output.add_line(explain(error, source))
-            raise Failed(output.getvalue()) from None
-    return output.getvalue() or "(no output; print what you need)"
+            raise Failed(explain(error, source)) from None
+    return "" if output.last else "(no output; print what you need)"
 
 
 def unwrap(code: str) -> str:
@@ -96,7 +93,9 @@ def explain(error: BaseException, source: str) -> str:
         message, numbers = error.msg, [error.lineno or 1]
     if len(message) > MESSAGE_CHARS:
         message = f"{message[:MESSAGE_CHARS]} [the rest was cut]"
-    if isinstance(error, ModuleNotFoundError):
+    if type(error).__name__ == "ZoneInfoNotFoundError" or getattr(error, "name", None) in ("pytz", "tzset", "zoneinfo"):
+        message += f"; {true_values.NO_ZONES}"
+    elif isinstance(error, ModuleNotFoundError):
         message += f"; nothing can be installed, so use standard modules such as {', '.join(MODULES)}"
     elif isinstance(error, EOFError) or (isinstance(error, OSError) and error.errno):
         message += "; a snippet has no input, files or network, so use tools"
@@ -108,31 +107,28 @@ def explain(error: BaseException, source: str) -> str:
 
 
 class Output(io.StringIO):
-    """Keeps the beginning and the end of what is written, because the result or the error comes last."""
+    """Hands each text to the host at once, which puts it before the result, or before the error of a limit."""
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._head = bytearray()
-        self._tail = bytearray()
-        self._size = 0
+    #: The last character.
+    last = ""
 
     def write(self, text: str) -> int:
-        data = text.encode(errors="replace")
-        room = END_BYTES - len(self._head)
-        self._size += len(data)
-        self._head += data[:room]
-        self._tail += data[room:]
-        del self._tail[:-END_BYTES]
+        for at in range(0, len(text), PIECE_CHARS):
+            log.trace(text[at : at + PIECE_CHARS].encode(errors="replace").decode())
+            self.last = text[-1]
         return len(text)
 
     def add_line(self, text: str) -> None:
-        is_in_line = self._size and not (self._tail or self._head).endswith(b"\n")
-        self.write(f"\n{text}" if is_in_line else text)
+        self.write(text if self.last in ("", "\n") else f"\n{text}")
 
-    def getvalue(self) -> str:
-        cut = self._size - 2 * END_BYTES
-        note = f"\n[{cut} bytes were cut here; print less]\n" if cut > 0 else ""
-        return (self._head + note.encode() + self._tail).decode(errors="ignore").removesuffix("\n")
+
+def print_at_once(*values: object, file: Any = None, **options: Any) -> None:
+    """`print` itself would call the host for each value and each space."""
+    text = io.StringIO()
+    print(*values, file=text, **options)
+    (sys.stdout if file is None else file).write(text.getvalue())
+    if file is not None and options.get("flush"):
+        file.flush()
 
 
 class ToolError(Exception):
@@ -178,26 +174,10 @@ class Tools:
         if len(given) > 1 or not isinstance(first, dict):
             raise TypeError(f"name the arguments, as in tools.{identifier(name)}(key=value)")
         try:
-            output = host.call(name, json.loads(json.dumps(first | named, default=json_form)))
+            output = host.call(name, {key: true_values.json_form(item) for key, item in (first | named).items()})
         except (Denied, Failed, Invalid, OverBudget, Unavailable) as error:
             raise ToolError(f"{name}: {CODES[type(error)]}: {error}", CODES[type(error)]) from None
-        try:
-            return json.loads(output.text) if output.data is None else output.data
-        except ValueError:
-            return output.text
-
-
-def json_form(value: object) -> object:
-    match value:
-        case datetime.date() | datetime.time():
-            return value.isoformat()
-        case decimal.Decimal():
-            return int(value) if value == int(value) else float(value)
-        case uuid.UUID():
-            return str(value)
-        case set() | range():
-            return list(value)
-    raise TypeError(f"an argument of the type {type(value).__name__} has no JSON form")
+        return true_values.parsed(output.text) if output.data is None else output.data
 
 
 @functools.cache
@@ -283,7 +263,7 @@ def evaluate(source: str) -> object:
     sys.modules.update(__main__=main, tools=tools)
     scope = vars(main)
     scope.update({name: sys.modules[name] for name in IMPLIED_MODULES}, exit=sys.exit, quit=sys.exit)
-    scope.update(tools=tools, ToolError=ToolError, __awaitable__=awaitable, __return__=Return)
+    scope.update(tools=tools, ToolError=ToolError, print=print_at_once, __awaitable__=awaitable, __return__=Return)
     try:
         return complete(eval(program, scope))
     except Return as returned:
@@ -311,6 +291,7 @@ def prepare() -> None:
     for module in MODULES + LAZY_MODULES:
         importlib.import_module(module)
     threads.install()
+    true_values.install()
     # If no call wakes the loop, it moves its own clock to the next timer.
     replace(Loop, _wake=lambda self, within_ms: False)
     replace(time, sleep=lambda seconds: None)

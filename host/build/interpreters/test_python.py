@@ -4,12 +4,14 @@ import json
 import unittest
 from unittest import mock
 
-from manes import Denied, Failed, tools
-from python import python
+import python as interpreter
+from manes import Denied, Failed, log, tools
 
 LONG = "long/" + "x" * 70
 GRANTED = ["shop/echo", "my-shop/get.order", "a/same", "b/same", LONG]
 RESULTS = [
+    ("tools.echo(id=7123456789012345678, n=0.1 + 0.2)", "{'id': 7123456789012345678, 'n': 0.30000000000000004}"),
+    ("json.loads('[0.7123456789012345678, 0.10000000000000001, 0.0]')", "[Decimal('0.7123456789012345678'), 0.1, 0.0]"),
     ("print('a', end='')\n1 + 1", "a\n2"),
     ("x = 1", "(no output; print what you need)"),
     ("```python\n    x = 2\n    x * 3\n```", "6"),
@@ -25,6 +27,11 @@ RESULTS = [
     ("try:\n    tools.bank__pay()\nexcept ToolError as error:\n    print(error.code)", "denied"),
 ]
 ERRORS = [
+    ("tools.echo(id=[float(7123456789012345678)])", "lost digits"),
+    ("tools.echo(n=-0.7123456789012345678)", "lost digits"),
+    ("tools.echo(n=json.loads('0.7123456789012345678'))", "would lose digits"),
+    ("import os\nos.environ['TZ'] = 'Asia/Tokyo'", "no time zones"),
+    ("import calendar\ncalendar.LocaleTextCalendar(locale='de_DE').formatmonth(2026, 3)", "only the locale C"),
     ("print(1)\ndef f():\n    json.loads('')\nf()", r"^1\nJSONDecodeError: .*\n  line 3: json.loads\(''\)$"),
     ("```py\nx = = 1\n```", r"^SyntaxError: invalid syntax\n  line 2: x = = 1$"),
     ("await tools.bank.pay()", r"^ToolError: bank/pay: denied: no grant\n  line 1"),
@@ -34,6 +41,17 @@ ERRORS = [
     ("sys.exit(2)", "^SystemExit: 2"),
     ("await asyncio.Event().wait()", "all tasks wait"),
 ]
+
+
+def python(code: str) -> str:
+    """Puts the output before the result, as the host does."""
+    printed: list[str] = []
+    with mock.patch.object(log, "trace", printed.append):
+        try:
+            printed.append(interpreter.python(code))
+        except Failed as error:
+            raise Failed(f"{''.join(printed)}{error}") from None
+    return "".join(printed).removesuffix("\n")
 
 
 def call(name: str, arguments: dict[str, object]) -> tools.Output:
@@ -63,11 +81,6 @@ class Snippets(unittest.TestCase):
         code = f"print(tools.my_shop__get_order(), tools.long__{'x' * 49}_0123abcd())"
         self.assertEqual(python(code), f"my-shop/get.order {LONG}")
         self.available.assert_called_once()
-
-    def test_long_output_keeps_both_ends(self) -> None:
-        text = python("print('first', '€' * 99999)\n'last'")
-        self.assertLessEqual(len(text.encode()), 32 * 1024)
-        self.assertRegex(text, r"^first €+\n\[\d+ bytes were cut.*\n€+\nlast$")
 
     def test_each_snippet_gets_a_new_seed(self) -> None:
         code = "print(random.random())\nrandom.seed(1)"

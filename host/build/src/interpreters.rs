@@ -18,8 +18,24 @@ pub struct Interpreter {
     pub(crate) project: PathBuf,
     version: Digest,
     main: &'static str,
-    source: &'static str,
+    files: Files,
 }
+
+/// The names and the texts of sources.
+type Files = &'static [(&'static str, &'static str)];
+
+const PYTHON: Files = &[
+    ("main.py", include_str!("../interpreters/python.py")),
+    (
+        "true_values.py",
+        include_str!("../interpreters/true_values.py"),
+    ),
+];
+const JAVASCRIPT: Files = &[
+    ("main.js", include_str!("../interpreters/javascript.js")),
+    ("locales.js", include_str!("../interpreters/locales.js")),
+    ("numbers.js", include_str!("../interpreters/numbers.js")),
+];
 
 const NAME: &str = "interpreter";
 
@@ -28,18 +44,11 @@ impl Interpreter {
     #[must_use]
     pub fn outdated(manifest: &Manifest, home: &Path) -> Vec<Self> {
         let all = manifest.interpreters().map(|(name, wanted)| {
-            let (language, main, source) = match name {
-                "python" => (
-                    Language::Python,
-                    "main.py",
-                    include_str!("../interpreters/python.py"),
-                ),
-                _ => (
-                    Language::JavaScript,
-                    "main.js",
-                    include_str!("../interpreters/javascript.js"),
-                ),
+            let (language, main, files) = match name {
+                "python" => (Language::Python, "main.py", PYTHON),
+                _ => (Language::JavaScript, "main.js", JAVASCRIPT),
             };
+            let source: String = files.iter().map(|(_, text)| *text).collect();
             let version =
                 Digest::of(format!("{}{source}", crate::sdk::digest(language)).as_bytes());
             let project = home
@@ -51,7 +60,7 @@ impl Interpreter {
                 built: project.join(built_component(NAME)),
                 project,
                 main,
-                source,
+                files,
                 version,
             }
         });
@@ -70,7 +79,9 @@ impl Interpreter {
 
     /// Writes its project, and returns the manifest that builds it.
     pub(crate) fn write_project(&self) -> Result<Manifest> {
-        std::fs::write(self.project.join(self.main), self.source)
+        self.files
+            .iter()
+            .try_for_each(|(name, text)| std::fs::write(self.project.join(name), text))
             .with_context(|| format!("cannot write into {}", self.project.display()))?;
         Manifest::parse(
             &format!("[capability.{NAME}]\nsource = {:?}", self.main),

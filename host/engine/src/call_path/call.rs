@@ -160,8 +160,13 @@ impl CallPath {
         function: &InterfaceFunction,
         args: Vec<Value>,
     ) -> wasmtime::Result<Option<Value>> {
+        if self.take_printed(function, &args) {
+            // Fuel does not count this work, so the limit of time needs a chance to end it.
+            tokio::task::coop::consume_budget().await;
+            return Ok(None);
+        }
         let outcome = match &self.snippet {
-            SnippetRole::Interpreter(agent) if function.id.unversioned() == TOOLS => {
+            SnippetRole::Interpreter(agent, _) if function.id.unversioned() == TOOLS => {
                 ask_agent(agent.clone(), args).await
             }
             _ => match self.started_snippet(function, &args) {

@@ -4,6 +4,7 @@ use super::call::CallPath;
 use super::open::{CallState, OpenCall};
 use super::pieces::Pieces;
 use crate::abort::AbortReason;
+use crate::content::printed::Printed;
 use crate::content::snippet::{CONTINUE, Continuation, Pause, Request, Transcript, is_snippet};
 use crate::content::tool_result;
 use crate::interface::{CallForm, InterfaceFunction, tools_function};
@@ -28,14 +29,27 @@ pub(super) enum SnippetRole {
     /// The current call is [`CONTINUE`], which the grant of the snippet covers.
     Continuing,
     /// The guest is an interpreter.
-    Interpreter(RequestSender),
+    Interpreter(RequestSender, Printed),
 }
 
 impl CallPath {
-    /// Hands the guest's calls of tools to `agent`.
-    pub(crate) fn of_interpreter(mut self, agent: RequestSender) -> Self {
-        self.snippet = SnippetRole::Interpreter(agent);
+    /// Hands the guest's calls of tools to `agent`, and its output to `printed`.
+    pub(crate) fn of_interpreter(mut self, agent: RequestSender, printed: Printed) -> Self {
+        self.snippet = SnippetRole::Interpreter(agent, printed);
         self
+    }
+
+    /// Takes what a snippet prints, which its interpreter logs with the level `trace`. False for any other call.
+    pub(super) fn take_printed(&self, function: &InterfaceFunction, args: &[Value]) -> bool {
+        if let SnippetRole::Interpreter(_, printed) = &self.snippet
+            && function.id.unversioned() == "manes:agent/log"
+            && let [level, Value::String(text), _] = args
+            && level.as_str() == Some("trace")
+        {
+            printed.write(text);
+            return true;
+        }
+        false
     }
 
     /// The blocking form of `function`, if this call starts a snippet.

@@ -5,6 +5,7 @@ pub mod json_text;
 pub mod memory_keys;
 pub mod own;
 pub mod pictures;
+pub(crate) mod printed;
 pub mod snippet;
 pub mod thoughts;
 pub mod time;

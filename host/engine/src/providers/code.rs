@@ -1,5 +1,6 @@
 //! The server `code`, which runs [snippets](crate::content::snippet). Each language has an interpreter: a toolbox with one tool.
 
+mod partial;
 mod run;
 
 use super::{ComponentCapability, toolbox};
@@ -138,10 +139,13 @@ impl CodeInstance {
         let Transcript { snippet, steps } = transcript;
         let paused = self.paused.take().filter(|run| run.snippet == *snippet);
         // Further calls would be refused too, and in the end count as a loop of the agent.
-        if let Some(("budget", why)) = steps.last().and_then(|step| tool_result::as_error(&step.1))
+        let (answered, refusal) = match steps
+            .split_last()
+            .map(|(last, earlier)| (earlier, tool_result::as_error(&last.1)))
         {
-            return Err(format!("the code was stopped: {why}"));
-        }
+            Some((earlier, Some(("budget", why)))) => (earlier, Some(why)),
+            _ => (steps.as_slice(), None),
+        };
         let interpreter = &self
             .interpreters
             .get(&snippet.language)
@@ -159,22 +163,27 @@ impl CodeInstance {
         let time_max = Duration::from_secs(
             interpreter.limits.fuel.div_ceil(FUEL_PER_SECOND).max(5) * SLOWNESS_MAX,
         );
-        if *spent >= time_max * SLOW_SNIPPETS_MAX {
-            return Err(
-                "earlier code has used up the time for this event; go on without code".to_owned(),
-            );
-        }
         let mut run =
             paused.unwrap_or_else(|| SnippetRun::new(snippet.clone(), interpreter, &self.guest));
+        if *spent >= time_max * SLOW_SNIPPETS_MAX {
+            return Err(run.printed.followed_by(
+                "earlier code has used up the time for this event; go on without code",
+            ));
+        }
         let since = Instant::now();
-        let step = timeout(time_max.saturating_sub(run.spent), run.follow(steps)).await;
+        let step = timeout(time_max.saturating_sub(run.spent), run.follow(answered)).await;
         run.spent += since.elapsed();
         *spent += since.elapsed();
-        let request = match step.map_err(|_| run::TOO_LONG)?? {
-            Step::End(text) => return Ok(tool_result::output(text, None)),
+        let after_output = |last: String| run.printed.followed_by(&last);
+        let step = match refusal {
+            Some(why) => Err(format!("the code was stopped: {why}")),
+            None => step.unwrap_or_else(|_| Err(run::TOO_LONG.to_owned())),
+        };
+        let request = match step.map_err(after_output)? {
+            Step::End(text) => return Ok(tool_result::output(after_output(text), None)),
             Step::Request(request) => request,
         };
-        check(&request, transcript)?;
+        check(&request, transcript).map_err(after_output)?;
         self.paused = Some(run);
         let pause = Pause {
             snippet: snippet.seed,

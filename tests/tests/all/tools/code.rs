@@ -56,7 +56,23 @@ fn python_calls_tools_and_harms_nothing() {
                 "4950",
             ),
             ("kept", "NameError"),
-            ("while True: pass", "endless loop"),
+            (
+                "print(42)\nwhile True: pass",
+                "42\nthe code was stopped: it has computed for too long",
+            ),
+            ("print(42)\nbytearray(1 << 30)", "42\n"),
+            (
+                "tools.shop.get(id=7123456789012345678)['total']",
+                "7123456789012345678",
+            ),
+            (
+                "import locale\nlocale.setlocale(locale.LC_ALL, 'de_DE')",
+                "only the locale C",
+            ),
+            (
+                "import zoneinfo\nzoneinfo.ZoneInfo('Asia/Tokyo')",
+                "no time zones",
+            ),
             (
                 "all = []\nwhile True: all.append(bytearray(1 << 20))",
                 "raise it in [code]",
@@ -80,7 +96,23 @@ fn javascript_calls_tools_and_harms_nothing() {
                 "let sum = 0; for (let id = 0; id < 100; id++) sum += (await tools.shop__get({ id })).total; console.log(sum)",
                 "4950",
             ),
-            ("for (;;);", "endless loop"),
+            (
+                "print(42); for (;;);",
+                "42\nthe code was stopped: it has computed for too long",
+            ),
+            ("print(42); new Uint8Array(1 << 30)", "42\n"),
+            (
+                "tools.shop.get({ id: tools.shop.get({ id: 7123456789012345678 }).total }).total",
+                "7123456789012345678",
+            ),
+            (
+                "new Date().toLocaleString('en', { timeZone: 'Asia/Tokyo' })",
+                "no time zone Asia/Tokyo",
+            ),
+            (
+                "['Z', 'ä', 'b'].sort((a, b) => a.localeCompare(b)) + 1234.5.toLocaleString()",
+                "ä,b,Z1,234.5",
+            ),
             (
                 "const all = []; for (;;) all.push(new Uint8Array(1 << 20))",
                 "raise it in [code]",
@@ -94,8 +126,8 @@ fn javascript_calls_tools_and_harms_nothing() {
                 "it can make 1000 calls",
             ),
             (
-                "tools.shop.get({ id: 'x'.repeat(5 << 20) })",
-                "the code was stopped",
+                "print(42); tools.shop.get({ id: 'x'.repeat(5 << 20) })",
+                "42\nthe code was stopped",
             ),
             (
                 "tools['code/javascript']({ code: '1' })",
@@ -110,6 +142,7 @@ fn snippets_wait_for_people_in_another_process_and_keep_rules_and_budgets() {
     let snippets = [
         "console.log('DE89' + '370400440532013000')",
         "const { iban } = tools.shop.get({ id: 1 }), note = `${Math.random()} ${Date.now()}`;
+         console.log('paying', iban);
          for (const amount of [1, 500, 2, 3]) tools.shop.pay({ iban, amount, note })",
         "tools.shop.pay({ iban: 'DE89' + '370400440532013000', amount: 1 })",
     ];
@@ -142,6 +175,7 @@ fn snippets_wait_for_people_in_another_process_and_keep_rules_and_budgets() {
     let read = ran["results"][0]["data"].as_str().unwrap();
     assert!(
         read.contains("3 calls of shop/pay per flow")
+            && read.contains("paying NO9386011117947\nthe code was stopped")
             && read.contains("are not undone: 3")
             && read.contains("an answer of *"),
         "{read}"
@@ -158,6 +192,45 @@ fn snippets_wait_for_people_in_another_process_and_keep_rules_and_budgets() {
     )
     .ok();
     manes(&desk, "test").ok();
+}
+
+#[test]
+fn a_snippet_does_not_get_a_part_of_an_answer() {
+    let api = Mock::new(|request| match request.line.contains("binary") {
+        true => Reply::json(200, "\0\0\0\0"),
+        false => Reply::json(200, json!(vec!["a parcel"; 200_000])),
+    });
+    let model = caller();
+    let server = Mock::tools(&["get"], |_| {
+        json!({ "content": [{ "type": "audio", "mimeType": "audio/wav", "data": "AAAA" }] })
+            .to_string()
+    });
+    let grants = format!(
+        "tools = ['code/javascript', 'api/*', 'paged/*', 'shop/get']\n[openapi.api]\nspec = 'api.json'\nurl = 'http://{0}'\n\
+         [openapi.paged]\nspec = 'api.json'\nurl = 'http://{0}'\nanswer_headers = ['link']",
+        api.address
+    );
+    let desk = clerk(&[&grants, &model.section(""), &server.server("shop")]);
+    let paths = json!({ "/large": { "post": { "operationId": "large" } }, "/binary": { "get": { "operationId": "binary" } } });
+    std::fs::write(
+        desk.folder().join("api.json"),
+        json!({ "openapi": "3.0.3", "paths": paths }).to_string(),
+    )
+    .unwrap();
+    if !install(&desk) {
+        return;
+    }
+    for tool in ["api/large", "api/binary", "paged/large", "shop/get"] {
+        let read = call(
+            &desk,
+            "code/javascript",
+            &json!({ "code": format!("tools['{tool}']().length") }),
+        );
+        assert!(
+            read.contains("cannot get its whole answer") && read.contains("are not undone: 1"),
+            "{read}"
+        );
+    }
 }
 
 #[test]

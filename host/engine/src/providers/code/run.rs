@@ -1,7 +1,9 @@
 //! The instance of one snippet. It is a pure function of the [`Snippet`] and of the answers to its requests.
 
+use super::partial::whole_or_error;
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
+use crate::content::printed::Printed;
 use crate::content::snippet::{Request, SERVER, Snippet};
 use crate::content::tool_result;
 use crate::provider::{BoxFuture, GuestContext, ProviderFailure};
@@ -17,8 +19,6 @@ use tokio::sync::{mpsc, oneshot};
 
 pub(super) const TOO_LONG: &str =
     "the code was stopped: it has computed for too long, perhaps in an endless loop";
-/// The longest result. Interpreters cut it earlier, but a snippet can change its interpreter.
-const RESULT_BYTES_MAX: usize = 256 << 10;
 
 /// Where a snippet has stopped.
 pub(super) enum Step {
@@ -33,6 +33,7 @@ pub(super) struct SnippetRun {
     pub(super) snippet: Snippet,
     /// The time in which it has computed.
     pub(super) spent: Duration,
+    pub(super) printed: Printed,
     /// The mutex only makes the future `Sync`.
     running: Mutex<BoxFuture<'static, Outcome>>,
     requests: mpsc::UnboundedReceiver<(Request, oneshot::Sender<Value>)>,
@@ -56,8 +57,9 @@ impl SnippetRun {
         agent: &GuestContext,
     ) -> Self {
         let (sender, requests) = mpsc::unbounded_channel();
-        let call_path =
-            call_path(interpreter, agent, snippet.seed, snippet.time_ns).of_interpreter(sender);
+        let printed = Printed::default();
+        let call_path = call_path(interpreter, agent, snippet.seed, snippet.time_ns)
+            .of_interpreter(sender, printed.clone());
         let args = [
             snippet.language.clone(),
             snippet.arguments.clone(),
@@ -73,6 +75,7 @@ impl SnippetRun {
         Self {
             snippet,
             spent: Duration::ZERO,
+            printed,
             running: Mutex::new(Box::pin(running)),
             requests,
             open: None,
@@ -96,7 +99,9 @@ impl SnippetRun {
                 },
             };
             match steps.get(self.answered).map(|step| &**step) {
-                Some((made, answer)) if *made == request => drop(reply.send(answer.clone())),
+                Some((made, answer)) if *made == request => {
+                    drop(reply.send(whole_or_error(answer)))
+                }
                 Some(_) => return Err(DEPARTED.to_owned()),
                 None => {
                     self.open = Some((request.clone(), reply));
@@ -111,12 +116,11 @@ impl SnippetRun {
 fn result(outcome: Outcome) -> Result<String, String> {
     let why = match outcome {
         Ok(mut result) => {
-            let mut text = result
+            let text = result
                 .as_mut()
                 .and_then(tool_result::text_mut)
                 .map(std::mem::take)
                 .unwrap_or_default();
-            text.truncate(text.floor_char_boundary(RESULT_BYTES_MAX));
             return if let Some(Value::Result(Ok(_))) = result {
                 Ok(text)
             } else {
