@@ -7,6 +7,7 @@
 import { getRandomBytes } from 'wasi:random/random';
 import { log } from '../index.js';
 import { queueMicrotask } from './jobs.js';
+import { warnOfLocales } from './locale.js';
 import { clearTimer, isLoading, setTimer } from './loop.js';
 import { Promise } from './promise.js';
 import { seeded } from './random.js';
@@ -15,6 +16,7 @@ import { structuredClone } from './clone.js';
 import { TextDecoder, TextEncoder } from './text.js';
 
 installStackTraces();
+warnOfLocales(isLoading);
 
 // The seed of the engine is the same in every activation.
 const engineRandom = Math.random;

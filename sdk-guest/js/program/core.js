@@ -1,11 +1,13 @@
 // The globals of the language. Polyfills keep references to them, so they come before `globals.js`.
 
 import { structuredClone } from '../component/clone.js';
+import { warnOfLocales } from '../component/locale.js';
 import { TextDecoder, TextEncoder } from '../component/text.js';
 import { Date, performance } from './clock.js';
 import { queueMicrotask } from './jobs.js';
 import { Promise } from './promise.js';
 import { random } from './random.js';
+import { isBuilding } from './snapshot.js';
 import { clearTimeout, setImmediate, setInterval, setTimeout } from './timers.js';
 
 /**
@@ -46,6 +48,7 @@ for (const name of /** @type {const} */ ([
   install(Date.prototype, { [name]: inUtc });
 }
 
+warnOfLocales(isBuilding);
 install(Array, { fromAsync });
 install(Date.prototype, { constructor: Date });
 install(Math, { random });

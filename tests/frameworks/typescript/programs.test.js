@@ -142,6 +142,11 @@ test('a script and a function can run with arguments', () => {
   }
 });
 
+test('a locale that is ignored causes a warning', () => {
+  script('console.log(1.5.toLocaleString("de"), "ä".localeCompare("z", "de"));');
+  assert.match(manes('run', 'ask', '{}').stderr, /toLocaleString of Number ignores[^]*localeCompare of String/);
+});
+
 test('a script that does nothing, ignores its text, forgets or misses a variable causes a warning', () => {
   write({ '.env': 'HIDDEN=no\nGRANTED=yes' });
   script('export const clerk = [process.env.HIDDEN, process.env.GRANTED];');
