@@ -53,7 +53,12 @@ fn question(event: &Event) -> Result<String, Failure> {
     let Payload::Text(text) = &event.data else {
         return Err(reject("the event has no text"));
     };
-    Ok(serde_json::from_str(text).map_or_else(|_| text.clone(), text_of))
+    let text = serde_json::from_str(text).map_or_else(|_| text.clone(), text_of);
+    // GitHub names the kind of a delivery only in a header.
+    Ok(match event.extension("githubevent") {
+        Some(kind) => format!("# GitHub event\n\n{kind}\n\n{text}"),
+        None => text,
+    })
 }
 
 impl Agent for Role {

@@ -1,7 +1,7 @@
 use super::{LISTEN, start};
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::Desk;
-use crate::models::mock::{Mock, clerk};
+use crate::models::mock::{Mock, Reply, clerk};
 use crate::users::{listed, manes};
 use crate::waiting::replays;
 use manes_tests::door::{DoorClient, DoorReply};
@@ -126,6 +126,43 @@ fn the_text_of_a_delivery_counts_for_from_event_only_if_the_section_trusts_it() 
         assert_eq!(bank.calls().len(), calls, "{scheme}");
         replays(&desk, reply["flow"].as_str().unwrap());
     }
+}
+
+#[test]
+fn a_ping_starts_nothing_and_a_role_reads_the_kind_and_the_json_of_a_form() {
+    let model = Mock::new(|_| Reply::say("Noted."));
+    let desk = clerk(&[&model.section("")]);
+    sections(&desk, "");
+    let (_up, app) = start(&desk);
+    for (kind, body, status) in [
+        ("ping", "payload=%7B%7D", 204),
+        ("delete", "payload=%7B%22ref%22%3A%22K%C3%B6ln+1%22%7D", 201),
+    ] {
+        let signed = Cmd::program("python3")
+            .args(["-c", SIGN, "github", "0", "d", body])
+            .ok()
+            .json();
+        let headers = [
+            (
+                "x-hub-signature-256",
+                signed["x-hub-signature-256"].as_str().unwrap(),
+            ),
+            ("x-github-event", kind),
+            ("content-type", "application/x-www-form-urlencoded"),
+        ];
+        app.send("POST /v1/webhooks/github", &headers, "changed")
+            .json(401);
+        assert_eq!(
+            app.send("POST /v1/webhooks/github", &headers, body).status,
+            status
+        );
+    }
+    assert_eq!(listed(&desk, "flows", "source"), ["webhook/github"]);
+    let request = until("the role asks", || model.requests().pop());
+    assert_eq!(
+        request.body["messages"][1]["content"],
+        "# GitHub event\n\ndelete\n\n# ref\n\nKöln 1"
+    );
 }
 
 #[test]
