@@ -23,6 +23,7 @@ use crate::error::EndpointError;
 use crate::received::{Ending, EndpointAnswer, TOKEN_BYTES};
 use crate::types::{Message, Request, ToolCall, Turn, Usage};
 use manes_manifest::Manifest;
+use manes_manifest::text_file::toml_error;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -81,7 +82,7 @@ impl Script {
         let text = manifest
             .read_file(file)
             .map_err(|error| format!("failed to read the script {}: {error}", path.display()))?;
-        let invalid = |error| format!("{}: {error}", path.display());
+        let invalid = |error| format!("{}: {}", path.display(), toml_error(&error));
         let script = toml::from_str(&text).map_err(invalid)?;
         // An empty `text` imitates a sloppy model, but a missing one is a mistake.
         let written: BTreeMap<String, Vec<toml::Table>> = toml::from_str(&text).map_err(invalid)?;

@@ -328,7 +328,7 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
         .filter_map(|name| dotenv::credential(&manifest.folder, name).ok());
     match values.find(|value| !value.trim().is_empty()) {
         Some(value) => Ok(Some(SecretValue::new(value.trim().to_owned()))),
-        None if manifest.folder.join(".env").is_file()
+        None if dotenv::file(&manifest.folder).is_file()
             && let Err(why) = dotenv::credential(&manifest.folder, variable) =>
         {
             Err(format!("{} needs a credential: {why}", section.uses))

@@ -1,8 +1,12 @@
 //! Credentials and variables in the file `.env` beside a manifest. They never enter the environment, so no child process inherits them.
 
+mod loss;
+
 use crate::text_file;
-use std::collections::BTreeMap;
+use loss::Loss;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 /// The `.env` of a folder, or else its `.env.local`, which projects on Next.js have instead.
 #[must_use]
@@ -18,7 +22,7 @@ pub fn file(folder: &Path) -> PathBuf {
 /// The value of a variable of this process, or else its last value in the `.env` of `folder`.
 ///
 /// # Errors
-/// The variable has no value. The message has no content of the file.
+/// The variable has no value, or would lose a part of it. The message has no content of the file.
 pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
     let file = file(folder);
     let unset = format!("the variable {name} is not set");
@@ -28,10 +32,14 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
         Err(_) if !file.is_file() => return Err(unset),
         Err(_) => {}
     }
-    variables(&file)
+    let entry = read(&file)
         .map_err(|why| format!("{unset}, and {why}"))?
         .remove(name)
-        .ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))
+        .ok_or_else(|| format!("{unset}, and .env has no valid line {name}='VALUE'"))?;
+    match entry.loss {
+        Some(Loss::Certain(why)) => Err(entry.message(&file, name, why)),
+        _ => Ok(entry.used(&file, name)),
+    }
 }
 
 /// The last value of each variable in a file. A missing file has none.
@@ -39,14 +47,160 @@ pub fn credential(folder: &Path, name: &str) -> Result<String, String> {
 /// # Errors
 /// The file cannot be read.
 pub fn variables(file: &Path) -> Result<BTreeMap<String, String>, String> {
+    let entries = read(file)?.into_iter();
+    Ok(entries.map(|(name, entry)| (name, entry.value)).collect())
+}
+
+/// Those [`variables`] that have these names. A value that loses characters gets a warning.
+pub(crate) fn granted(file: &Path, names: &[String]) -> Result<Vec<(String, String)>, String> {
+    let mut entries = read(file)?;
+    let value = |name: &String| Some((name.clone(), entries.remove(name)?.used(file, name)));
+    Ok(names.iter().filter_map(value).collect())
+}
+
+/// The last entry of each variable.
+type Entries = BTreeMap<String, Entry>;
+
+struct Entry {
+    value: String,
+    line: usize,
+    loss: Option<Loss>,
+}
+
+impl Entry {
+    fn message(&self, file: &Path, name: &str, why: &str) -> String {
+        let file = file.file_name().unwrap_or_default().display();
+        format!("the value of {name} in line {} of {file} {why}", self.line)
+    }
+
+    /// Returns the value. A running host reads the file every second, but warns once.
+    fn used(self, file: &Path, name: &str) -> String {
+        static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+        if let Some(Loss::Certain(why) | Loss::Possible(why)) = self.loss {
+            let message = self.message(file, name, why);
+            let mut warned = WARNED.lock().unwrap_or_else(PoisonError::into_inner);
+            if warned.insert(message.clone()) {
+                tracing::warn!(target: "manes::manifest", "{message}");
+            }
+        }
+        self.value
+    }
+}
+
+fn read(file: &Path) -> Result<Entries, String> {
     if !file.is_file() {
-        return Ok(BTreeMap::new());
+        return Ok(Entries::new());
     }
     let name = file.file_name().unwrap_or_default().display();
     let text = text_file::read(file).map_err(|error| format!("{name} cannot be read: {error}"))?;
-    // An open quote, as in NAME=Bob's, swallows the lines after it. Then each line also counts alone.
-    let is_broken = dotenvy::from_read_iter(text.as_bytes()).any(|entry| entry.is_err());
-    let parts = text.lines().filter(|_| is_broken).chain([text.as_str()]);
-    let entries = parts.flat_map(|part| dotenvy::from_read_iter(part.as_bytes()));
-    Ok(entries.filter_map(Result::ok).collect())
+    Ok(parse(&text))
+}
+
+/// Leaves out invalid lines, so that an open quote, as in NAME=Bob's, does not swallow those after it.
+fn parse(text: &str) -> Entries {
+    let text = text.replace('\r', "\n") + "\n";
+    let (mut entries, mut valid) = (Entries::new(), String::new());
+    let (mut rest, mut line) = (text.as_str(), 1);
+    while !rest.is_empty() {
+        let written;
+        (written, rest) = rest.split_at(entry_length(rest));
+        if let Some((name, value)) = written.split_once('=')
+            && !name.contains('#')
+        {
+            let name = name.split_whitespace().last().unwrap_or_default();
+            if begins_with_entry(written) {
+                let next = rest.lines().next().unwrap_or_default().trim();
+                let is_wrapped = !next.is_empty() && !next.contains(['=', '#', ' ', '[']);
+                let loss = loss::find(value, &entries).or(is_wrapped.then_some(loss::WRAPPED));
+                entries.insert(
+                    name.to_owned(),
+                    Entry {
+                        value: String::new(),
+                        line,
+                        loss,
+                    },
+                );
+                valid += written;
+            } else if let Some(earlier) = entries.get_mut(name)
+                && earlier.loss.is_none()
+            {
+                (earlier.line, earlier.loss) = (line, Some(loss::INVALID));
+            }
+        }
+        line += written.lines().count();
+    }
+    for (name, value) in dotenvy::from_read_iter(valid.as_bytes()).flatten() {
+        entries.entry(name).and_modify(|entry| entry.value = value);
+    }
+    entries
+}
+
+fn begins_with_entry(text: &str) -> bool {
+    matches!(dotenvy::from_read_iter(text.as_bytes()).next(), Some(Ok(_)))
+}
+
+/// The length of the first line, or of all lines of its value in quotes.
+fn entry_length(text: &str) -> usize {
+    let first = text.split_inclusive('\n').next().unwrap_or(text);
+    let is_quoted = first.split_once('=').is_some_and(|(name, value)| {
+        !name.contains('#') && value.trim_start().starts_with(['"', '\''])
+    });
+    if !is_quoted || !begins_with_entry(text) {
+        return first.len();
+    }
+    let mut ends = text.match_indices('\n').map(|(at, _)| at + 1);
+    ends.find(|end| begins_with_entry(text.split_at(*end).0))
+        .unwrap_or(first.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_that_lose_nothing_are_read() {
+        for (text, value) in [
+            ("K=a#b=c # it's $5", "a#b=c"),
+            ("export K = 'a$b \"#c' #new", "a$b \"#c"),
+            (r#"K="a\$b\n""#, "a$b\n"),
+            (r"K='it'\''s'", "it's"),
+            ("K=\"a\nK=b\"\nOTHER=$unset", "a\nK=b"),
+            ("# K='old'\rK=a\rOTHER=b ", "a"),
+            ("N=Bob's\nMY_PART=b\nK=a${MY_PART}\nM=Al's", "ab"),
+            ("part=b\nnone=\nK=a$part-\"${none}\"", "ab-"),
+            ("K=a$unset\nK=b ", "b"),
+        ] {
+            let entry = &parse(text)["K"];
+            assert_eq!(entry.value, value);
+            assert!(entry.loss.is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn no_loss_is_silent() {
+        for text in [
+            "K=a$unset",
+            "K=a$",
+            "K=a$$",
+            "K=\"a$-b\"",
+            "K=a${unset:-b}",
+            "K=a${late}\nlate=b",
+            "part=a$unset\nK=${part}",
+            "my=a\nmy_part=b\nK=$my_part",
+            "K=a'b'c",
+            "K='it''s'",
+            r#"K="{"a":1}""#,
+        ] {
+            assert!(
+                matches!(parse(text)["K"].loss, Some(Loss::Certain(_))),
+                "{text}"
+            );
+        }
+        for text in ["K=a #b", "K=#a", r"K=a\\b", "K=a\nb", "K=old\nK=a b"] {
+            assert!(
+                matches!(parse(text)["K"].loss, Some(Loss::Possible(_))),
+                "{text}"
+            );
+        }
+    }
 }

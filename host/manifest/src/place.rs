@@ -89,5 +89,5 @@ pub(super) fn parsed(error: &toml::de::Error) -> String {
         (true, Some((unknown, known))) => did_you_mean::suggest(unknown, known.iter().copied()),
         _ => String::new(),
     };
-    format!("{}{hint}", error.to_string().trim_end())
+    format!("{}{hint}", crate::text_file::toml_error(error))
 }

@@ -107,10 +107,10 @@ impl AgentSection {
         let Some(file) = &self.env_file else {
             return Ok(());
         };
-        let variables = dotenv::variables(&folder.join(file)).map_err(|why| ("env_file", why))?;
+        let variables =
+            dotenv::granted(&folder.join(file), &self.env).map_err(|why| ("env_file", why))?;
         let granted = variables
             .into_iter()
-            .filter(|(name, _)| self.env.contains(name))
             .map(|(name, value)| (format!("{VARIABLE_SETTINGS}{name}"), value));
         Arc::make_mut(&mut self.config).extend(granted);
         Ok(())

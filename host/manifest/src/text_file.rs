@@ -50,6 +50,31 @@ pub fn decode(bytes: &[u8]) -> io::Result<String> {
         .unwrap_or(text))
 }
 
+/// A further line for a syntax error, if this part of a file has a character that an editor does not show.
+#[must_use]
+pub fn invisible_hint(part: &str) -> String {
+    let hint = |c: char| {
+        let name = match c {
+            '\u{a0}' | '\u{2007}' | '\u{202f}' => "a no-break space",
+            '\u{200b}' | '\u{2060}' | '\u{feff}' => "a space without width",
+            _ if c.is_whitespace() && !c.is_ascii() => "an unusual space",
+            _ => return None,
+        };
+        Some(format!(
+            "\nthe line has {name} (U+{:04X}); remove it, or write an ordinary space",
+            u32::from(c)
+        ))
+    };
+    part.chars().find_map(hint).unwrap_or_default()
+}
+
+/// The message of an error in TOML, which quotes its line.
+#[must_use]
+pub fn toml_error(error: &toml::de::Error) -> String {
+    let message = error.to_string();
+    format!("{}{}", message.trim_end(), invisible_hint(&message))
+}
+
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
     let (pairs, rest) = bytes.as_chunks();
     let mut text = String::new();

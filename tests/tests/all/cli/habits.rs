@@ -127,6 +127,44 @@ fn a_secret_comes_from_the_environment_or_else_from_dotenv() {
 }
 
 #[test]
+fn a_credential_in_dotenv_is_not_cut_silently() {
+    let model = Mock::new(|_| Reply::say("Hello"));
+    let desk = clerk(&[&model.section("key = 'secret:key'\n[secret.key]\nenv = 'SHOP_KEY'")]);
+    let write = |value| {
+        fs::write(
+            desk.folder().join(".env"),
+            format!("OTHER=$unset\nSHOP_KEY={value}"),
+        )
+        .unwrap()
+    };
+    write("canary$canary");
+    let refused = ask(&desk, "Hi").refuses(1, &["SHOP_KEY in line 2 of .env", "single quotes"]);
+    assert!(!refused.stderr.contains("canary") && model.requests().is_empty());
+    write("canary #canary");
+    let warned = ask(&desk, "Hi").ok().stderr;
+    assert!(
+        warned.contains("ends at a `#`") && !warned.contains("canary"),
+        "{warned}"
+    );
+}
+
+#[test]
+fn an_empty_event_and_invisible_characters_are_named() {
+    let desk = clerk(&["[model.default]\nuses = 'script'"]);
+    let file = desk.folder().join("event.json");
+    for (text, message) in [
+        ("\n", "is empty"),
+        ("{\"a\":\u{a0}1}", "no-break space"),
+        ("{\"a\":\"b\tc\"}", "a tab"),
+    ] {
+        fs::write(&file, text).unwrap();
+        ask(&desk, &format!("@{}", file.display())).refuses(2, &[message]);
+    }
+    desk.write_manifest("[role.clerk]\nprompt\u{a0}= 'Help.'");
+    ask(&desk, "Hi").refuses(2, &["no-break space"]);
+}
+
+#[test]
 fn an_interrupted_flow_is_named_when_it_is_left_and_when_it_continues() {
     let model = Mock::new(|request| match request.number {
         0 => Reply {

@@ -44,6 +44,11 @@ pub(super) fn read(argument: &str, content_type: &str) -> anyhow::Result<String>
         // Line ends can be a part of another format.
         return Ok(text);
     }
+    if name.to_lowercase().ends_with(".json") && text.trim().is_empty() {
+        return Err(usage(format!(
+            "{name} is empty; write the data of the event into it"
+        )));
+    }
     if name.ends_with(".json") && matches!(text.trim_start().get(..2), Some("//" | "/*")) {
         return Err(usage(format!(
             "{name} begins with a comment, which JSON does not allow; remove it"
@@ -58,8 +63,18 @@ fn checked(data: String, content_type: &str) -> anyhow::Result<String> {
         && data.trim_start().starts_with('{')
         && let Err(error) = serde_json::from_str::<serde::de::IgnoredAny>(&data)
     {
+        let line = data
+            .lines()
+            .nth(error.line().saturating_sub(1))
+            .unwrap_or_default();
+        let hint = match line.as_bytes().get(error.column()) {
+            Some(b'\t') if error.to_string().starts_with("control character") => {
+                "\nthe text has a tab; write it as \\t".to_owned()
+            }
+            _ => text_file::invisible_hint(line),
+        };
         return Err(usage(format!(
-            "the data is not valid JSON: {error}; correct it, or add --content-type text/plain"
+            "the data is not valid JSON: {error}; correct it, or add --content-type text/plain{hint}"
         )));
     }
     Ok(data)

@@ -183,7 +183,7 @@ impl TestCase {
             .map_err(|error| usage(format!("failed to read {file}: {error}")))?;
         let case: Result<Self, _> = toml::from_str(&text);
         let mut case =
-            case.map_err(|error| usage(format!("{file}: {}", error.to_string().trim_end())))?;
+            case.map_err(|error| usage(format!("{file}: {}", text_file::toml_error(&error))))?;
         path.clone_into(&mut case.path);
         case.text = text;
         if case.event.is_empty() {
