@@ -50,7 +50,7 @@ pub use documents::DocumentsSection;
 pub use memory::MemorySection;
 pub use model::{ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
-pub use openapi::OpenApiSection;
+pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
 pub use program::MODELS_SETTING;
 pub use program::setting::Kept;

@@ -1,5 +1,10 @@
 //! `[openapi.NAME]`: a web API whose operations are tools.
 
+mod files;
+mod yaml;
+
+pub use files::ApiFiles;
+
 use super::services::timeout_s_default;
 use super::{
     CONCURRENCY_MAX, MCP_CONCURRENCY_DEFAULT, Manifest, SECONDS_MAX, SecretReference, SecretValue,
@@ -15,7 +20,7 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OpenApiSection {
-    /// The file that describes the API: OpenAPI 3.0 or 3.1, in JSON or YAML.
+    /// The file that describes the API: OpenAPI 3.0, 3.1 or Swagger 2, in JSON or YAML. It can refer to other files of the project.
     #[schemars(extend("examples" = ["shop.yaml"]))]
     pub spec: PathBuf,
     /// The address before the paths of the file. The `servers` of the file do not count, so it cannot redirect the credential.
@@ -24,10 +29,24 @@ pub struct OpenApiSection {
     /// The credential, as `secret:NAME`. It goes where the security schemes of the file say, or else into a bearer token.
     #[serde(default)]
     pub key: Option<SecretReference>,
+    /// The name of a parameter, or of a field of bodies, that is the credential. The model can neither see nor set it. It gets `key` if it is
+    /// in the path, or if the file has no security scheme.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["token"]))]
+    pub key_parameter: Option<String>,
     /// Further headers of each request. A value can be `secret:NAME`. The model cannot set these headers.
     #[serde(default)]
     #[schemars(extend("examples" = [{ "X-Tenant": "north" }]))]
     pub headers: BTreeMap<String, VariableValue>,
+    /// The headers that belong to the answers, as a list of names with `*`. Each result is then an object with `headers` and `body`.
+    /// By default only the model of a role reads headers, such as `Link`, and with an empty list nobody does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = [["Link", "X-Total-*"]]))]
+    pub answer_headers: Option<Vec<String>>,
+    /// With `false`, the host also sends arguments that contradict the schemas of the file, and the server has to check them. Rules still hold.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("default" = true))]
+    pub check_arguments: Option<bool>,
     /// Operations that change nothing although their method is not GET, as a list of names with `*`.
     #[serde(default)]
     #[schemars(extend("examples" = [["search*"]]))]
@@ -54,6 +73,11 @@ impl Manifest {
             check_name(name).map_err(at("spec"))?;
             check_seconds(api.timeout_s).map_err(at("timeout_s"))?;
             check_concurrency(api.concurrency).map_err(at("concurrency"))?;
+            if api.key_parameter.is_some() && api.key.is_none() {
+                return Err(at("key_parameter")(
+                    "`key_parameter` needs a credential; add key = \"secret:NAME\"".to_owned(),
+                ));
+            }
             if self.capability.contains_key(name)
                 || self.agent.contains_key(name)
                 || self.mcp.contains_key(name)

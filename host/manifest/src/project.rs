@@ -106,20 +106,35 @@ impl Manifest {
     /// One of its files cannot be read, or the manifest seems to contain a credential.
     pub fn project(&self, components: BTreeMap<String, Digest>) -> Result<Project, String> {
         let specs = self.openapi.values().map(|api| api.spec.as_path());
-        let scripts = self
-            .model
-            .values()
-            .filter_map(|model| model.uses.strip_prefix(SCRIPT));
         let tools = Some(TOOLS_FILE).filter(|file| self.folder.join(file).exists());
         let read = |path: &Path| match self.read_file(path) {
             Ok(text) => Ok((path.to_owned(), text)),
             Err(error) => Err(format!("cannot read {}: {error}", path.display())),
         };
-        let paths = specs.chain(scripts.chain(tools).map(Path::new));
+        let paths = specs.chain(self.scripts().chain(tools).map(Path::new));
         Ok(Project {
             manifest: storable::storable(&self.text)?,
-            files: paths.map(read).collect::<Result<_, _>>()?,
+            files: paths
+                .map(read)
+                .chain(self.api_parts().map(Ok))
+                .collect::<Result<_, _>>()?,
             components,
+        })
+    }
+
+    fn scripts(&self) -> impl Iterator<Item = &str> {
+        self.model
+            .values()
+            .filter_map(|model| model.uses.strip_prefix(SCRIPT))
+    }
+
+    /// The files of the stored project that describe APIs.
+    pub fn stored_api_files(&self) -> impl Iterator<Item = &Path> {
+        let all = self.stored.iter().flat_map(|project| project.files.keys());
+        all.map(PathBuf::as_path).filter(|path| {
+            self.scripts()
+                .chain([TOOLS_FILE])
+                .all(|other| Path::new(other) != *path)
         })
     }
 

@@ -1,5 +1,7 @@
 //! Sends the requests of one API. Its credentials stay in this module.
 
+use crate::answer::{self, AnswerHeaders};
+use crate::charset;
 use crate::operation::{Credential, Operation, Place};
 use crate::request::{Draft, encoded};
 use crate::routes::Routes;
@@ -46,6 +48,8 @@ pub(crate) struct Call<'a> {
     /// The idempotency key, if the call is a write.
     pub(crate) key: Option<&'a str>,
     pub(crate) user: Option<ActingUser>,
+    /// True if no code reads the text of the result.
+    pub(crate) is_for_model: bool,
     pub(crate) pass: Option<GatePass>,
     /// The longest text that the agent takes.
     pub(crate) bytes_max: usize,
@@ -56,6 +60,7 @@ pub(crate) struct Client {
     http: reqwest::Client,
     base: Url,
     routes: Routes,
+    answers: AnswerHeaders,
     /// Those that all users share.
     credentials: Renewable<Credentials>,
     pub(crate) users: UserCredentials,
@@ -155,6 +160,7 @@ impl Client {
             http: http.build().map_err(|error| error.to_string())?,
             base,
             routes: Routes::of(spec),
+            answers: AnswerHeaders::of(spec),
             users: manifest.take_user_credentials(&mut section.key, &mut section.headers)?,
             credentials: manifest
                 .renewable(move |manifest| Credentials::read(manifest, &section))?,
@@ -169,7 +175,10 @@ impl Client {
         }
         match (
             credentials.key.as_ref().map(SecretValue::reveal),
-            &call.operation.credential,
+            call.operation
+                .credential
+                .as_ref()
+                .unwrap_or(&Credential::Bearer),
         ) {
             (None, _) => {}
             (Some(key), Credential::BearerOrBasic) if key.contains(':') => draft.set(
@@ -186,6 +195,7 @@ impl Client {
                 &format!("Basic {}", basic(key)),
             )?,
             (Some(key), Credential::Named(place, name)) => draft.set(*place, name, key)?,
+            (Some(key), Credential::Field(name)) => draft.set_field(name, key)?,
         }
         let mut request = draft.finish(call.operation, &self.base)?;
         request.headers_mut().extend(credentials.headers.clone());
@@ -238,6 +248,11 @@ impl Client {
             }
         };
         let status = response.status();
+        let headers = self.answers.pick(
+            response.headers(),
+            &call.operation.answer_headers,
+            &credentials.secrets,
+        );
         if status.is_success() {
             let text = match self
                 .text(response, &credentials.secrets, call.bytes_max)
@@ -249,11 +264,7 @@ impl Client {
                 }
                 read => read?,
             };
-            let is_json = serde_json::from_str::<Json>(&text).is_ok();
-            return Ok(ToolOutput {
-                data: is_json.then(|| text.clone()),
-                text,
-            });
+            return Ok(self.answers.output(text, headers, call.is_for_model));
         }
         let body = self
             .text(
@@ -263,7 +274,10 @@ impl Client {
             )
             .await
             .unwrap_or_default();
-        let why = format!("HTTP {status} {body}").trim_end().to_owned();
+        let mut why = format!("HTTP {status} {body}").trim_end().to_owned();
+        if call.is_for_model {
+            why += &answer::lines(&headers);
+        }
         Err(match status.as_u16() {
             409 => CallError::Conflict(why),
             429 => CallError::Unavailable(why),
@@ -294,14 +308,14 @@ impl Client {
             .headers()
             .get(CONTENT_TYPE)
             .and_then(|kind| kind.to_str().ok());
-        let text = match bytes.contains(&0) {
-            true => format!("(binary data of the type {})", kind.unwrap_or("unknown")),
-            false => manes_engine::content::json_text::repaired(&bytes).into_owned(),
-        };
+        let kind = kind.unwrap_or("unknown");
+        let decoded = charset::decode(&bytes, kind, bytes.len() > bytes_max);
+        let is_text = decoded.is_some();
+        let text = decoded.unwrap_or_else(|| format!("(binary data of the type {kind})"));
         let mut text = secrets
             .iter()
             .fold(text, |text, secret| secret.removed_from(&text));
-        if !bytes.contains(&0) && bytes.len().max(text.len()) > bytes_max {
+        if is_text && bytes.len().max(text.len()) > bytes_max {
             // The unread rest may complete a credential.
             text.truncate(
                 text.floor_char_boundary(bytes_max.min(text.len().saturating_sub(margin))),

@@ -3,7 +3,8 @@
 use crate::client::{Call, CallError, Client};
 use crate::operation::Operation;
 use crate::schema::fields_below;
-use crate::spec::Spec;
+use crate::spec::{Spec, budget_targets, rules};
+use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolSource, reading_tools, tool_server,
@@ -11,8 +12,6 @@ use manes_engine::providers::tool_source::{
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::did_you_mean::suggest;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, NativeCapabilities, OpenApiSection};
-use manes_policy::budget::Budget;
-use manes_policy::grants::Rule;
 use manes_policy::wildcard::matches_text;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,12 +54,25 @@ impl OpenApiFactory {
         name: &str,
         section: &OpenApiSection,
     ) -> Result<NativeCapability, String> {
-        let spec = Spec::read(manifest, section).await?;
+        let spec = Spec::read(manifest, name, section).await?;
         check_names(manifest, name, &spec)?;
         // Each attempt lists the tools, and a file can have thousands.
         let granted = Operation::all(&spec, |operation| {
             rules(manifest).any(|rule| rule.matches(&format!("{name}/{operation}")))
         });
+        let lost: Vec<_> = granted
+            .iter()
+            .filter(|(_, operation)| operation.is_err())
+            .collect();
+        if let [(first, _), others @ ..] = lost.as_slice() {
+            let others = match others.len() {
+                0 => String::new(),
+                count => format!(" and {count} more"),
+            };
+            tracing::warn!(
+                "[openapi.{name}] leaves out the operation {first}{others}; `manes tools` says why"
+            );
+        }
         let operations: BTreeMap<_, _> = granted
             .into_iter()
             .filter_map(|(name, operation)| Some((name, operation.ok()?)))
@@ -72,7 +84,7 @@ impl OpenApiFactory {
         let client = Client::new(manifest, &spec)?;
         let version = format!(
             "{} {}{}",
-            spec.digest,
+            spec.files.digest,
             json!(section),
             client.users.version()
         );
@@ -84,10 +96,6 @@ impl OpenApiFactory {
     }
 }
 
-fn rules(manifest: &Manifest) -> impl Iterator<Item = &Rule> {
-    manifest.agent.values().flat_map(|agent| &agent.tools)
-}
-
 /// Checks the operations and arguments that rules and budgets name. With a slip, they would grant or limit nothing.
 fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), String> {
     let entries = spec.entries();
@@ -97,14 +105,7 @@ fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), Str
             "{name:?} in `reads` or `repeats` matches no operation"
         ));
     }
-    let budgets = manifest
-        .agent
-        .values()
-        .flat_map(|agent| &agent.budget)
-        .chain(&manifest.budget);
-    let budgets = budgets
-        .filter_map(Budget::target)
-        .map(|target| (target, Vec::new()));
+    let budgets = budget_targets(manifest).map(|target| (target, Vec::new()));
     for (tool, arguments) in rules(manifest)
         .map(|rule| (rule.name(), rule.argument_paths().collect()))
         .chain(budgets)
@@ -121,11 +122,15 @@ fn check_names(manifest: &Manifest, server: &str, spec: &Spec) -> Result<(), Str
                 suggest(name, entries.keys().map(String::as_str))
             )
         };
-        let operation = entries
-            .get(name)
-            .ok_or_else(unknown)?
-            .clone()
-            .and_then(|entry| Operation::new(spec, entry));
+        let entry = entries.get(name).ok_or_else(unknown)?.clone();
+        // A stored version may lack the file of an operation, and has to start anyway.
+        if entry
+            .as_ref()
+            .is_ok_and(|entry| spec.resolved(entry.own).is_err())
+        {
+            continue;
+        }
+        let operation = entry.and_then(|entry| Operation::new(spec, entry));
         let operation = operation.map_err(|why| format!("{name} cannot be a tool: {why}"))?;
         for (field, above) in arguments
             .iter()
@@ -185,11 +190,14 @@ impl ToolSource for Api {
         };
         // An outcome has the answer twice, as text and as data.
         let bytes_max = ((call.guest.journal.subject().call_kib << 10) / 3).min(ANSWER_BYTES_MAX);
+        let kind = call.guest.environment.config.get(SECTION_SETTING);
         let called = self.client.call(Call {
             operation,
             arguments: serde_json::from_str(call.arguments).unwrap_or_default(),
             key: call.is_write.then_some(call.key),
             user: call.user(),
+            is_for_model: kind.is_some_and(|kind| kind == "role")
+                && !call.guest.snippet.is_running(),
             pass: call.pass,
             bytes_max: bytes_max.try_into().unwrap_or_default(),
         });

@@ -1,10 +1,12 @@
 //! An operation as a tool: each parameter is an argument, and the body is the argument `body`.
 
-use crate::schema::standalone;
-use crate::spec::{Entry, Spec, fields, plain, text};
+use crate::schema::{declared_fields, is_file, requires, standalone, withhold};
+use crate::spec::{Entry, Spec, fields, is_required, plain, text};
+use crate::swagger;
+use manes_engine::content::tool_schema::UNCHECKED;
 use reqwest::{Method, Url};
 use serde_json::{Map, Value as Json, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The argument with the body.
 pub(crate) const BODY: &str = "body";
@@ -28,7 +30,16 @@ pub struct Operation {
     /// The names in the query of the section's `url`.
     pub(crate) fixed: Vec<String>,
     pub(crate) body: Option<Body>,
-    pub(crate) credential: Credential,
+    /// `None` if the file has no place for it.
+    pub(crate) credential: Option<Credential>,
+    /// The fields that no argument may have: files, and the credential.
+    pub(crate) withheld: Vec<String>,
+    /// The headers that the file declares for its answers.
+    pub(crate) answer_headers: Vec<String>,
+    /// What the file describes, and the tool lacks.
+    pub(crate) omissions: BTreeSet<String>,
+    /// False if the arguments may contradict the schema.
+    pub(crate) is_checked: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,6 +85,7 @@ pub(crate) enum BodyKind {
     Json,
     Form,
     Text,
+    Multipart,
 }
 
 /// The place of the section's `key`.
@@ -84,6 +96,8 @@ pub(crate) enum Credential {
     /// The operation takes both, and a key with a colon is a user with a password.
     BearerOrBasic,
     Named(Place, String),
+    /// A field of the body.
+    Field(String),
 }
 
 impl Place {
@@ -110,6 +124,7 @@ impl Style {
             (_, Some(true)) => Self::Exploded,
             ("" | "form", None) if place == Place::Query => Self::Exploded,
             ("spaceDelimited", _) => Self::Joined("%20"),
+            ("tabDelimited", _) => Self::Joined("%09"),
             ("pipeDelimited", _) => Self::Joined("%7C"),
             _ => Self::Joined(","),
         })
@@ -120,6 +135,7 @@ impl BodyKind {
     fn of(media_type: &str) -> Option<Self> {
         match media_type.split(';').next()?.trim() {
             "application/x-www-form-urlencoded" => Some(Self::Form),
+            "multipart/form-data" => Some(Self::Multipart),
             kind if kind.ends_with("ndjson") => Some(Self::Text),
             kind if kind.ends_with("json") || kind == "*/*" => Some(Self::Json),
             kind => (kind.starts_with("text/") || kind.ends_with("xml")).then_some(Self::Text),
@@ -129,16 +145,19 @@ impl BodyKind {
 
 impl Credential {
     /// The first alternative of the operation, or else of the file, for which one key is enough.
-    fn of(spec: &Spec, operation: &Json) -> Self {
-        let listed = operation
-            .get("security")
-            .or_else(|| spec.root.get("security"))
-            .and_then(Json::as_array);
+    fn of(spec: &Spec, operation: &Json) -> Option<Self> {
+        let listed = [operation, &spec.files.root]
+            .into_iter()
+            .find_map(|owner| spec.field(owner, "security").ok()?.as_array());
         let mut alternatives: Vec<&Json> = listed.into_iter().flatten().collect();
         alternatives.sort_by_key(|all| fields(all, "").count());
+        let defined = match spec.is_swagger {
+            true => "#/securityDefinitions",
+            false => "#/components/securitySchemes",
+        };
         let defined = spec
-            .root
-            .pointer("/components/securitySchemes")
+            .target(defined)
+            .and_then(|all| spec.resolved(all))
             .unwrap_or(&Json::Null);
         if alternatives.is_empty() {
             alternatives.push(defined);
@@ -149,18 +168,16 @@ impl Credential {
             match Place::of(scheme).filter(|_| text(scheme, "type") == "apiKey") {
                 Some(place) => Self::Named(place, text(scheme, "name").to_owned()),
                 None if text(scheme, "scheme").eq_ignore_ascii_case("basic") => Self::Basic,
+                None if spec.is_swagger && text(scheme, "type") == "basic" => Self::Basic,
                 None => Self::Bearer,
             }
         });
         let is_set = |place: &Self| matches!(place, Self::Named(Place::Header, name) if has_header(spec, name));
         let places: Vec<Self> = places.filter(|place| !is_set(place)).collect();
         if places.contains(&Self::Bearer) && places.contains(&Self::Basic) {
-            return Self::BearerOrBasic;
+            return Some(Self::BearerOrBasic);
         }
-        places
-            .into_iter()
-            .min_by_key(|place| *place == Self::Basic)
-            .unwrap_or(Self::Bearer)
+        places.into_iter().min_by_key(|place| *place == Self::Basic)
     }
 }
 
@@ -171,8 +188,26 @@ fn has_header(spec: &Spec, name: &str) -> bool {
         .any(|own| own.eq_ignore_ascii_case(name))
 }
 
-fn is_required(object: &Json) -> bool {
-    object.get("required") == Some(&json!(true))
+/// The parameters of an operation, and then those of its path.
+fn parameters(spec: &Spec, entry: Entry<'_>) -> Result<Vec<Json>, String> {
+    let mut all = Vec::new();
+    for owner in [entry.own, entry.shared] {
+        for parameter in spec
+            .field(owner, "parameters")?
+            .as_array()
+            .into_iter()
+            .flatten()
+        {
+            all.push(spec.resolved(parameter)?.clone());
+        }
+    }
+    Ok(all)
+}
+
+fn answer_headers(spec: &Spec, operation: &Json) -> Vec<String> {
+    let inside = |owner, name| fields(spec.field(owner, name).unwrap_or(&Json::Null), "");
+    let headers = inside(operation, "responses").flat_map(|(_, answer)| inside(answer, "headers"));
+    headers.map(|(name, _)| name.clone()).collect()
 }
 
 /// The schema of a parameter or a body with its description. Models do better without a reference at the top.
@@ -228,6 +263,7 @@ impl Operation {
     }
 
     pub(crate) fn new(spec: &Spec, entry: Entry<'_>) -> Result<Self, String> {
+        spec.resolved(entry.own)?;
         let method: Method = entry
             .method
             .to_uppercase()
@@ -235,8 +271,8 @@ impl Operation {
             .map_err(|_| "its method is invalid")?;
         let purpose = format!(
             "{}\n\n{}",
-            text(entry.own, "summary"),
-            text(entry.own, "description")
+            spec.words(entry.own, "summary"),
+            spec.words(entry.own, "description")
         );
         let purpose = if purpose.trim().is_empty() {
             format!("{method} {}", entry.path)
@@ -257,19 +293,31 @@ impl Operation {
                 .collect(),
             body: None,
             credential: Credential::of(spec, entry.own),
+            withheld: Vec::from_iter(spec.section.key_parameter.clone()),
+            answer_headers: answer_headers(spec, entry.own),
+            omissions: BTreeSet::new(),
+            is_checked: spec.section.check_arguments != Some(false),
         };
+        operation.note_server(spec, entry);
         let mut arguments = Arguments::default();
-        if let Some(body) = entry
-            .own
-            .get("requestBody")
-            .filter(|body| !operation.method.is_safe() || is_required(body))
+        let mut listed = parameters(spec, entry)?;
+        let converted = match spec.is_swagger {
+            true => swagger::convert(spec, entry.own, &mut listed)?,
+            false => None,
+        };
+        match converted
+            .as_ref()
+            .map_or_else(|| spec.field(entry.own, "requestBody"), Ok)
         {
-            operation.add_body(spec, spec.resolved(body)?, &mut arguments)?;
+            Ok(Json::Null) => {}
+            body if operation.method.is_safe() && !body.as_deref().is_ok_and(is_required) => {
+                operation.omit(format!(
+                    "the optional body of a {} request is left out",
+                    operation.method
+                ));
+            }
+            body => operation.add_body(spec, body?, &mut arguments)?,
         }
-        let listed = [entry.own, entry.shared]
-            .into_iter()
-            .filter_map(|owner| owner.get("parameters")?.as_array())
-            .flatten();
         let in_path = operation
             .path
             .split('{')
@@ -278,12 +326,74 @@ impl Operation {
         let in_path: Vec<Json> = in_path
             .map(|(name, _)| json!({ "name": name, "in": "path", "schema": { "type": "string" } }))
             .collect();
-        for parameter in listed.chain(&in_path) {
-            operation.add_parameter(spec, spec.resolved(parameter)?, &mut arguments)?;
+        for parameter in listed.iter().chain(&in_path) {
+            operation.add_parameter(spec, parameter, &mut arguments)?;
         }
         let schema = json!({ "type": "object", "properties": arguments.schemas, "required": arguments.required, "additionalProperties": false });
-        operation.schema = standalone(spec, schema)?;
+        operation.schema = standalone(spec, schema, &mut operation.omissions)?;
+        if let (false, Json::Object(root)) = (operation.is_checked, &mut operation.schema) {
+            root.insert("description".to_owned(), UNCHECKED.into());
+        }
         Ok(operation)
+    }
+
+    fn omit(&mut self, omission: String) {
+        self.omissions.insert(omission);
+    }
+
+    fn note_server(&mut self, spec: &Spec, entry: Entry<'_>) {
+        let server = |owner| {
+            spec.field(owner, "servers")
+                .ok()?
+                .pointer("/0/url")?
+                .as_str()
+        };
+        if let Some(own) = server(entry.own).or_else(|| server(entry.shared))
+            && Some(own) != server(&spec.files.root)
+            && !spec.section.url.starts_with(own)
+        {
+            self.omit(format!("requests go to `url`, and not to the server {own}"));
+        }
+    }
+
+    /// Takes the credential and the files out of the schema of a body.
+    fn withhold_fields(
+        &mut self,
+        spec: &Spec,
+        kind: BodyKind,
+        is_needed: bool,
+        schema: &mut Json,
+    ) -> Result<(), String> {
+        let declared = declared_fields(spec, schema);
+        let has_files = kind == BodyKind::Multipart || (kind == BodyKind::Form && spec.is_swagger);
+        let mut names = Vec::new();
+        for (name, field) in declared.iter().copied() {
+            if spec.is_key(name) {
+                self.credential
+                    .get_or_insert_with(|| Credential::Field(name.clone()));
+            } else if !has_files || !is_file(spec, field) {
+                continue;
+            } else if requires(spec, schema, name)
+                || (is_needed && declared.iter().all(|(_, field)| is_file(spec, field)))
+            {
+                return Err(format!(
+                    "its field {name} is a file, and uploads are not supported"
+                ));
+            } else {
+                self.omit(format!(
+                    "the field {name} is left out, because it is a file"
+                ));
+            }
+            names.push(name.clone());
+        }
+        if kind == BodyKind::Multipart && declared.is_empty() && text(schema, "type") != "object" {
+            return Err(
+                "its multipart form has no fields, and uploads are not supported".to_owned(),
+            );
+        }
+        withhold(spec, schema, &names)?;
+        self.withheld.extend(names);
+        Ok(())
     }
 
     fn add_body(
@@ -292,22 +402,26 @@ impl Operation {
         body: &Json,
         arguments: &mut Arguments,
     ) -> Result<(), String> {
-        let forms = fields(body, "/content")
+        let content = spec.field(body, "content")?;
+        let forms = fields(content, "")
             .filter_map(|(media_type, form)| Some((BodyKind::of(media_type)?, media_type, form)));
         let Some((kind, media_type, form)) =
             forms.min_by_key(|(kind, media_type, _)| (*kind, *media_type != "application/json"))
         else {
-            return fields(body, "/content").next().map_or(Ok(()), |(kind, _)| {
+            return fields(content, "").next().map_or(Ok(()), |(kind, _)| {
                 Err(format!("a body of the type {kind} is not supported"))
             });
         };
+        let form = spec.resolved(form)?;
         let any_text = json!({ "type": "string", "contentMediaType": media_type });
         let schema = if kind == BodyKind::Text {
             Some(&any_text)
         } else {
             form.get("schema")
         };
-        arguments.add(BODY, described(spec, schema, body)?, is_required(body));
+        let mut schema = described(spec, schema, body)?;
+        self.withhold_fields(spec, kind, is_required(body), &mut schema)?;
+        arguments.add(BODY, schema, is_required(body));
         let media_type = match kind {
             BodyKind::Json if media_type.contains('*') => "application/json".to_owned(),
             _ => media_type.replace('*', "plain"),
@@ -330,6 +444,12 @@ impl Operation {
         let name = text(parameter, "name");
         let place = Place::of(parameter)
             .ok_or_else(|| format!("the parameter {name} has no valid `in`"))?;
+        if spec.is_key(name) {
+            if place == Place::Path || self.credential.is_none() {
+                self.credential = Some(Credential::Named(place, name.to_owned()));
+            }
+            return Ok(());
+        }
         let is_same = |other: Place, known: &str| {
             other == place
                 && (known == name || (place == Place::Header && known.eq_ignore_ascii_case(name)))
@@ -338,13 +458,30 @@ impl Operation {
             .parameters
             .iter()
             .any(|known| is_same(known.place, &known.name))
-            || matches!(&self.credential, Credential::Named(other, known) if is_same(*other, known))
-            || OWN_HEADERS
-                .split(' ')
-                .any(|own| is_same(Place::Header, own))
+            || matches!(&self.credential, Some(Credential::Named(other, known)) if is_same(*other, known))
             || self.fixed.iter().any(|own| is_same(Place::Query, own))
             || (place == Place::Header && has_header(spec, name))
         {
+            return Ok(());
+        }
+        if OWN_HEADERS
+            .split(' ')
+            .any(|own| is_same(Place::Header, own))
+        {
+            // The host gives these the values that the file asks for.
+            if ![
+                "authorization",
+                "content-length",
+                "content-type",
+                "idempotency-key",
+            ]
+            .iter()
+            .any(|own| is_same(Place::Header, own))
+            {
+                self.omit(format!(
+                    "the header {name} is no argument; set it in `headers` if the server needs it"
+                ));
+            }
             return Ok(());
         }
         let schema = fields(parameter, "/content")

@@ -1,8 +1,12 @@
 //! Turns the arguments of a call into a request. An argument stays one value in its own place, whatever characters it has.
 
+mod form;
+
+use crate::charset;
 use crate::operation::{BODY, Body, BodyKind, Credential, Operation, Parameter, Place, Style};
 use crate::routes::Routes;
-use crate::schema::fields_below;
+use crate::schema::{excludes, fields_below};
+use crate::spec::fields;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use reqwest::header::{CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Request, Url};
@@ -26,7 +30,7 @@ pub(crate) struct Draft {
     query: Vec<String>,
     cookies: Vec<String>,
     headers: HeaderMap,
-    body: Option<String>,
+    body: Option<Json>,
 }
 
 fn as_text(value: &Json) -> String {
@@ -58,7 +62,11 @@ fn joined(value: &Json, style: Style, encode: fn(&str) -> String) -> Result<Stri
             .collect(),
         single => return Ok(encode(&as_text(single))),
     };
-    Ok(items?.join(between))
+    // A header has its separators without escapes.
+    Ok(match between {
+        "," => items?.join(between),
+        _ => items?.join(&encode(&percent_decode_str(between).decode_utf8_lossy())),
+    })
 }
 
 /// Adds a value to a query or a form.
@@ -111,12 +119,15 @@ fn stem(name: &str) -> String {
 }
 
 impl Draft {
-    /// The request for arguments that match the schema of the operation.
+    /// The request for the arguments of a call.
     pub(crate) fn new(
         operation: &Operation,
         arguments: &Json,
         routes: &Routes,
     ) -> Result<Self, String> {
+        if !operation.is_checked {
+            check_shape(operation, arguments)?;
+        }
         let (path, query) = operation
             .path
             .split_once('?')
@@ -141,10 +152,11 @@ impl Draft {
             return Err("a part of the path cannot be . or ..".to_owned());
         }
         routes.check(operation, &decoded)?;
-        if let (Some(body), Some(value)) = (&operation.body, arguments.get(BODY)) {
-            draft.set(Place::Header, CONTENT_TYPE.as_str(), &body.media_type)?;
-            draft.body =
-                Some(content(operation, body, value).map_err(|why| format!("{BODY}: {why}"))?);
+        if let (Some(_), Some(value)) = (&operation.body, arguments.get(BODY)) {
+            for (field, _) in fields(value, "") {
+                check_field(operation, BODY, field).map_err(|why| format!("{BODY}: {why}"))?;
+            }
+            draft.body = Some(value.clone());
         }
         Ok(draft)
     }
@@ -184,6 +196,9 @@ impl Draft {
     /// Adds one text. The error does not repeat it, because it may be a credential.
     pub(crate) fn set(&mut self, place: Place, name: &str, text: &str) -> Result<(), String> {
         match place {
+            Place::Path if self.path.contains(&format!("{{{name}}}")) => {
+                self.path = self.path.replace(&format!("{{{name}}}"), &encoded(text));
+            }
             Place::Query | Place::Path => {
                 self.query
                     .push(format!("{}={}", encoded(name), encoded(text)))
@@ -203,12 +218,25 @@ impl Draft {
         Ok(())
     }
 
+    pub(crate) fn set_field(&mut self, name: &str, text: &str) -> Result<(), String> {
+        let body = self.body.get_or_insert_with(|| serde_json::json!({}));
+        let all = body.as_object_mut().ok_or("the body must be an object")?;
+        all.insert(name.to_owned(), text.into());
+        Ok(())
+    }
+
     /// The request to the server at `base`.
     pub(crate) fn finish(mut self, operation: &Operation, base: &Url) -> Result<Request, String> {
         if !self.cookies.is_empty() {
             self.set(Place::Header, COOKIE.as_str(), &self.cookies.join("; "))?;
         }
-        if self.body.is_none() && !operation.method.is_safe() {
+        let mut bytes = None;
+        if let (Some(body), Some(value)) = (&operation.body, &self.body) {
+            let (media_type, content) =
+                content(body, value).map_err(|why| format!("{BODY}: {why}"))?;
+            self.set(Place::Header, CONTENT_TYPE.as_str(), &media_type)?;
+            bytes = Some(content);
+        } else if !operation.method.is_safe() {
             self.set(Place::Header, "content-length", "0")?;
         }
         let mut url = base.clone();
@@ -225,17 +253,56 @@ impl Draft {
         );
         let mut request = Request::new(operation.method.clone(), url);
         *request.headers_mut() = self.headers;
-        *request.body_mut() = self.body.map(Into::into);
+        *request.body_mut() = bytes.map(Into::into);
         Ok(request)
     }
+}
+
+/// Checks what the server cannot see in the request: an unknown argument would be lost, the fields of an object would become parameters,
+/// and a list would become one value that no rule has read.
+fn check_shape(operation: &Operation, arguments: &Json) -> Result<(), String> {
+    let known: Vec<_> = fields(&operation.schema, "/properties")
+        .map(|(name, _)| name.as_str())
+        .collect();
+    if let Some((name, _)) = fields(arguments, "").find(|(name, _)| !known.contains(&name.as_str()))
+    {
+        return Err(format!(
+            "there is no argument {name}; there are: {}",
+            known.join(", ")
+        ));
+    }
+    for Parameter {
+        argument,
+        place,
+        style,
+        ..
+    } in &operation.parameters
+    {
+        let kind = match (arguments.get(argument), style) {
+            (_, Style::Json) => continue,
+            (Some(Json::Object(_)), _) => "object",
+            (_, Style::Exploded) if *place == Place::Query => continue,
+            (Some(Json::Array(_)), _) => "array",
+            _ => continue,
+        };
+        if excludes(&operation.schema, argument, kind) {
+            return Err(format!("{argument} cannot be an {kind}"));
+        }
+    }
+    Ok(())
 }
 
 /// Checks a field of a body, or of an object in the query. Many servers merge these fields with the parameters. If the file does not name the field, it must
 /// not pass for something that rules have checked under another name, or change the method.
 fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(), String> {
+    if operation.withheld.iter().any(|name| name == field) {
+        return Err(format!(
+            "the field {field:?} is a file or the credential, and cannot be set"
+        ));
+    }
     let declared = fields_below(&operation.schema, &[argument]);
     let credential = match &operation.credential {
-        Credential::Named(_, name) => name,
+        Some(Credential::Named(_, name)) => name,
         _ => "access_token",
     };
     let others = operation
@@ -246,7 +313,13 @@ fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(),
         .iter()
         .copied()
         .chain(others)
-        .chain(operation.fixed.iter().map(String::as_str))
+        .chain(
+            operation
+                .fixed
+                .iter()
+                .chain(&operation.withheld)
+                .map(String::as_str),
+        )
         .chain([credential, "_method"]);
     let is_json = argument == BODY
         && operation
@@ -264,27 +337,14 @@ fn check_field(operation: &Operation, argument: &str, field: &str) -> Result<(),
     }
 }
 
-fn content(operation: &Operation, body: &Body, value: &Json) -> Result<String, String> {
-    for (field, _) in value.as_object().into_iter().flatten() {
-        check_field(operation, BODY, field)?;
-    }
-    match body.kind {
-        BodyKind::Json => Ok(value.to_string()),
-        BodyKind::Text => Ok(as_text(value)),
-        BodyKind::Form => {
-            let mut pairs = Vec::new();
-            for (field, item) in value.as_object().ok_or("a form must be an object")? {
-                add_pairs(
-                    &mut pairs,
-                    field,
-                    item,
-                    Style::of(
-                        body.encoding.get(field).unwrap_or(&Json::Null),
-                        Place::Query,
-                    )?,
-                )?;
-            }
-            Ok(pairs.join("&"))
-        }
-    }
+/// The media type and the bytes of a body.
+fn content(body: &Body, value: &Json) -> Result<(String, Vec<u8>), String> {
+    let fields = || value.as_object().ok_or("a form must be an object");
+    let bytes = match body.kind {
+        BodyKind::Json => charset::encode(&value.to_string(), &body.media_type)?,
+        BodyKind::Text => charset::encode(&as_text(value), &body.media_type)?,
+        BodyKind::Form => form::url_encoded(body, fields()?)?,
+        BodyKind::Multipart => return form::multipart(body, fields()?),
+    };
+    Ok((body.media_type.clone(), bytes))
 }

@@ -127,8 +127,13 @@ async fn of_api(
     server: &str,
     section: &OpenApiSection,
 ) -> Result<Vec<ToolView>, String> {
+    let spec = Spec::read(manifest, server, section).await?;
+    let operations = Operation::all(&spec, |_| true);
+    for note in manes_openapi::notes(&spec, &operations) {
+        print_note!("{server}: {}", render::plain(&note));
+    }
     let mut tools = Vec::new();
-    for (name, operation) in Operation::all(&Spec::read(manifest, section).await?, |_| true) {
+    for (name, operation) in operations {
         match operation {
             Ok(operation) => tools.push(ToolView::new(
                 server,

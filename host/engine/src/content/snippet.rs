@@ -87,6 +87,12 @@ pub(crate) struct Transcript {
 pub struct CurrentSnippet(Arc<Mutex<Option<Transcript>>>);
 
 impl CurrentSnippet {
+    /// True while the agent's calls are those of a snippet.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.lock().is_some()
+    }
+
     pub(crate) fn lock(&self) -> MutexGuard<'_, Option<Transcript>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

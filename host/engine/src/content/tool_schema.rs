@@ -14,6 +14,10 @@ const DIFFERENCES_MAX: usize = 20;
 /// Larger arguments are checked up to their first difference, because the validator holds all differences in memory.
 const LISTED_BYTES_MAX: usize = 64 << 10;
 
+/// The `description` of a schema that checks nothing. Agents pass schemas on to models, whose answers are checked too, so the mark has to
+/// be inside the schema, in a keyword that every provider accepts.
+pub const UNCHECKED: &str = "This schema is a guide, and the API itself checks the arguments.";
+
 /// Keywords whose value is a schema.
 const ONE: [&str; 9] = [
     "items",
@@ -37,6 +41,40 @@ const SEVERAL: [&str; 8] = [
     "allOf",
     "prefixItems",
 ];
+
+/// Keywords whose value is a number.
+pub const BOUNDS: [&str; 11] = [
+    "minimum",
+    "maximum",
+    "exclusiveMinimum",
+    "exclusiveMaximum",
+    "multipleOf",
+    "minLength",
+    "maxLength",
+    "minItems",
+    "maxItems",
+    "minProperties",
+    "maxProperties",
+];
+/// Keywords whose value can be true or false.
+const FLAGS: [&str; 4] = [
+    "additionalProperties",
+    "nullable",
+    "required",
+    "uniqueItems",
+];
+
+/// Removes the quotes in `maximum: "1500"` and `uniqueItems: "true"`.
+pub fn unquote(keywords: &mut Map<String, Json>) {
+    for keyword in BOUNDS.into_iter().chain(FLAGS) {
+        if let Some(value) = keywords.get_mut(keyword)
+            && let Some(Ok(meant @ (Json::Number(_) | Json::Bool(_)))) =
+                value.as_str().map(str::parse)
+        {
+            *value = meant;
+        }
+    }
+}
 
 /// The schemas directly inside a schema.
 pub fn inner_schemas(schema: &mut Map<String, Json>) -> Vec<&mut Json> {
@@ -111,7 +149,13 @@ fn validator(schema: &str) -> Option<Arc<Validator>> {
     if let Some(validator) = kept().get(schema) {
         return Some(validator.clone());
     }
-    let written = serde_json::from_str(schema).unwrap_or_default();
+    let written: Json = serde_json::from_str(schema).unwrap_or_default();
+    if written
+        .get("description")
+        .is_some_and(|text| text == UNCHECKED)
+    {
+        return None;
+    }
     // OpenAPI's `nullable` is no error for a validator, which would ignore it.
     let exact = jsonschema::validator_for(&written)
         .ok()
@@ -192,6 +236,7 @@ fn tidy(schema: &mut Json, whole: &Json) {
         }
         return;
     };
+    unquote(keywords);
     upgrade(keywords);
     keywords.retain(|keyword, value| match keyword.as_str() {
         "$schema" | "$id" | "id" => false,
@@ -305,7 +350,7 @@ mod tests {
             "properties": {
                 "id": { "type": "INT", "required": true, "minimum": 0, "exclusiveMinimum": true },
                 "name": { "type": "str", "pattern": "(?P<", "description": null },
-                "tags": { "type": "array" },
+                "tags": { "type": "array", "maxItems": "1" },
                 "pair": { "type": "array", "items": [{ "type": "string" }] },
                 "other": { "type": "any", "$ref": "https://example.com/other.json" },
                 "short": "bool",
@@ -319,6 +364,7 @@ mod tests {
             json!({}),
             json!({ "id": 0 }),
             json!({ "id": 1, "name": 2 }),
+            json!({ "id": 1, "tags": [1, 2] }),
             json!([]),
         ] {
             assert!(check(&schema, &wrong).is_err(), "{wrong}");

@@ -145,7 +145,7 @@ fn compare(
         ("mcp", ours.mcp != theirs.mcp),
         (
             "openapi",
-            ours.openapi != theirs.openapi || ours.openapi.values().any(|api| is_edited(&api.spec)),
+            ours.openapi != theirs.openapi || ours.stored_api_files().any(is_edited),
         ),
         ("documents", ours.documents != theirs.documents),
         ("memory", ours.memory != theirs.memory),

@@ -1,3 +1,6 @@
+mod files;
+mod formats;
+
 use super::{call, caller, replay_without};
 use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply, ask, clerk};
@@ -24,6 +27,29 @@ fn desk(model: &Mock, shop: &Mock, rules: &str, more: &str) -> Desk {
     );
     fs::write(desk.folder().join("shop.yaml"), from_windows).unwrap();
     desk
+}
+
+fn write(desk: &Desk, path: &str, text: &str) {
+    let path = desk.folder().join(path);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, text).unwrap();
+}
+
+/// An API that answers with the address and the body of each request.
+fn echo() -> Mock {
+    Mock::new(|request| Reply::json(200, request.line.replace("HTTP/1.1", &request.text).trim()))
+}
+
+/// The error of a role whose model insists on arguments that contradict the schema.
+fn refusal(desk: &Desk, tool: &str, arguments: &serde_json::Value) -> String {
+    ask(desk, &format!("{tool} {arguments}")).exits(3).stderr
+}
+
+#[track_caller]
+fn has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is not in: {text}");
+    }
 }
 
 #[test]
@@ -240,7 +266,7 @@ fn slips_in_rules_and_files_are_named() {
         listed.stdout.lines().count() == 5 && listed.stderr.contains("shop/upload is not a tool")
     );
     for (content, words) in [
-        ("swagger: '2.0'", "convert it"),
+        ("swagger: '1.2'", "or Swagger 2"),
         ("", "not OpenAPI"),
         ("a: [", "line"),
     ] {
