@@ -19,7 +19,7 @@ use std::path::Path;
 use thiserror::Error;
 
 /// The version of the tables. A file with another version is created again.
-const VERSION: i64 = 4;
+const VERSION: i64 = 5;
 /// The number of records that are read at once to rebuild the entries.
 const RECORDS_AT_ONCE: usize = 1_024;
 
@@ -39,7 +39,7 @@ const TABLES: &str = "
     CREATE TABLE users(id BLOB PRIMARY KEY, name TEXT NOT NULL UNIQUE, key BLOB NOT NULL) WITHOUT ROWID;
     CREATE VIEW searched AS SELECT id, searchable(value) AS text FROM entries WHERE user IS NULL;
     CREATE VIRTUAL TABLE words USING fts5(
-        text, content='searched', content_rowid='id', tokenize='porter unicode61 remove_diacritics 2'
+        text, content='searched', content_rowid='id', tokenize='porter unicode61 remove_diacritics 2 categories ''L* N* Co M*'''
     );
     CREATE TRIGGER added AFTER INSERT ON entries WHEN new.user IS NULL BEGIN
         INSERT INTO words(rowid, text) VALUES (new.id, searchable(new.value));

@@ -1,5 +1,6 @@
 //! The text of a value, as a search reads and quotes it.
 
+use manes_search::folded;
 use serde_json::{Deserializer, Value as Json};
 use std::borrow::Cow;
 
@@ -34,7 +35,7 @@ fn is_separator(c: char) -> bool {
 pub(crate) fn find(text: &str, words: &[String]) -> Option<usize> {
     let (mut offset, mut best, mut most) = (0, None, STEM_CHARS_MIN - 1);
     for part in text.split_inclusive(is_separator) {
-        let own = part.trim_end_matches(is_separator).to_lowercase();
+        let own = folded(part.trim_end_matches(is_separator));
         for word in words {
             if own == *word {
                 return Some(offset);
