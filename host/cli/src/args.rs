@@ -377,9 +377,13 @@ pub(crate) enum CliCommand {
     /// Compile the component on standard input into a cache; a host starts this for each component
     #[command(hide = true)]
     Compile(CompileArgs),
-    /// Print the text of the PDF on standard input; a host starts this for each PDF that it indexes
-    #[command(hide = true)]
-    ReadPdf,
+    /// Print the passages of the file on standard input; a host starts this for the documents that it indexes
+    #[command(hide = true, alias = "read-pdf")]
+    ReadDocument {
+        /// The ending of the file's name
+        #[arg(default_value = "pdf")]
+        ending: String,
+    },
     /// Print a completion script for a shell
     #[command(after_help = "Example: manes completion bash > /etc/bash_completion.d/manes")]
     Completion(CompletionArgs),

@@ -119,7 +119,9 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Eval(args) => commands::test::eval::eval(global, &args).await,
         CliCommand::Reference(args) => commands::reference::reference(global, &args),
         CliCommand::Compile(args) => Ok(commands::compile::compile(&args)),
-        CliCommand::ReadPdf => Ok(manes_documents::serve_pdf().map(|()| CommandExit::Done)?),
+        CliCommand::ReadDocument { ending } => {
+            Ok(manes_documents::serve_reader(&ending).map(|()| CommandExit::Done)?)
+        }
         CliCommand::Schema => Ok(commands::completion::schema()),
         CliCommand::Mcp => commands::mcp::mcp(global).await,
         CliCommand::Tools(args) => commands::tools::tools(global, args).await,

@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub struct DocumentsFactory {
     /// `MANES_HOME`, which has the indexes.
     pub home: Option<PathBuf>,
-    /// A program that calls [`serve_pdf`](crate::serve_pdf) if its argument is `read-pdf`.
+    /// A program that calls [`serve_reader`](crate::serve_reader) if its first argument is `read-document`.
     pub program: PathBuf,
 }
 

@@ -123,7 +123,8 @@ impl Folder {
             .file_name()
             .to_str()
             .context("its name is not UTF-8; rename it")?;
-        ensure!(!name.starts_with('.'), HIDDEN);
+        // Office keeps a file with the second prefix beside each open document.
+        ensure!(!name.starts_with('.') && !name.starts_with("~$"), HIDDEN);
         let ending = entry.path().extension().unwrap_or_default();
         let is_picture = PICTURE_ENDINGS
             .iter()

@@ -1,71 +1,39 @@
 //! The passages of one folder, in SQLite. Several processes can use the file at once.
 
+mod file;
+mod search;
 mod vectors;
 
-use crate::document::Document;
+use crate::document;
 use crate::folder::{Folder, Omission};
-use anyhow::{Context as _, Result};
-use manes_format::ids::Digest;
-use manes_search::{CANDIDATES, Vector, fuse, passages, words};
-use rusqlite::{Connection, ErrorCode, OptionalExtension as _, TransactionBehavior, params};
-use serde::Serialize;
+use crate::outline::Document;
+use anyhow::Result;
+use file::IndexFile;
+pub(crate) use file::{Found, is_damage};
+use manes_search::words;
+use rusqlite::{Connection, TransactionBehavior, params};
 use std::collections::BTreeMap;
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Mutex;
 use vectors::Vectors;
-
-/// A part of the file's name. It must change with the tables, and with the way in which files become passages.
-const VERSION: u32 = 3;
-/// The time to wait for another process that writes.
-const BUSY_TIMEOUT: Duration = Duration::from_secs(120);
-const TABLES: &str = "
-    PRAGMA journal_mode = WAL;
-    PRAGMA synchronous = NORMAL;
-    CREATE TABLE IF NOT EXISTS files(name TEXT PRIMARY KEY, stamp TEXT NOT NULL, loss TEXT) WITHOUT ROWID;
-    CREATE TABLE IF NOT EXISTS passages(
-        id INTEGER PRIMARY KEY AUTOINCREMENT, file TEXT NOT NULL, section TEXT NOT NULL, text TEXT NOT NULL, digest BLOB NOT NULL
-    );
-    CREATE INDEX IF NOT EXISTS by_file ON passages(file);
-    CREATE INDEX IF NOT EXISTS by_digest ON passages(digest);
-    CREATE TABLE IF NOT EXISTS vectors(digest BLOB NOT NULL, model TEXT NOT NULL, vector BLOB NOT NULL, UNIQUE(digest, model));
-    CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(
-        text, content='', contentless_delete=1, tokenize='porter unicode61 remove_diacritics 2'
-    );
-";
-
-#[derive(Debug, Serialize)]
-pub(crate) struct Passage {
-    pub(crate) file: String,
-    pub(crate) section: String,
-    pub(crate) text: String,
-}
 
 #[derive(Debug)]
 pub(crate) struct Index {
     pub(crate) database: Connection,
     pub(crate) vectors: Vectors,
-    file: PathBuf,
+    file: IndexFile,
     folder: Folder,
-    /// Reads PDFs.
+    /// Reads files in a process of its own.
     program: PathBuf,
 }
 
 impl Index {
     /// Opens the index of a folder in `store`, or creates it.
     pub(crate) fn open(store: &Path, folder: Folder, program: PathBuf) -> Result<Self> {
-        let name = Digest::of(folder.root.as_os_str().as_encoded_bytes());
-        let file = store.join(format!("{name}-{VERSION}.sqlite"));
-        let database = match connect(&file) {
-            Err(error) if is_damage(&error) => recreate(&file),
-            connected => connected,
-        };
+        let file = IndexFile::new(store, &folder.root);
         Ok(Self {
-            database: database
-                .with_context(|| format!("cannot use the index {}", file.display()))?,
+            database: file.open()?,
             vectors: Vectors::default(),
             file,
             folder,
@@ -75,9 +43,16 @@ impl Index {
 
     /// Replaces a damaged index. It is complete before the next search gets its turn.
     fn rebuild(&mut self) -> Result<()> {
-        self.database = recreate(&self.file)?;
         self.vectors = Vectors::default();
-        self.refresh().map(drop)
+        self.database = self.file.recreate()?;
+        match self.refresh() {
+            // The disk may be full.
+            Err(why) if is_damage(&why) => {
+                self.database = self.file.in_memory(&why)?;
+                self.refresh().map(drop)
+            }
+            refreshed => refreshed.map(drop),
+        }
     }
 
     /// Reads new and changed files, and forgets removed ones. Returns everything that the index lacks.
@@ -113,14 +88,14 @@ impl Index {
         let document = self
             .folder
             .open(name)
-            .and_then(|file| Document::read(name, file, &self.program));
+            .and_then(|file| document::read(name, file, &self.program));
         let document = document.unwrap_or_else(|why| {
             if why.is::<std::io::Error>() {
                 // Such an error can pass without a change of the file.
                 stamp = "";
             }
             Document {
-                sections: Vec::new(),
+                passages: Vec::new(),
                 loss: Some(why.to_string()),
             }
         });
@@ -140,103 +115,29 @@ impl Index {
         change.execute("DELETE FROM files WHERE name = ?", [file])?;
         if let Some((stamp, document)) = new {
             change.execute(
-                "INSERT INTO files VALUES (?, ?, ?)",
-                params![file, stamp, document.loss],
+                "INSERT INTO files VALUES (?, ?, ?, ?)",
+                params![file, stamp, document.loss, document.passages.len()],
             )?;
             let mut add =
-                change.prepare_cached("INSERT INTO passages VALUES (NULL, ?, ?, ?, ?)")?;
+                change.prepare_cached("INSERT INTO passages VALUES (NULL, ?, ?, ?, ?, ?)")?;
             let mut add_words =
                 change.prepare_cached("INSERT INTO words(rowid, text) VALUES (?, ?)")?;
-            for (section, text) in &document.sections {
-                for text in passages(text) {
-                    let digest = Digest::of(format!("{section} {text}").as_bytes());
-                    let id = add.insert(params![file, section, text, digest.0])?;
-                    add_words.execute(params![
-                        id,
-                        words::searchable(&format!("{file} {section} {text}"))
-                    ])?;
-                }
+            for passage in &document.passages {
+                let id = add.insert(params![
+                    file,
+                    passage.section,
+                    passage.headings.join("\n"),
+                    passage.text,
+                    passage.digest()
+                ])?;
+                add_words.execute(params![
+                    id,
+                    words::searchable(&format!("{file} {}", passage.content()))
+                ])?;
             }
         }
         Ok(change.commit()?)
     }
-
-    /// The best passages for a query, best first.
-    pub(crate) fn search(
-        &self,
-        query: &str,
-        vector: Option<&Vector>,
-        limit: usize,
-    ) -> Result<Vec<Passage>> {
-        let reading = self.database.unchecked_transaction()?;
-        let ids: Vec<i64> = reading
-            .prepare_cached(
-                "SELECT rowid FROM words WHERE words MATCH ? ORDER BY bm25(words) LIMIT ?",
-            )?
-            .query_map(
-                params![
-                    words::any_of(&words::without_common(words::of(query))),
-                    CANDIDATES
-                ],
-                |row| row.get(0),
-            )?
-            .collect::<Result<_, _>>()?;
-        let mut read =
-            reading.prepare_cached("SELECT file, section, text FROM passages WHERE id = ?")?;
-        let passage = |id| {
-            read.query_row([id], |row| {
-                Ok(Passage {
-                    file: row.get(0)?,
-                    section: row.get(1)?,
-                    text: row.get(2)?,
-                })
-            })
-        };
-        let nearest = vector
-            .map(|vector| self.vectors.nearest(vector, CANDIDATES))
-            .unwrap_or_default();
-        // A passage may have been removed since its vector was loaded.
-        Ok(fuse([ids, nearest], limit)
-            .into_iter()
-            .map(passage)
-            .filter_map(|read| read.optional().transpose())
-            .collect::<Result<_, _>>()?)
-    }
-}
-
-fn connect(file: &Path) -> Result<Connection> {
-    let store = file.parent().context("it has no folder")?;
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(store)?;
-    // SQLite does not wait for another process while it changes the journal mode.
-    let turn = std::fs::File::open(store)?;
-    turn.lock()?;
-    let database = Connection::open(file)?;
-    database.busy_timeout(BUSY_TIMEOUT)?;
-    database.execute_batch(TABLES)?;
-    Ok(database)
-}
-
-fn recreate(file: &Path) -> Result<Connection> {
-    tracing::warn!(target: "manes::manifest", "the index {} is damaged, and is rebuilt", file.display());
-    for ending in ["sqlite-wal", "sqlite-shm", "sqlite"] {
-        // If the file remains, SQLite reports an error.
-        let _removed = std::fs::remove_file(file.with_extension(ending));
-    }
-    connect(file)
-}
-
-/// After such an error, [`SharedIndex::with`] rebuilds the index, so the work is worth another try.
-pub(crate) fn is_damage(error: &anyhow::Error) -> bool {
-    let code = error
-        .downcast_ref()
-        .and_then(rusqlite::Error::sqlite_error_code);
-    matches!(
-        code,
-        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
-    )
 }
 
 /// An index that tasks use in turn, outside the threads of the runtime.

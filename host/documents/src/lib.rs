@@ -5,8 +5,11 @@
 //! | `factory` | creates a capability for each section |
 //! | `tool` | answers a search |
 //! | `folder` | lists and opens the files |
-//! | `document`, `markup`, `document::pdf` | turn a file into passages |
-//! | `index` | keeps the passages in SQLite, and finds them by their words |
+//! | `document` | reads a file, with a module for each format |
+//! | `outline`, `table` | cut what was read into passages |
+//! | `index` | keeps the passages in SQLite |
+//! | `index::file` | opens the database, and replaces a damaged or outdated one |
+//! | `index::search` | ranks the passages for a query |
 //! | `index::vectors` | keeps their embeddings, and finds passages by them |
 //!
 //! Invariant: each file of a folder is in the index, or has an [`Omission`] that says why not.
@@ -15,10 +18,11 @@ mod document;
 mod factory;
 mod folder;
 mod index;
-mod markup;
+mod outline;
+mod table;
 mod tool;
 
-pub use document::pdf::serve as serve_pdf;
+pub use document::process::serve as serve_reader;
 pub use factory::DocumentsFactory;
 pub use folder::Omission;
 pub use tool::{TOOL, description, parameters};

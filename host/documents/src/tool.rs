@@ -1,7 +1,7 @@
 //! The tool `NAME/search`.
 
 use crate::folder::Omission;
-use crate::index::{Passage, SharedIndex, is_damage};
+use crate::index::{Found, SharedIndex, is_damage};
 use anyhow::Result;
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
@@ -110,17 +110,13 @@ impl ToolSource for SearchTool {
     }
 }
 
-fn output(passages: &[Passage], warnings: &[String]) -> ToolOutput {
-    let quoted = passages.iter().map(
-        |Passage {
-             file,
-             section,
-             text,
-         }| match section.is_empty() {
-            true => format!("[{file}]\n{text}"),
-            false => format!("[{file}, {section}]\n{text}"),
-        },
-    );
+fn output(passages: &[Found], warnings: &[String]) -> ToolOutput {
+    let quoted = passages
+        .iter()
+        .map(|Found { file, passage }| match passage.place() {
+            place if place.is_empty() => format!("[{file}]\n{}", passage.text),
+            place => format!("[{file}, {place}]\n{}", passage.text),
+        });
     let none = passages
         .is_empty()
         .then(|| "No passage matches. Try other words.".to_owned());

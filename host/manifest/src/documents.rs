@@ -9,7 +9,7 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DocumentsSection {
-    /// The folder with the Markdown, text, HTML and PDF files. Its subfolders count too.
+    /// The folder with the [documents](documents.md#files), such as Markdown, PDF, Word and Excel files. Its subfolders count too.
     #[schemars(extend("examples" = ["handbook"]))]
     pub directory: PathBuf,
     /// The name of a `[model.NAME]` that makes embeddings. With it, the search also finds passages by their meaning.

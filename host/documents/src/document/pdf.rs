@@ -1,156 +1,129 @@
-//! Reads a PDF in a process of its own, because a damaged file can make the parser panic, loop, or overflow its stack.
+//! Reads the pages of a PDF with `pdfrum`, which follows PDFium, and names those whose text is missing.
 
-use super::Document;
-use anyhow::{Context as _, Result, anyhow, ensure};
-use pdf_extract::content::{Content, Operation};
-use pdf_extract::{ObjectId, PlainTextOutput, output_doc_page};
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
-use std::fs::File;
-use std::io;
-use std::os::unix::process::ExitStatusExt as _;
+mod content;
+mod layout;
+mod line;
+
+use crate::outline::Outline;
+use anyhow::{Result, anyhow, ensure};
+use line::Line;
+use pdfrum_common::{DiagKind, Diagnostics, Limits};
+use pdfrum_object::Dict;
+use pdfrum_page::{BuildContext, PageObject};
+use pdfrum_parser::{Document, LoadError, LoadOptions};
+use pdfrum_text::ExtractOptions;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
-use std::process::{Command, Stdio};
 
-const LIMITS: [(Resource, u64); 3] = [
-    (Resource::Cpu, 60),
-    (Resource::Data, 2 << 30),
-    (Resource::Core, 0),
-];
-const TEXT_BYTES_MAX: usize = 128 << 20;
 /// The most pages that a message names.
 const NAMED_MAX: usize = 20;
+/// A scan can carry this much real text, such as a stamp or a page number.
+const STAMP_LETTERS_MAX: usize = 60;
+const FAULTS_THAT_HIDE_TEXT: [DiagKind; 4] = [
+    DiagKind::UndecodableStream,
+    DiagKind::FormRecursionRefused,
+    DiagKind::InlineImageAbandoned,
+    DiagKind::InlineImageUnsupported,
+];
+/// The flags `Hidden` and `NoView` of an annotation.
+const INVISIBLE: i64 = 2 | 32;
 
-/// The text of each page, and whether the parser has reached its end.
-type Pages = Vec<(String, bool)>;
-
-/// `program` must call [`serve`] if its argument is `read-pdf`.
-pub(crate) fn read(program: &Path, file: File) -> Result<Document> {
-    let output = Command::new(program)
-        .arg("read-pdf")
-        .env_clear()
-        .stdin(file)
-        .stderr(Stdio::null())
-        .output()?;
-    let from_outside = [Signal::HUP, Signal::INT, Signal::KILL, Signal::TERM].map(Signal::as_raw);
-    if output
-        .status
-        .signal()
-        .is_some_and(|signal| from_outside.contains(&signal))
-    {
-        // With this kind of error, the next search reads the file again.
-        return Err(io::Error::other("its reader was stopped").into());
+pub(super) fn read(bytes: Vec<u8>, outline: &mut Outline) -> Result<()> {
+    let has_end = bytes.windows(5).rev().take(2048).any(|end| end == b"%%EOF");
+    let pdf = pdfrum_parser::load(bytes, &LoadOptions::default()).map_err(|error| match error {
+        LoadError::WrongPassword => anyhow!("it has a password; save it without one"),
+        _ => anyhow!("it is damaged, or not a PDF"),
+    })?;
+    let mut context = BuildContext::new();
+    ensure!(pdf.page_count() > 0, "it has no readable pages");
+    let (mut pages, mut incomplete) = (Vec::new(), Vec::new());
+    for index in 0..pdf.page_count() {
+        let (lines, is_whole) = catch_unwind(AssertUnwindSafe(|| page(&pdf, index, &mut context)))
+            .ok()
+            .flatten()
+            .unwrap_or_default();
+        incomplete.extend((!is_whole).then(|| (index + 1).to_string()));
+        pages.push(lines);
     }
-    let pages: Result<Pages, String> = serde_json::from_slice(&output.stdout)
-        .ok()
-        .context("it is damaged or too complex; print it into a new PDF")?;
-    let (mut document, mut empty) = (Document::default(), Vec::new());
-    for (number, (text, is_whole)) in (1_u32..).zip(pages.map_err(|why| anyhow!(why))?) {
-        let has_text = text.contains(char::is_alphanumeric);
-        empty.extend((!has_text || !is_whole).then(|| number.to_string()));
-        document
-            .sections
-            .extend(has_text.then(|| (format!("page {number}"), text)));
+    layout::arrange(&pages, outline);
+    if incomplete.len() > NAMED_MAX {
+        let more = incomplete.split_off(NAMED_MAX).len();
+        incomplete.push(format!("and {more} more"));
     }
-    if empty.len() > NAMED_MAX {
-        let more = empty.split_off(NAMED_MAX).len();
-        empty.push(format!("and {more} more"));
+    if !incomplete.is_empty() {
+        outline.lose(format!("text is missing on page {}; print it into a new PDF, but a scan needs text recognition (OCR)", incomplete.join(", ")));
     }
-    document.loss = (!empty.is_empty()).then(|| {
-        format!(
-            "text is missing on page {}; print it into a new PDF, but a scan needs text recognition (OCR)",
-            empty.join(", ")
-        )
-    });
-    Ok(document)
+    if pdf.xref_was_rebuilt() && !has_end {
+        outline.lose("its end is cut off; copy it again");
+    }
+    Ok(())
 }
 
-/// Limits this process, and prints the pages of the PDF on its standard input.
-///
-/// # Errors
-/// The limits cannot be set, or the output is closed.
-pub fn serve() -> io::Result<()> {
-    for (resource, most) in LIMITS {
-        // With a hard limit, too much processor time would look like a kill from outside.
-        let maximum = getrlimit(resource).maximum;
-        setrlimit(
-            resource,
-            Rlimit {
-                current: Some(maximum.unwrap_or(most).min(most)),
-                maximum,
-            },
-        )?;
-    }
-    Ok(serde_json::to_writer(
-        io::stdout().lock(),
-        &pages().map_err(|why| why.to_string()),
-    )?)
-}
-
-/// Spells out the operators that begin a line and show a text, which the extractor skips. Returns `None` if a part of the page cannot be
-/// parsed: the parser stops there without an error.
-fn prepare(pdf: &mut pdf_extract::Document, page: ObjectId) -> Option<()> {
-    const END: &str = "end";
-    let source = [
-        &pdf.get_page_content(page).ok()?,
-        &b"\n"[..],
-        END.as_bytes(),
-    ]
-    .concat();
-    let mut read = catch_unwind(|| Content::decode(&source))
+/// The lines of a page, and whether they are all that a viewer shows.
+fn page(pdf: &Document, index: u32, context: &mut BuildContext) -> Option<(Vec<Line>, bool)> {
+    let (source, mut faults) = (pdf.page(index).ok()?, Diagnostics::default());
+    let page = content::interpret(pdf, &source, context, &mut faults);
+    let preferences = pdf
+        .catalog()
         .ok()?
-        .ok()?
-        .operations;
-    let is_whole = read.pop_if(|last| last.operator == END).is_some();
-    if read
-        .iter()
-        .any(|operation| ["'", "\""].contains(&&*operation.operator))
-    {
-        let spelled = read
-            .into_iter()
-            .flat_map(|mut operation| match &*operation.operator {
-                "'" | "\"" => vec![
-                    Operation::new("T*", Vec::new()),
-                    Operation::new("Tj", Vec::from_iter(operation.operands.pop())),
-                ],
-                "BI" => Vec::new(),
-                _ => vec![operation],
-            });
-        pdf.change_page_content(
-            page,
-            Content {
-                operations: Vec::from_iter(spelled),
-            }
-            .encode()
-            .ok()?,
-        )
-        .ok()?;
-    }
-    is_whole.then_some(())
-}
-
-fn pages() -> Result<Pages> {
-    let mut pdf =
-        pdf_extract::Document::load_from(io::stdin()).context("it is damaged, or not a PDF")?;
-    // Loading decrypts a file that opens without a password.
-    ensure!(
-        !pdf.is_encrypted() || pdf.encryption_state.is_some(),
-        "it has a password; save it without one"
-    );
-    let ids = pdf.get_pages();
-    let page = |(number, id)| {
-        let is_whole = prepare(&mut pdf, id).is_some();
-        let mut text = String::new();
-        let read = catch_unwind(AssertUnwindSafe(|| {
-            output_doc_page(&pdf, &mut PlainTextOutput::new(&mut text), number)
-        }));
-        (text, is_whole && matches!(read, Ok(Ok(()))))
+        .dict(&"ViewerPreferences".into(), pdf)
+        .unwrap_or_default();
+    let options = ExtractOptions {
+        rtl: text(pdf, &preferences, "Direction").is_some_and(|way| way == "R2L"),
     };
-    let pages: Pages = ids.into_iter().map(page).collect();
-    ensure!(!pages.is_empty(), "it has no readable pages");
-    ensure!(
-        pages.iter().map(|(text, _)| text.len()).sum::<usize>() <= TEXT_BYTES_MAX,
-        "it has too much text; split it"
+    let mut lines = line::lines(
+        &pdfrum_text::extract(&page, pdf, &options, &Limits::default(), &mut faults).chars,
     );
-    Ok(pages)
+    let annotations = source.dict.array(&"Annots".into(), pdf).unwrap_or_default();
+    lines.extend(
+        (0..annotations.len())
+            .filter_map(|index| filled_in(pdf, &annotations.dict_at(index, pdf)?))
+            .map(Line::plain),
+    );
+    let count = |is: fn(char) -> bool| -> usize {
+        lines
+            .iter()
+            .map(|line| line.text().matches(is).count())
+            .sum()
+    };
+    let letters = count(char::is_alphanumeric);
+    // A single unknown character is usually a bullet or a symbol, and the text marks it.
+    let is_garbled = count(|c| c == char::REPLACEMENT_CHARACTER) * 33 > letters
+        && lines
+            .iter()
+            .any(|line| line.text().contains("\u{fffd}\u{fffd}"));
+    let is_damaged = FAULTS_THAT_HIDE_TEXT
+        .iter()
+        .any(|kind| faults.contains(kind));
+    let is_scan =
+        letters <= STAMP_LETTERS_MAX && pictured_area(&page.objects) > page.crop_box.area() / 2.0;
+    Some((lines, letters > 0 && !is_damaged && !is_garbled && !is_scan))
+}
+
+fn pictured_area(objects: &[PageObject]) -> f64 {
+    let areas = objects.iter().map(|object| match object {
+        PageObject::Image(image) => image.object.matrix.determinant().abs(),
+        PageObject::Form(form) => pictured_area(&form.object.objects),
+        _ => 0.0,
+    });
+    areas.sum()
+}
+
+fn text(pdf: &Document, dict: &Dict, key: &str) -> Option<String> {
+    dict.text(&key.into(), pdf)
+        .filter(|text| !text.trim().is_empty())
+}
+
+/// The text that someone has typed onto the page, or into a field of a form.
+fn filled_in(pdf: &Document, annotation: &Dict) -> Option<String> {
+    let field = annotation.dict(&"Parent".into(), pdf).unwrap_or_default();
+    let entry = |key| text(pdf, annotation, key).or_else(|| text(pdf, &field, key));
+    match &*entry("Subtype")? {
+        _ if annotation.int(&"F".into(), pdf).unwrap_or(0) & INVISIBLE != 0 => None,
+        "FreeText" => entry("Contents"),
+        "Widget" if entry("AS").is_none_or(|state| state != "Off") => {
+            let name = entry("TU").or_else(|| entry("T")).unwrap_or_default();
+            Some(format!("{name}: {}", entry("V")?))
+        }
+        _ => None,
+    }
 }

@@ -1,7 +1,7 @@
 //! The embeddings of passages. The database has them by the digest of their text, so no edit or move of a file pays again for
 //! a passage that stays the same. A search compares all of them, in memory.
 
-use super::SharedIndex;
+use super::{Found, SharedIndex};
 use anyhow::Result;
 use manes_search::{Backlog, Vector, best};
 use rusqlite::{Connection, OptionalExtension as _, params};
@@ -65,20 +65,20 @@ impl Vectors {
     }
 
     fn next(&self, database: &Connection, most: usize) -> Result<Vec<(PassageId, String)>> {
-        let mut read = database.prepare_cached(
-            "SELECT id, digest, ltrim(section || ' ' || text) FROM passages WHERE id = ?",
-        )?;
-        let passage = |id| {
-            read.query_row([id], |row| Ok(((row.get(0)?, row.get(1)?), row.get(2)?)))
-                .optional()
-                .transpose()
+        let passage = |id: &i64| {
+            let found = Found::read(database, *id).transpose()?;
+            Some(found.map(|Found { passage, .. }| {
+                (
+                    (*id, passage.digest()),
+                    passage.content().trim_start().to_owned(),
+                )
+            }))
         };
-        Ok(self
-            .missing
+        self.missing
             .difference(&self.refused)
             .filter_map(passage)
             .take(most)
-            .collect::<Result<_, _>>()?)
+            .collect()
     }
 
     fn add(

@@ -1,3 +1,6 @@
+mod formats;
+mod passages;
+
 use super::{call, caller, replay_without};
 use crate::cli::desk::Desk;
 use crate::models::mock::{Mock, Reply, Request, ask, clerk};
@@ -28,6 +31,11 @@ fn search(desk: &Desk, query: &str) -> String {
 
 /// A PDF with these operators on its pages. It has the font `/F`, and the form `/X`, which draws itself.
 fn pdf(pages: &[&str]) -> String {
+    pdf_with(pages, "/Subtype/Type1/BaseFont/Helvetica", "", "/X Do")
+}
+
+/// Also takes the keys of the font, further keys of each page, and the content of object 4.
+fn pdf_with(pages: &[&str], font: &str, keys: &str, object: &str) -> String {
     let stream = |keys: &str, text: &str| {
         format!(
             "<<{keys}/Length {}>>\nstream\n{text}\nendstream",
@@ -42,12 +50,12 @@ fn pdf(pages: &[&str]) -> String {
             "<</Type/Pages/Kids[{kids}]/Count {}/MediaBox[0 0 600 800]/Resources<</Font<</F 3 0 R>>/XObject<</X 4 0 R>>>>>>",
             pages.len()
         ),
-        "<</Type/Font/Subtype/Type1/BaseFont/Helvetica>>".to_owned(),
-        stream("/Subtype/Form", "/X Do"),
+        format!("<</Type/Font{font}>>"),
+        stream("/Subtype/Form", object),
     ];
     for page in pages {
         objects.push(format!(
-            "<</Type/Page/Parent 2 0 R/Contents {} 0 R>>",
+            "<</Type/Page/Parent 2 0 R/Contents {} 0 R{keys}>>",
             objects.len() + 2
         ));
         objects.push(stream("", page));
@@ -135,6 +143,7 @@ fn everything_that_the_index_lacks_is_named() {
         "../outside.txt",
         ".draft.md",
         "word.docx",
+        "word.pages",
         "logo.png",
         "wrong.pdf",
     ] {
@@ -149,7 +158,7 @@ fn everything_that_the_index_lacks_is_named() {
         "scan.pdf",
         pdf(&[
             "",
-            "BT /Missing 12 Tf (a) Tj ET",
+            "q 600 0 0 800 0 0 cm BI /W 1 /H 1 /BPC 8 /CS /G ID x EI Q BT /F 12 Tf (Stamp) Tj ET",
             "BT /F 12 Tf (Yellow pages) Tj ET",
         ]),
     );
@@ -168,12 +177,13 @@ fn everything_that_the_index_lacks_is_named() {
         ("key.txt", "it is a secret"),
         (".draft.md", "it is hidden"),
         ("logo.png", "it is a picture"),
-        ("word.docx", "its type"),
+        ("word.docx", "it is damaged"),
+        ("word.pages", "its type"),
         ("wrong.pdf", "it is damaged"),
         ("binary.txt", "it has binary"),
         ("russian.txt", "some characters"),
         ("scan.pdf", "text is missing on page 1, 2;"),
-        ("endless.pdf", "it is damaged or too complex"),
+        ("endless.pdf", "text is missing on page 1;"),
         ("link.txt", "it is a link out"),
         ("up", "it is a link out"),
         ("loop", "it is a link to"),
@@ -188,7 +198,7 @@ fn everything_that_the_index_lacks_is_named() {
     let found = call(&desk, "book/search", &json!({ "query": "yellow" }));
     assert!(
         found.starts_with("[scan.pdf, page 3]\nYellow pages\n\nNot fully searched: ")
-            && found.ends_with("8 more."),
+            && found.ends_with("9 more."),
         "{found}"
     );
     fs::remove_dir_all(desk.folder().join("shelf")).unwrap();
@@ -351,13 +361,15 @@ fn no_other_name_makes_a_secret_searchable_and_no_line_of_a_pdf_is_lost_unnotice
         pdf(&[
             "BT /F 12 Tf 20 TL 9 700 Td (First) Tj (Second) ' 0 0 (Third) \" ET",
             "BT /F 12 Tf (Before) Tj } (After) Tj ET",
+            "BT /F 12 Tf (Before) Tj ET BI /W 1 /H 1 /F /Fl ID",
         ]),
     );
+    assert!(search(&desk, "beforeafter").contains("After"));
     let found = search(&desk, "third");
     for words in [
         "Second",
         "Third",
-        "missing on page 2;",
+        "missing on page 3;",
         "it is a secret",
         "link to a hidden",
     ] {

@@ -1,0 +1,198 @@
+//! Reads the text, headings and tables of HTML.
+
+use crate::outline::Outline;
+use crate::table::{NAME_BYTES_MAX, Row, Table};
+use html5gum::{StartTag, State, Token, Tokenizer};
+use std::collections::BTreeMap;
+
+/// The elements that can begin inside a word.
+const INLINE: [&str; 15] = [
+    "a", "abbr", "b", "code", "em", "font", "i", "mark", "small", "span", "strong", "sub", "sup",
+    "u", "wbr",
+];
+
+pub(super) fn read(source: &str, outline: &mut Outline) {
+    let mut tokens = Tokenizer::new(source);
+    let mut page = Page {
+        outline,
+        text: String::new(),
+        heading: None,
+        grid: None,
+        room: source.len(),
+    };
+    let mut is_code = false;
+    while let Some(Ok(token)) = tokens.next() {
+        match token {
+            Token::String(part) if !is_code => page.write(&String::from_utf8_lossy(&part)),
+            Token::StartTag(tag) => {
+                // As in a browser without scripts, `<noscript>` has markup. As in XHTML, `<script/>` has no content.
+                match tag.name.as_slice() {
+                    _ if tag.self_closing => {}
+                    b"script" => tokens.set_state(State::ScriptData),
+                    b"style" | b"xmp" => tokens.set_state(State::RawText),
+                    b"textarea" | b"title" => tokens.set_state(State::RcData),
+                    _ => {}
+                }
+                is_code = !tag.self_closing && matches!(tag.name.as_slice(), b"script" | b"style");
+                page.tag(&String::from_utf8_lossy(&tag.name), Some(&tag));
+            }
+            Token::EndTag(tag) => {
+                is_code = false;
+                page.tag(&String::from_utf8_lossy(&tag.name), None);
+            }
+            _ => {}
+        }
+    }
+    page.end_table();
+}
+
+struct Page<'a> {
+    outline: &'a mut Outline,
+    /// The text since the last heading or cell began or ended.
+    text: String,
+    /// The level of the open heading.
+    heading: Option<u8>,
+    grid: Option<Grid>,
+    /// The number of further places that merged cells may fill.
+    room: usize,
+}
+
+#[derive(Default)]
+struct Grid {
+    rows: Vec<Row>,
+    /// Whether the table has a `<th>`.
+    is_labelled: bool,
+    /// The columns and rows that the open cell spans.
+    open: Option<(usize, usize)>,
+    /// The text of cells above, by the row and the column that they reach into.
+    covered: BTreeMap<(usize, usize), String>,
+}
+
+impl Grid {
+    /// Fills the next places of the last row if merged cells cover them.
+    fn skip_covered(&mut self) {
+        let number = self.rows.len();
+        while let Some(row) = self.rows.last_mut()
+            && let Some(text) = self.covered.remove(&(number, row.len()))
+        {
+            row.push(text);
+        }
+    }
+
+    fn add(&mut self, text: String, (columns, rows): (usize, usize)) {
+        let mut row = self.rows.pop().unwrap_or_default();
+        let copy = if text.len() <= NAME_BYTES_MAX {
+            text.as_str()
+        } else {
+            "…"
+        };
+        for place in 1..columns * rows {
+            self.covered.insert(
+                (
+                    self.rows.len() + 1 + place / columns,
+                    row.len() + place % columns,
+                ),
+                copy.to_owned(),
+            );
+        }
+        row.push(text);
+        self.rows.push(row);
+        self.skip_covered();
+    }
+}
+
+impl Page<'_> {
+    fn write(&mut self, part: &str) {
+        for c in part.chars() {
+            if !c.is_whitespace() {
+                self.text.push(c);
+            } else if !self.text.is_empty() && !self.text.ends_with([' ', '\n']) {
+                self.text.push(' ');
+            }
+        }
+    }
+
+    fn tag(&mut self, name: &str, start: Option<&StartTag<()>>) {
+        match name {
+            "h1" | "h2" | "h3" | "h4" | "h5" | "h6" if !self.is_in_data() => {
+                self.end_table();
+                self.heading = start.and_then(|_| name.trim_start_matches('h').parse().ok());
+            }
+            // A table around another one only serves the layout.
+            "table" => {
+                self.end_table();
+                self.grid = start.map(|_| Grid::default());
+            }
+            "tr" | "td" | "th" if self.grid.is_some() => {
+                self.end_text();
+                let span = start.map(|tag| self.span(tag));
+                match &mut self.grid {
+                    Some(grid) if name == "tr" => {
+                        grid.rows.extend(start.map(|_| Row::new()));
+                        grid.skip_covered();
+                    }
+                    Some(grid) => {
+                        grid.open = span;
+                        grid.is_labelled |= name == "th";
+                    }
+                    None => {}
+                }
+            }
+            "td" | "th" => self.text.push_str(if start.is_some() { "| " } else { " " }),
+            "sup" if start.is_some() => self.text.push('^'),
+            "sup" => self.write(" "),
+            "s" | "del" | "strike" => self.text.push_str("~~"),
+            name if INLINE.contains(&name) || self.text.is_empty() || self.text.ends_with('\n') => {
+            }
+            _ => self.text.push('\n'),
+        }
+    }
+
+    /// A heading in a table of data, as opposed to one for the layout, is only the text of its cell.
+    fn is_in_data(&self) -> bool {
+        self.grid.as_ref().is_some_and(|grid| {
+            grid.rows.iter().take(2).any(|row| row.len() > 1) || grid.is_labelled
+        })
+    }
+
+    fn span(&mut self, tag: &StartTag<()>) -> (usize, usize) {
+        let [columns, rows] = [b"colspan", b"rowspan"].map(|name| {
+            let number = tag
+                .attributes
+                .get(name.as_slice())
+                .and_then(|value| String::from_utf8_lossy(value).trim().parse().ok());
+            number.unwrap_or(1_usize).clamp(1, 1000)
+        });
+        let Some(room) = self.room.checked_sub(columns * rows - 1) else {
+            self.outline
+                .lose("a table merges too many cells, so its columns may be shifted");
+            return (1, 1);
+        };
+        self.room = room;
+        (columns, rows)
+    }
+
+    fn end_text(&mut self) {
+        let text = std::mem::take(&mut self.text);
+        let line = format!("{}\n", text.trim());
+        if let Some(grid) = &mut self.grid
+            && let Some(span) = grid.open.take()
+        {
+            grid.add(text, span);
+        } else if let Some(level) = self.heading.take() {
+            self.outline.heading(level, &text, &line);
+        } else if !text.is_empty() {
+            self.outline.text(&line);
+        }
+    }
+
+    fn end_table(&mut self) {
+        self.end_text();
+        if let Some(Grid { rows, .. }) = self.grid.take() {
+            self.outline.table(Table {
+                rows,
+                header_rows: 0,
+            });
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! Joins the characters of a page into lines, which wide gaps divide into cells.
+
+use pdfrum_text::{CharBox, CharType};
+use std::collections::HashMap;
+
+pub(super) const GAP: &str = " | ";
+
+/// Where something begins and ends, along its line.
+pub(super) type Extent = (f64, f64);
+
+#[derive(Debug, Default)]
+pub(super) struct Line {
+    pub(super) cells: Vec<(Extent, String)>,
+    /// The size of its smallest letter, in points.
+    pub(super) size: Option<u8>,
+}
+
+impl Line {
+    pub(super) fn plain(text: String) -> Self {
+        Self {
+            cells: vec![(Extent::default(), text.replace('\r', "\n"))],
+            size: None,
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        Vec::from_iter(self.cells.iter().map(|(_, text)| text.as_str())).join(GAP)
+    }
+
+    fn new(chars: &[(char, &CharBox)]) -> Self {
+        let inked = chars.iter().filter(|(own, _)| !own.is_whitespace());
+        let extents = clusters(inked.clone().map(|(_, c)| *c).collect());
+        let letters = inked.filter(|(own, _)| own.is_alphabetic());
+        let mut line = Self {
+            cells: Vec::new(),
+            size: letters.map(|(_, c)| size(c).round() as u8).min(),
+        };
+        let (mut last, mut space) = (None, "");
+        for &(own, c) in chars {
+            if own.is_whitespace() {
+                space = " ";
+                continue;
+            }
+            let place = extents
+                .get(extents.partition_point(|(_, end)| *end < extent(c).0))
+                .copied()
+                .unwrap_or_default();
+            match (line.cells.last_mut(), last) {
+                (Some((cell, text)), Some((previous, before))) if *cell == place => {
+                    append(text, (previous, before), space, (own, c))
+                }
+                _ => line.cells.push((place, own.to_string())),
+            }
+            (last, space) = (Some((own, c)), "");
+        }
+        line
+    }
+}
+
+fn append(
+    text: &mut String,
+    (previous, before): (char, &CharBox),
+    space: &str,
+    (own, c): (char, &CharBox),
+) {
+    let is_raised = |c: &CharBox, beside: &CharBox| {
+        size(c) < size(beside) * 0.85 && c.origin.y - beside.origin.y > size(beside) * 0.15
+    };
+    match (previous, own) {
+        // The library reverses the two letters of this Arabic ligature along with their line.
+        ('ا' | 'أ' | 'إ' | 'آ', 'ل') if before.origin == c.origin => {
+            text.pop();
+            return text.extend([own, previous]);
+        }
+        ('0'..='9', '0'..='9' | '-' | '−') if is_raised(c, before) => text.push('^'),
+        ('0'..='9', '0'..='9') if is_raised(before, c) => text.push(' '),
+        _ => text.push_str(space),
+    }
+    text.push(own);
+}
+
+fn size(c: &CharBox) -> f64 {
+    f64::from(c.font_size).abs() * c.matrix.determinant().abs().sqrt()
+}
+
+fn extent(c: &CharBox) -> Extent {
+    let ([along_x, along_y, ..], area) = (c.matrix.as_coeffs(), c.loose_char_box.abs());
+    if along_x.abs() >= along_y.abs() {
+        (area.x0, area.x1)
+    } else {
+        (area.y0, area.y1)
+    }
+}
+
+/// The stretches of a line between those gaps that are wider than the type is high.
+fn clusters(mut chars: Vec<&CharBox>) -> Vec<Extent> {
+    chars.sort_by(|a, b| extent(a).0.total_cmp(&extent(b).0));
+    let mut clusters: Vec<Extent> = Vec::new();
+    for c in chars {
+        let (start, end) = extent(c);
+        match clusters.last_mut() {
+            Some((_, reached)) if start - *reached <= size(c).max(end - start) => {
+                *reached = reached.max(end)
+            }
+            _ => clusters.push((start, end)),
+        }
+    }
+    clusters
+}
+
+/// If a font has no mapping to Unicode, the library takes its codes for characters. That is right only if they read like ASCII text.
+fn has_readable_codes(chars: &[CharBox]) -> bool {
+    let codes = Vec::from_iter(
+        chars
+            .iter()
+            .filter(|c| c.char_type == CharType::NotUnicode)
+            .filter_map(|c| char::from_u32(c.unicode)),
+    );
+    let percent = |is: fn(char) -> bool| {
+        codes.iter().filter(|code| is(**code)).count() * 100 / codes.len().max(1)
+    };
+    percent(|code| " aeiou0123456789".contains(code)) > 25
+        && percent(|code| !(' '..='z').contains(&code) || "!\"#&".contains(code)) < 5
+}
+
+pub(super) fn lines(chars: &[CharBox]) -> Vec<Line> {
+    let trusts_codes = has_readable_codes(chars);
+    let character = |c: &CharBox| match (c.char_type, char::from_u32(c.unicode)) {
+        (CharType::Hyphen, _) => '-',
+        (CharType::NotUnicode, _) if !trusts_codes => char::REPLACEMENT_CHARACTER,
+        (_, Some(own))
+            if own.is_whitespace()
+                || !(own.is_control() || ('\u{e000}'..='\u{f8ff}').contains(&own)) =>
+        {
+            own
+        }
+        _ => char::REPLACEMENT_CHARACTER,
+    };
+    // Some programs imitate bold type by printing a text several times, which would turn 3 into 3333.
+    let mut printed = HashMap::<_, Vec<&CharBox>>::new();
+    let mut once = Vec::new();
+    for c in chars {
+        let (own, near) = (character(c), size(c) / 10.0);
+        let same = printed.entry(c.unicode).or_default();
+        if own.is_whitespace()
+            || !same
+                .iter()
+                .rev()
+                .take(100)
+                .any(|other| other.object != c.object && other.origin.distance(c.origin) < near)
+        {
+            same.push(c);
+            once.push((own, c));
+        }
+    }
+    let lines = once.split_inclusive(|(own, c)| {
+        c.char_type == CharType::Hyphen || (*own == '\n' && c.is_generated())
+    });
+    lines
+        .map(Line::new)
+        .filter(|line| !line.cells.is_empty())
+        .collect()
+}
