@@ -15,6 +15,12 @@ const AS_IN_NODE = [
   '[0, 432e5, 1782873e6, NaN].map((ms) => new Date(ms)).toLocaleString("en", { timeZone: "UTC" }).replace(/\\s/g, " ")',
   `const all = [...'áàăâǎåäőãȧçąāÄÉñ–—£€', ...Array.from({ length: 95 }, (_, n) => String.fromCharCode(32 + n))];
    all.flatMap((a) => [a, a + 'b', 'A' + a, 'ä' + a]).sort((a, b) => a.localeCompare(b, 'en')).join()`,
+  ...['{}', '{ numeric: true }', ...['base', 'accent', 'case'].map((name) => `{ sensitivity: '${name}' }`)].map(
+    (options) => `'Straße Strasse Strand Søren Soren soren Sven O’Brien Oakes Łukasz Lutz Ærø Adam Þór Yıldız Nguyễn Ștefan \
+      Đorđe Яна Йосип Ия анна Ωμέγα 王 李 a10 a2'.split(/ +/).sort((a, b) => a.localeCompare(b, 'en', ${options})).join()`,
+  ),
+  `const [a, b] = JSON.parse('[33.3333333333333333,33.3333333333333333]'); [a === b, typeof a, a.toFixed(2), a * 3].join()`,
+  `JSON.stringify(JSON.parse('{"a":1.5e17,"b":-1.23456789012e17}'))`,
 ].map((code) => [code, runInNewContext(code)]);
 
 // This folder is no project, so Node cannot find the package `manes` by its name.
@@ -43,9 +49,11 @@ const RESULTS = [
   ...AS_IN_NODE,
   [`tools.echo(tools.echo({ id: -${ID}, text: '${ID}' }))`, `{"id":-${ID},"text":"${ID}"}`],
   [`JSON.parse('[${ID}]')[0] === ${ID}`, 'true'],
-  [`JSON.stringify(JSON.parse('[0.${ID},0.10000000000000001,1e999]'))`, `[0.${ID},0.1,1e999]`],
+  [`JSON.stringify(JSON.parse('[${ID}.25,0.10000000000000001,1e999]'))`, `[${ID}.25,0.1,1e999]`],
   [`JSON.stringify({ a: ${ID}, b: 1 }, ['a'])`, `{"a":${ID}}`],
   ['tools.echo({ a: new Set([6.022e23]), b: new Map([[1, 0.1 + 0.2]]) })', '{"a":[6.022e+23],"b":{"1":0.30000000000000004}}'],
+  ['tools.echo({ a: 1e18, b: 33.3333333333333333 })', '{"a":1000000000000000000,"b":33.333333333333336}'],
+  ['BigInt(-1.23456789012e17)', '-123456789012000000'],
   ['2 ** 64', '1.8446744073709552e+19 [may be rounded; use BigInt]'],
   ['const b = 2n; [7n / b, BigInt(1e30) === 10n ** 30n]', '[3,true]'],
   ['let a = 8, b = [2]; a /= b[0] + 2; `${a / b?.[0] ** 2} ${a / -1e-1} ${.5 / await a}`', '0.5 -20 0.25'],
@@ -75,8 +83,8 @@ const RESULTS = [
   ['a: for await (const n of [1, Promise.resolve(2)]) { print(n); continue a }', '1\n2'],
 ];
 const ERRORS = [
-  ...[`Number(${ID})`, `parseInt('${ID}')`, `JSON.parse('0.${ID}') + 1`].map((code) => [code, /too many digits/]),
-  ...[`tools.echo({ id: +'${ID}' })`, `tools.echo({ n: 0.${ID} })`].map((code) => [code, /lost digits/]),
+  ...[`Number(${ID})`, `parseInt('${ID}')`, `JSON.parse('${ID}.25') + 1`].map((code) => [code, /too many digits/]),
+  ...[`tools.echo({ id: +'${ID}' })`, `tools.echo({ n: 123456789012345.01 })`].map((code) => [code, /lost digits/]),
   ...['`${3 ** 40}`', 'String(3 ** 40)', 'BigInt(3 ** 40)', '(3 ** 40).toFixed()'].map((code) => [code, /lost digits/]),
   [`${ID} / 1000000000000000000`, /drops the fraction/],
   ['"is " + 2 * 3 ** 40 + "."', /lost digits/],
@@ -85,8 +93,8 @@ const ERRORS = [
   ['new Date().toLocaleDateString("en", { weekday: "long" })', /option weekday/],
   ['[1.5].toLocaleString("de")', /not de/],
   ['"i".toLocaleUpperCase("tr")', /not tr/],
-  ['"a2".localeCompare("a10", undefined, { numeric: true })', /option numeric/],
-  ['"ø".localeCompare("z")', /order of "ø"/],
+  ['"a".localeCompare("A", undefined, { caseFirst: "upper" })', /option caseFirst/],
+  ['"ø".localeCompare("z", "da")', /not da/],
   ['print(1)\nasync function f() {\n  await 1; null.x\n}\nf(); 2', /^1\nTypeError: .*\n {2}line 3: await 1; null.x$/],
   ['await tools.bank.pay()', /^ToolError: bank\/pay: denied: no grant\n {2}line 1/],
   ['tools.same()', /several tools; you have tools\["a\/same"\], tools\["b\/same"\]\n/],

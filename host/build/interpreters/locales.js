@@ -77,34 +77,49 @@ for (const form of ['LowerCase', 'UpperCase']) {
 }
 
 /** These have the order of Unicode's collation. */
-const CHARACTERS = '\t\n\r _-–—,;:!?.\'"()[]{}@*/\\&#%`^+<=>|~$£€0123456789abcdefghijklmnopqrstuvwxyz';
+const CHARACTERS = '\t\n\r _-–—,;:!?.\'‘’"“”„«»()[]{}@*/\\&#%`^+<=>|~$£€0123456789abcdefghiıjklmnopqrstuvwxyz';
 const ACCENTS = '\u0301\u0300\u0306\u0302\u030c\u030a\u0308\u030b\u0303\u0307\u0327\u0328\u0304';
+/** @type {Record<string, string>} These sort like letters with an accent. */
+const VARIANTS = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ð: 'd', ħ: 'h', ς: 'σ' };
+/** @type {Record<string, number[]>} The keys that each `sensitivity` compares. */
+const LEVELS = { base: [0], accent: [0, 1], case: [0, 2], variant: [0, 1, 2] };
 const COMPARE = 'compare with < and >, which order by character code';
 const KEYS_MAX = 50_000;
-/** @type {Map<string, string>} Sorting compares each text many times. */
+/** @type {Map<string, string[]>} Sorting compares each text many times. */
 const keys = new Map();
 
-/** @param {string} text Returns a key that orders by letters, then by accents, and then by case. */
-function sortKey(text) {
+/** @type {(order: string, character: string) => string} Other characters come last, in the order of their codes. */
+const rank = (order, character) =>
+  order.includes(character) ? String.fromCharCode(order.indexOf(character) + 1) : `\xff${character}`;
+
+/** @type {(text: string, numeric: boolean) => string[]} Returns the keys of the letters, the accents and the case. */
+function sortKeys(text, numeric) {
+  const known = !numeric && keys.get(text);
+  if (known) return known;
   let [letters, accents, cases] = ['', '', ''];
-  for (const character of text.normalize('NFD')) {
+  const padded = numeric ? text.replace(/\d+/g, (digits) => digits.padStart(64, '0')) : text;
+  for (const character of padded.normalize('NFKD').replace(/и\u0306/gi, (letter) => letter.normalize())) {
     const lower = character.toLowerCase();
-    const place = CHARACTERS.indexOf(lower) + 1;
-    const accent = place ? 0 : ACCENTS.indexOf(character) + 1;
-    if (!place && !accent) throw new RangeError(`a snippet does not know the order of "${character}"; ${COMPARE}`);
-    if (place) letters += String.fromCharCode(place);
-    accents += accent ? String.fromCharCode(accent + 1) : '\x01';
-    cases += lower === character ? 'a' : 'b';
+    if (lower >= '\u0300' && lower <= '\u036f') {
+      accents += rank(ACCENTS, lower);
+      continue;
+    }
+    for (const letter of VARIANTS[lower] ?? lower) {
+      letters += rank(CHARACTERS, letter);
+      accents += lower in VARIANTS ? `\0${lower}` : '\0';
+      cases += lower === character ? 'a' : 'b';
+    }
   }
-  const key = `${letters}\0${accents}\0${cases}`;
-  if (keys.size < KEYS_MAX) keys.set(text, key);
-  return key;
+  if (!numeric && keys.size < KEYS_MAX) keys.set(text, [letters, accents, cases]);
+  return [letters, accents, cases];
 }
 
 replace(String, 'localeCompare', function (other, locales, options) {
-  if (locales || options) check(locales, options, [], COMPARE);
-  if (this === other) return 0;
-  const first = keys.get(this) ?? sortKey(`${this}`);
-  const second = keys.get(other) ?? sortKey(`${other}`);
-  return first < second ? -1 : first > second ? 1 : 0;
+  if (locales || options) check(locales, options, ['sensitivity', 'numeric'], COMPARE);
+  const first = sortKeys(`${this}`, options?.numeric);
+  const second = sortKeys(`${other}`, options?.numeric);
+  for (const level of LEVELS[options?.sensitivity] ?? LEVELS.variant) {
+    if (first[level] !== second[level]) return first[level] < second[level] ? -1 : 1;
+  }
+  return 0;
 });

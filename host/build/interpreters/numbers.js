@@ -7,10 +7,15 @@ const { parseInt } = globalThis;
 /** The beginning of a string that stands for a number. It has a character for private use. */
 const MARK = '\uf8ffdigits:';
 const MARKED = /"\uf8ffdigits:(-?\d[\d.eE+-]*)"/g;
-const MAY_BE_LONG = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
+const MAY_BE_LONG = /\d[\d.]{15}|\d[eE]\+?\d{2}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
-/** A fraction with too many digits. As a string, it would make `+` join digits. */
+/** From here on, doubles are more than a hundredth apart. */
+const CENTS_MAX = 2 ** 46;
+/** @type {Set<number>} Large doubles that JSON or the code has written as such, so they have lost nothing. */
+const written = new Set();
+
+/** A fraction that is too large to keep its cents. As a string, it would make `+` join digits. */
 export class LongFraction {
   /** @param {string} digits */
   constructor(digits) {
@@ -33,18 +38,20 @@ const significant = (text) => text.replace(/e.*|\D/gi, '').replace(/^0+|0+$/g, '
 export function numberOf(text) {
   const number = Number(text);
   if (/^(-?\d+$|0[box])/i.test(text)) return Number.isSafeInteger(number) ? number : BigInt(text);
-  const digits = significant(text);
-  if (significant(String(number)) === digits) return number;
+  if (!(Math.abs(number) >= CENTS_MAX)) return number;
   // Some programs write every double with 17 digits.
-  return significant(number.toPrecision(17)) === digits ? number : new LongFraction(text);
+  const forms = [String(number), number.toPrecision(17)];
+  if (!forms.map(significant).includes(significant(text))) return new LongFraction(text);
+  written.add(Math.abs(number));
+  return number;
 }
 
-/** @param {unknown} value Whether its text looks like an exact integer, but may be none. Larger ones have an exponent. */
-export const looksExact = (value) =>
-  typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && Math.abs(value) < 1e21;
-
 /** @param {number} value Whether it is too large to be exact, and no round number such as 1e18. */
-const isRounded = (value) => Math.abs(value) > Number.MAX_SAFE_INTEGER && significant(String(value)).length > 9;
+const isRounded = (value) =>
+  Math.abs(value) > Number.MAX_SAFE_INTEGER && significant(String(value)).length > 9 && !written.has(Math.abs(value));
+
+/** @param {unknown} value Whether its text looks like an exact integer, but may be none. Larger ones have an exponent. */
+export const looksExact = (value) => typeof value === 'number' && isRounded(value) && Math.abs(value) < 1e21;
 
 /** @param {unknown} value */
 const lost = (value) =>
@@ -76,7 +83,7 @@ export function exactArguments(given) {
     if (value instanceof Map) return Object.fromEntries(value);
     if (typeof value === 'number' ? !Number.isFinite(value) : value === null && this[key] instanceof Date)
       throw new RangeError(`the argument ${key} is ${this[key]}`);
-    if (typeof value === 'number' && (looksExact(value) || isRounded(value) || roundedLiterals.has(value)))
+    if (typeof value === 'number' && (isRounded(value) || roundedLiterals.has(value)))
       throw new RangeError(`the argument ${key} may have lost digits; keep it as a BigInt or a string`);
     return value;
   });
@@ -131,8 +138,8 @@ replaceCall(BigInt, ([value]) => {
   if (typeof value !== 'number' || Number.isSafeInteger(value) || !Number.isInteger(value)) return BigInt(value);
   if (isRounded(value)) throw lost(value);
   // The double that is nearest to 1e30 has other digits.
-  const [mantissa, exponent] = value.toExponential(9).split('e');
-  return BigInt(mantissa.replace('.', '')) * 10n ** (BigInt(exponent) - 9n);
+  const [mantissa, exponent] = value.toExponential().split('e');
+  return BigInt(mantissa.replace('.', '').padEnd(Number(exponent) + (value < 0 ? 2 : 1), '0'));
 });
 globalThis.parseInt = Number.parseInt = (text, radix) => converted(text, parseInt(text, radix));
 

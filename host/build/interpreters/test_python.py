@@ -10,8 +10,11 @@ from manes import Denied, Failed, log, tools
 LONG = "long/" + "x" * 70
 GRANTED = ["shop/echo", "my-shop/get.order", "a/same", "b/same", LONG]
 RESULTS = [
+    ("json.dumps(sum(json.loads('[1.5, 33.3333333333333333]')))", "34.833333333333336"),
+    ("from decimal import Decimal\ntools.echo(n=Decimal(10) / 3)", "{'n': 3.3333333333333335}"),
+    ("tools.echo(n=[1e18, 1.2345678901e17, 0.50000000000000000001])", "{'n': [1e+18, 1.2345678901e+17, 0.5]}"),
     ("tools.echo(id=7123456789012345678, n=0.1 + 0.2)", "{'id': 7123456789012345678, 'n': 0.30000000000000004}"),
-    ("json.loads('[0.7123456789012345678, 0.10000000000000001, 0.0]')", "[Decimal('0.7123456789012345678'), 0.1, 0.0]"),
+    ("json.loads('[123456789012345.01, 0.10000000000000001, 0.0]')", "[Decimal('123456789012345.01'), 0.1, 0.0]"),
     ("print('a', end='')\n1 + 1", "a\n2"),
     ("x = 1", "(no output; print what you need)"),
     ("```python\n    x = 2\n    x * 3\n```", "6"),
@@ -28,8 +31,8 @@ RESULTS = [
 ]
 ERRORS = [
     ("tools.echo(id=[float(7123456789012345678)])", "lost digits"),
-    ("tools.echo(n=-0.7123456789012345678)", "lost digits"),
-    ("tools.echo(n=json.loads('0.7123456789012345678'))", "would lose digits"),
+    ("tools.echo(n=-123456789012345.01)", "lost digits"),
+    ("tools.echo(n=json.loads('123456789012345.01'))", "would lose digits"),
     ("import os\nos.environ['TZ'] = 'Asia/Tokyo'", "no time zones"),
     ("import calendar\ncalendar.LocaleTextCalendar(locale='de_DE').formatmonth(2026, 3)", "only the locale C"),
     ("print(1)\ndef f():\n    json.loads('')\nf()", r"^1\nJSONDecodeError: .*\n  line 3: json.loads\(''\)$"),

@@ -13,28 +13,35 @@ from typing import Any
 
 from manes._program.hooks import replace
 
-LONG_FRACTION = re.compile(r"(?<![\w.])(?=[\d._]{17})(?:\d+(?:_\d+)*)?\.\d+(?:_\d+)*(?:[eE][+-]?\d{1,4})?")
+FRACTION = re.compile(r"(?<![\w.])(?:\d+(?:_\d+)*)?\.\d+(?:_\d+)*(?:[eE][+-]?\d{1,4})?")
 NO_NUMBER = re.compile(r"\s*(NaN|-?Infinity|\d+[eE]\d+)\s*")
 PLAIN_LOCALES = ("", "C", "POSIX", "C.UTF-8")
 NO_ZONES = "a snippet has no time zones but UTC; use datetime.timezone with the offset for that date"
 NO_LOCALES = "a snippet has only the locale C; write the format yourself"
+#: From here on, floats are more than a hundredth apart.
+CENTS_MAX = 2**46
 
+#: Large floats that JSON or the code has written as such, so they have lost nothing.
+written: set[float] = set()
 #: What the long fractions in the code have become. They are good for calculating.
 rounded_literals: set[float] = set()
 
 
 def fraction(text: str) -> float | Decimal:
-    """A float, unless that would lose digits. Some programs write every float with 17 digits."""
+    """A float, unless it is too large to keep its cents. Some programs write every float with 17 digits."""
     number = float(text)
-    if len(text) < 16 and 1e-300 < abs(number) < 1e300:
+    if abs(number) < CENTS_MAX:
         return number
     exact = Decimal(text)
-    return number if exact == Decimal(repr(number)) or exact == Decimal(f"{number:.17g}") else exact
+    if exact not in (Decimal(repr(number)), Decimal(f"{number:.17g}")):
+        return exact
+    written.add(abs(number))
+    return number
 
 
 def note_literals(source: str) -> None:
     rounded_literals.clear()
-    rounded_literals.update(float(text) for text in LONG_FRACTION.findall(source) if type(fraction(text)) is Decimal)
+    rounded_literals.update(float(text) for text in FRACTION.findall(source) if type(fraction(text)) is Decimal)
 
 
 def parsed(text: str) -> object:
@@ -62,7 +69,7 @@ def json_form(value: object) -> object:
             return value.isoformat()
         case Decimal() if value == int(value):
             return int(value)
-        case Decimal() if value == Decimal(repr(float(value))):
+        case Decimal() if abs(value) < CENTS_MAX or value == Decimal(repr(float(value))):
             return float(value)
         case Decimal():
             raise ValueError(f"the argument {value} would lose digits; round it, or pass it as a str")
@@ -72,8 +79,8 @@ def json_form(value: object) -> object:
 
 
 def is_rounded(value: float) -> bool:
-    """Whether it may have been another integer. A quantity such as 6.022e23 was none."""
-    return abs(value) >= 2**53 and (abs(value) < 1e21 or float(f"{value:.9g}") != value)
+    """Whether it may have been another integer. A round number such as 1e18 was none."""
+    return abs(value) >= 2**53 and float(f"{value:.9g}") != value and abs(value) not in written
 
 
 def install() -> None:

@@ -110,8 +110,8 @@ fn javascript_calls_tools_and_harms_nothing() {
                 "no time zone Asia/Tokyo",
             ),
             (
-                "['Z', 'ä', 'b'].sort((a, b) => a.localeCompare(b)) + 1234.5.toLocaleString()",
-                "ä,b,Z1,234.5",
+                "['Z', 'ß', 'ä', 'ø', 'b'].sort((a, b) => a.localeCompare(b)) + 1234.5.toLocaleString()",
+                "ä,b,ø,ß,Z1,234.5",
             ),
             (
                 "const all = []; for (;;) all.push(new Uint8Array(1 << 20))",
