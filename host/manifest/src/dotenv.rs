@@ -183,20 +183,29 @@ mod tests {
             "K=a$",
             "K=a$$",
             "K=\"a$-b\"",
-            "K=a${unset:-b}",
-            "K=a${late}\nlate=b",
+            "K=${unset}a$unset",
+            "K='a''b'$unset",
             "part=a$unset\nK=${part}",
             "my=a\nmy_part=b\nK=$my_part",
-            "K=a'b'c",
-            "K='it''s'",
-            r#"K="{"a":1}""#,
         ] {
             assert!(
                 matches!(parse(text)["K"].loss, Some(Loss::Certain(_))),
                 "{text}"
             );
         }
-        for text in ["K=a #b", "K=#a", r"K=a\\b", "K=a\nb", "K=old\nK=a b"] {
+        for text in [
+            "K=a #b",
+            "K=#a",
+            r"K=a\\b",
+            "K=a\nb",
+            "K=old\nK=a b",
+            "K=a${unset}",
+            "K=a${unset:-b}",
+            "K=a${late}\nlate=b",
+            "K=sk-\"abcdefgh\"",
+            "K='it''s'",
+            r#"K="{"a":1}""#,
+        ] {
             assert!(
                 matches!(parse(text)["K"].loss, Some(Loss::Possible(_))),
                 "{text}"

@@ -12,8 +12,11 @@ pub(super) enum Loss {
 const UNSET: Loss = Loss::Certain(
     "has a `$` that names no variable with a value; put the value in single quotes, or set the variable and write ${NAME}",
 );
-const QUOTES: Loss = Loss::Certain(
-    "would lose the quotes in its middle; put the whole value in the other kind of quotes",
+const OPTIONAL: Loss = Loss::Possible(
+    "has a ${NAME} that is not set, and is left out; put the value in single quotes to keep it, or write NAME= in an earlier line",
+);
+const QUOTES: Loss = Loss::Possible(
+    "loses the quotes in its middle; put the whole value in the other kind of quotes",
 );
 const COMMENT: Loss = Loss::Possible(
     "ends at a `#`; put the value in single quotes, or a space after the `#` of a comment",
@@ -37,7 +40,7 @@ pub(super) fn find(written: &str, earlier: &Entries) -> Option<Loss> {
     while let Some(c) = rest.next() {
         match (quote, c) {
             (Some(open), _) if c == open && rest.as_str().starts_with(c) && !has_variable => {
-                return Some(QUOTES);
+                (quote, possible) = (None, Some(QUOTES));
             }
             (Some(open), _) if c == open => quote = None,
             (Some('\''), _) => {}
@@ -88,5 +91,10 @@ fn of_variable(text: &str, earlier: &Entries) -> Option<Loss> {
     if is_inherited(name) {
         return None;
     }
-    earlier.get(name).map_or(Some(UNSET), |entry| entry.loss)
+    let unset = if text.starts_with('{') {
+        OPTIONAL
+    } else {
+        UNSET
+    };
+    earlier.get(name).map_or(Some(unset), |entry| entry.loss)
 }
