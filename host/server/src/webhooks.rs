@@ -1,22 +1,17 @@
 //! `[webhook.NAME]`: deliveries of other services become events.
 
-mod form;
-
-use crate::describe::Output;
 use crate::error::RouteError;
 use crate::events::created;
 use crate::json::Json;
-use crate::openapi::Operation;
 use crate::signature;
 use crate::state::{HostState, WebhookKeys};
 use axum::extract::{Path, Request, State};
-use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt as _;
 use manes_api::{ErrorCode, SubmitReply};
 use manes_engine::content::event::{EventContent, EventData, TRUSTED, WEBHOOK};
-use manes_runtime::host::{HostError, Submission, SubmissionReceipt};
+use manes_runtime::host::{HostError, Submission};
 use manes_runtime::manifest::{Manifest, SignatureScheme, WebhookSection};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +21,6 @@ use tokio::time::Instant;
 pub(crate) const PATH: &str = "/v1/webhooks/";
 /// The extension attribute with the kind of a delivery of GitHub, which its body does not name.
 const GITHUB_EVENT: &str = "githubevent";
-const JSON: &str = "application/json";
 /// The longest header that an event repeats. No signature covers the headers.
 const HEADER_BYTES_MAX: usize = 128;
 /// The time after which a key that could not be read is read again.
@@ -79,34 +73,11 @@ async fn key(
     })
 }
 
-/// The reply to a delivery with a valid signature.
-pub(crate) enum Delivered {
-    Event(SubmissionReceipt),
-    /// GitHub has only tested the webhook.
-    Ping,
-}
-
-impl IntoResponse for Delivered {
-    fn into_response(self) -> Response {
-        match self {
-            Self::Event(receipt) => created(&receipt, None).into_response(),
-            Self::Ping => StatusCode::NO_CONTENT.into_response(),
-        }
-    }
-}
-
-impl Output for Delivered {
-    fn describe(operation: &mut Operation<'_>) {
-        <(StatusCode, Json<SubmitReply>)>::describe(operation);
-        StatusCode::describe(operation);
-    }
-}
-
 pub(crate) async fn deliver(
     State(state): State<HostState>,
     Path(name): Path<String>,
     request: Request,
-) -> Result<Delivered, RouteError> {
+) -> Result<(StatusCode, Json<SubmitReply>), RouteError> {
     let (host, manifest) = (&state.host, state.host.manifest());
     let section = manifest
         .webhook
@@ -130,7 +101,7 @@ pub(crate) async fn deliver(
     let submitter = format!("{WEBHOOK}{name}");
     // A repeated delivery can have other content, which is no conflict.
     if let Some(receipt) = host.submitted(&submitter, &id)? {
-        return Ok(Delivered::Event(receipt));
+        return Ok(created(&receipt, None));
     }
     let header = |name: &str| {
         Some(
@@ -143,19 +114,13 @@ pub(crate) async fn deliver(
         )
     };
     let kind = header("x-github-event").filter(|_| section.signature == SignatureScheme::Github);
-    if kind.as_deref() == Some("ping") {
-        return Ok(Delivered::Ping);
-    }
-    let content_type = header(CONTENT_TYPE.as_str()).unwrap_or_else(|| JSON.to_owned());
-    let (content_type, body) = form::as_json(&content_type, &body)
-        .map_err(|why| RouteError::new(ErrorCode::Malformed, why))?
-        .map_or((content_type, body), |json| (JSON.to_owned(), json.into()));
     let extensions = [
         (GITHUB_EVENT, kind),
         (TRUSTED, section.trusted.then(|| "true".to_owned())),
     ];
     let content = EventContent {
-        content_type,
+        content_type: header(CONTENT_TYPE.as_str())
+            .unwrap_or_else(|| "application/json".to_owned()),
         data: String::from_utf8(body.into()).map_or_else(
             |other| EventData::Bytes(other.into_bytes()),
             EventData::Text,
@@ -182,5 +147,5 @@ pub(crate) async fn deliver(
         Err(error @ HostError::Conflict { .. }) => host.submitted(&submitter, &id)?.ok_or(error)?,
         submitted => submitted?,
     };
-    Ok(Delivered::Event(receipt))
+    Ok(created(&receipt, None))
 }

@@ -2,6 +2,7 @@
 //!
 //! `manes` contains this component. After a change, `just components` writes it again.
 
+mod form;
 mod history;
 mod recall;
 mod room;
@@ -53,6 +54,9 @@ fn question(event: &Event) -> Result<String, Failure> {
     let Payload::Text(text) = &event.data else {
         return Err(reject("the event has no text"));
     };
+    let form = form::as_json(&event.content_type, text.as_bytes())
+        .filter(|_| event.source.starts_with("webhook/"));
+    let text = form.as_ref().unwrap_or(text);
     let text = serde_json::from_str(text).map_or_else(|_| text.clone(), text_of);
     // GitHub names the kind of a delivery only in a header.
     Ok(match event.extension("githubevent") {
@@ -66,6 +70,10 @@ impl Agent for Role {
     const INFO: Info = Info::new("role", "0.1.0", "Answers with a model");
 
     fn handle(event: Event, _: &Event) -> Handled {
+        // GitHub has only tested the webhook.
+        if event.extension("githubevent") == Some("ping") {
+            return Ok(Vec::new());
+        }
         let setting = |name| context::config(name).unwrap_or_default();
         let mut instructions = setting("prompt");
         if let Some(user) = event.user() {
@@ -144,6 +152,18 @@ mod tests {
             text(json!({ "a": "x", "b": [1] })),
             "# a\n\nx\n\n# b\n\n[1]"
         );
+    }
+
+    #[test]
+    fn a_form_of_a_webhook_is_decoded_and_a_ping_gets_no_answer() {
+        let mut event = testing::event("a", "");
+        event.content_type = "application/x-www-form-urlencoded".into();
+        event.data = Payload::Text("a=1+2".into());
+        assert_eq!(question(&event).unwrap(), "a=1+2");
+        event.source = "webhook/github".into();
+        assert_eq!(question(&event).unwrap(), "# a\n\n1 2");
+        event.extensions.push(("githubevent".into(), "ping".into()));
+        assert!(testing::run::<Role>(&event).unwrap().is_empty());
     }
 
     /// Returns the texts that the model gets. Each extension is a conversation that the user begins.

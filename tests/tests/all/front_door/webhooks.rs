@@ -129,14 +129,15 @@ fn the_text_of_a_delivery_counts_for_from_event_only_if_the_section_trusts_it() 
 }
 
 #[test]
-fn a_ping_starts_nothing_and_a_role_reads_the_kind_and_the_json_of_a_form() {
+fn a_role_skips_a_ping_and_reads_the_kind_and_the_json_of_a_form() {
     let model = Mock::new(|_| Reply::say("Noted."));
     let desk = clerk(&[&model.section("")]);
     sections(&desk, "");
     let (_up, app) = start(&desk);
-    for (kind, body, status) in [
-        ("ping", "payload=%7B%7D", 204),
-        ("delete", "payload=%7B%22ref%22%3A%22K%C3%B6ln+1%22%7D", 201),
+    for (kind, body) in [
+        ("ping", "payload=%7B%7D"),
+        ("push", "a=K%F6ln"),
+        ("delete", "payload=%7B%22ref%22%3A%22K%C3%B6ln+1%22%7D"),
     ] {
         let signed = Cmd::program("python3")
             .args(["-c", SIGN, "github", "0", "d", body])
@@ -152,16 +153,23 @@ fn a_ping_starts_nothing_and_a_role_reads_the_kind_and_the_json_of_a_form() {
         ];
         app.send("POST /v1/webhooks/github", &headers, "changed")
             .json(401);
-        assert_eq!(
-            app.send("POST /v1/webhooks/github", &headers, body).status,
-            status
-        );
+        app.send("POST /v1/webhooks/github", &headers, body)
+            .json(201);
     }
-    assert_eq!(listed(&desk, "flows", "source"), ["webhook/github"]);
-    let request = until("the role asks", || model.requests().pop());
+    let requests = until("the role asks", || {
+        Some(model.requests()).filter(|all| all.len() >= 2)
+    });
+    let mut read: Vec<_> = requests
+        .iter()
+        .filter_map(|request| request.body["messages"][1]["content"].as_str())
+        .collect();
+    read.sort_unstable();
     assert_eq!(
-        request.body["messages"][1]["content"],
-        "# GitHub event\n\ndelete\n\n# ref\n\nKöln 1"
+        read,
+        [
+            "# GitHub event\n\ndelete\n\n# ref\n\nKöln 1",
+            "# GitHub event\n\npush\n\na=K%F6ln"
+        ]
     );
 }
 

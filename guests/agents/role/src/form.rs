@@ -1,22 +1,20 @@
-//! Deliveries that are forms.
+//! Deliveries of webhooks that are forms.
 
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
-/// The JSON in a form's only field `payload`, where GitHub has it, or else an object of the fields. `None` if the body is no form.
-pub(super) fn as_json(content_type: &str, body: &[u8]) -> Result<Option<String>, &'static str> {
-    const UNREADABLE: &str = "the form is not in UTF-8; send application/json";
+/// The JSON in a form's only field `payload`, where GitHub has it, or else an object of the fields. `None` if the body is no form in UTF-8.
+pub(super) fn as_json(content_type: &str, body: &[u8]) -> Option<String> {
     let is_json = |bytes: &[u8]| serde_json::from_slice::<IgnoredAny>(bytes).is_ok();
     let media = content_type.split(';').next().unwrap_or_default().trim();
     // `curl --data` calls every body a form.
     let is_form = body.contains(&b'=') && !body.contains(&b' ') && !is_json(body);
     if !media.eq_ignore_ascii_case(FORM) || !is_form {
-        return Ok(None);
+        return None;
     }
-    let fields: Vec<(String, String)> =
-        serde_urlencoded::from_bytes(body).map_err(|_| UNREADABLE)?;
+    let fields: Vec<(String, String)> = form_urlencoded::parse(body).into_owned().collect();
     let text = match fields.as_slice() {
         [(name, value)] if name == "payload" && is_json(value.as_bytes()) => value.clone(),
         _ => object(fields).to_string(),
@@ -25,10 +23,7 @@ pub(super) fn as_json(content_type: &str, body: &[u8]) -> Result<Option<String>,
     let sent = body
         .windows(9)
         .filter(|part| part.eq_ignore_ascii_case(b"%EF%BF%BD"));
-    if text.matches('\u{fffd}').count() > sent.count() {
-        return Err(UNREADABLE);
-    }
-    Ok(Some(text))
+    (text.matches('\u{fffd}').count() <= sent.count()).then_some(text)
 }
 
 /// A repeated field becomes a list.
@@ -57,12 +52,12 @@ mod tests {
                 Some(r#"{"a":"Köln","b":["1","2",""]}"#),
             ),
             (r#"{"url":"?a=1+2%20"}"#, None),
+            ("a=K%F6ln", None),
             ("Is 1 + 1 = 2?", None),
         ] {
             let read = as_json(&format!("{FORM}; charset=utf-8"), body.as_bytes());
-            assert_eq!(read.unwrap().as_deref(), json);
-            assert_eq!(as_json("text/plain", body.as_bytes()), Ok(None));
+            assert_eq!(read.as_deref(), json);
+            assert_eq!(as_json("text/plain", body.as_bytes()), None);
         }
-        assert!(as_json(FORM, b"a=K%F6ln").is_err());
     }
 }
