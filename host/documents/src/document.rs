@@ -1,5 +1,6 @@
 //! Turns a file into passages, with a reader for each format.
 
+mod csv;
 mod encoding;
 mod html;
 mod markdown;
@@ -7,7 +8,9 @@ mod office;
 mod package;
 mod pdf;
 pub(crate) mod process;
+mod runs;
 mod sheet;
+mod xml;
 
 use crate::outline::{Document, Outline};
 use anyhow::{Context as _, Result, ensure};
@@ -18,14 +21,15 @@ use std::path::Path;
 
 const FILE_MIB_MAX: u64 = 128;
 /// Up to this size, plain text and Markdown cannot take much memory or time.
-const HARMLESS_BYTES_MAX: u64 = 256 << 10;
+const HARMLESS_BYTES_MAX: u64 = 16 << 10;
 
 #[derive(Debug, Clone, Copy)]
 enum Kind {
     Text,
     Markdown,
     Html,
-    Csv,
+    /// With the separator, if the ending tells it.
+    Csv(Option<u8>),
     Pdf,
     Office(anydoc::Format),
 }
@@ -36,7 +40,7 @@ impl Kind {
             "txt" | "text" | "rst" | "adoc" => Self::Text,
             "md" | "markdown" | "mdx" => Self::Markdown,
             "html" | "htm" | "xhtml" => Self::Html,
-            "csv" | "tsv" => Self::Csv,
+            "csv" => Self::Csv(None), "tsv" => Self::Csv(Some(b'\t')),
             "pdf" => Self::Pdf,
             _ => Self::Office(anydoc::Format::from_extension(ending).context("its type is not known; save it as .md, .txt, .html, .pdf, .docx, .pptx, .xlsx or .csv")?),
         })
@@ -50,7 +54,7 @@ impl Kind {
             Self::Text => decode(&bytes, into).map(|text| into.text(&text))?,
             Self::Markdown => markdown::read(&decode(&bytes, into)?, into),
             Self::Html => html::read(&decode(&bytes, into)?, into),
-            Self::Csv => office::read_csv(&decode(&bytes, into)?, into)?,
+            Self::Csv(separator) => csv::read(&decode(&bytes, into)?, separator, into),
             Self::Pdf => pdf::read(bytes, into)?,
             Self::Office(format) => office::read(bytes, format, into)?,
         }

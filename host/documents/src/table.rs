@@ -38,14 +38,8 @@ impl Table {
             let width = rows.iter().map(Vec::len).max().unwrap_or_default();
             let names = Row::from_iter((0..width).map(|column| name(header, column)));
             let lead = Lead { caption, names };
-            let top = lead.above(0..width);
-            let lines = Vec::from_iter(body.iter().map(|row| (row, line(row))));
-            let fits = |line: &str| top.len() + line.len() <= PASSAGE_BYTES_MAX;
-            for run in lines.chunk_by(|(_, a), (_, b)| fits(a) && fits(b)) {
-                texts.extend(match run {
-                    [(row, line)] if !fits(line) => lead.divide(row),
-                    _ => pack(&top, run.iter().map(|(_, line)| line.as_str())),
-                });
+            for group in groups(body) {
+                texts.extend(lead.texts(group));
             }
         }
         texts
@@ -84,11 +78,11 @@ fn values<'a>(cells: impl IntoIterator<Item = &'a String>) -> Vec<&'a str> {
             .map(String::as_str)
             .filter(|cell| !cell.is_empty()),
     );
-    values.dedup();
+    values.dedup_by(|a, b| a == b && !is_figure(a));
     values
 }
 
-/// A sheet can hold several tables. Another one begins if a row of names follows an empty row, and there are figures to tell it from data.
+/// A sheet can hold several tables. Another one begins after an empty row, with names that have a title or stand above amounts.
 fn separate(rows: Vec<Row>) -> Vec<Vec<Row>> {
     let mut tables: Vec<Vec<Row>> = Vec::new();
     for block in rows
@@ -98,13 +92,16 @@ fn separate(rows: Vec<Row>) -> Vec<Vec<Row>> {
         let first = block.get(title_rows(block));
         let has_names =
             block.len() > 1 && first.is_some_and(|row| values(row).len() > 1 && !has_figure(row));
+        let is_amount = |cell: &String| is_figure(cell) && !cell.starts_with(char::is_alphabetic);
+        let is_apart = title_rows(block) > 0
+            && block.len() > 2
+            && tables
+                .last()
+                .is_some_and(|table| table.iter().any(has_figure))
+            || block.iter().take(3).flatten().any(is_amount);
         let has_data = |table: &[Row]| table.iter().any(|row| values(row).len() > 1);
         match tables.last_mut() {
-            Some(table)
-                if !(has_names
-                    && has_data(table)
-                    && table.last().into_iter().chain(block).any(has_figure)) =>
-            {
+            Some(table) if !(has_names && has_data(table) && is_apart) => {
                 table.extend_from_slice(block)
             }
             _ => tables.push(block.to_vec()),
@@ -113,24 +110,57 @@ fn separate(rows: Vec<Row>) -> Vec<Vec<Row>> {
     tables
 }
 
+/// Whether a row may name the rows below it, as a group or as a further header. It is repeated below the header, since it may also be data.
+fn is_label(row: &Row, next: &Row) -> bool {
+    let is_alone = values(row).len() == 1
+        && values(next).len() > 1
+        && row.first().is_some_and(|cell| !cell.is_empty());
+    !has_figure(row) && (is_alone || (values(row).len() >= values(next).len() && has_figure(next)))
+}
+
+/// Divides rows before each label.
+fn groups(rows: &[Row]) -> impl Iterator<Item = &[Row]> {
+    let mut following = rows.iter().skip(2);
+    rows.chunk_by(move |_, row| !following.next().is_some_and(|next| is_label(row, next)))
+}
+
 /// The number of rows above the header, which fill much less of the table's width.
 fn title_rows(rows: &[Row]) -> usize {
     let filled = |row: &Row| match values(row).len() {
         1 => 1,
         _ => row.iter().filter(|cell| !cell.is_empty()).count(),
     };
-    let widest = rows.iter().take(20).map(filled).max().unwrap_or_default();
+    let mut widths = Vec::from_iter(rows.iter().take(50).map(filled).filter(|width| *width > 1));
+    widths.sort_unstable();
+    let usual = widths.get(widths.len() / 2).copied().unwrap_or_default();
     rows.iter()
-        .take_while(|row| filled(row) <= 2 && filled(row) * 2 <= widest)
+        .take_while(|row| {
+            filled(row) <= 2
+                && (filled(row) * 2 <= usual
+                    || (usual > 2
+                        && values(*row)
+                            .first()
+                            .is_some_and(|label| label.ends_with(':'))))
+        })
         .count()
 }
 
-/// A header continues below a cell that spans several columns.
+/// Whether a row names the columns below a merged cell. A row of data would have a name of its own in the first column.
+fn divides([above, row]: &[Row; 2]) -> bool {
+    let mut pairs = above.array_windows().zip(row.array_windows());
+    let has_own_name = row.first().is_some_and(|name| !name.is_empty())
+        && row.first() != above.first()
+        && above.first() != above.get(1)
+        && above.first().is_some_and(|name| !name.is_empty());
+    pairs.any(|([a, b], [c, d])| a == b && !a.is_empty() && c != d)
+        && !has_figure(row)
+        && !has_own_name
+}
+
 fn header_rows(rows: &[Row], marked: usize) -> usize {
-    let spans = |row: &Row| row.array_windows().any(|[a, b]| a == b && !a.is_empty());
     let inferred = 1 + rows
         .array_windows()
-        .take_while(|[above, row]| spans(above) && !has_figure(row))
+        .take_while(|pair| divides(pair))
         .count();
     let most = marked
         .max(inferred)
@@ -143,7 +173,9 @@ fn header_rows(rows: &[Row], marked: usize) -> usize {
 }
 
 fn name(header: &[Row], column: usize) -> String {
-    values(header.iter().filter_map(|row| row.get(column))).join(" / ")
+    let mut names = values(header.iter().filter_map(|row| row.get(column)));
+    names.dedup();
+    names.join(" / ")
 }
 
 fn line(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String {
@@ -159,6 +191,29 @@ struct Lead {
 }
 
 impl Lead {
+    fn texts(&self, group: &[Row]) -> Vec<String> {
+        let mut top = self.above(0..self.names.len());
+        let lines = Vec::from_iter(group.iter().map(|row| (row, line(row))));
+        let rows = match lines.as_slice() {
+            [(row, label), rest @ ..]
+                if rest.first().is_some_and(|(next, line)| {
+                    is_label(row, next) && top.len() + label.len() + line.len() < PASSAGE_BYTES_MAX
+                }) =>
+            {
+                top.extend([label, "\n"]);
+                rest
+            }
+            all => all,
+        };
+        let fits = |line: &str| top.len() + line.len() <= PASSAGE_BYTES_MAX;
+        let runs = rows.chunk_by(|(_, a), (_, b)| fits(a) && fits(b));
+        runs.flat_map(|run| match run {
+            [(row, line)] if !fits(line) => self.divide(row),
+            _ => pack(&top, run.iter().map(|(_, line)| line.as_str())),
+        })
+        .collect()
+    }
+
     fn above(&self, columns: impl Iterator<Item = usize>) -> String {
         let names = Vec::from_iter(columns.filter_map(|column| self.names.get(column)));
         match names.iter().all(|name| name.is_empty()) {

@@ -24,6 +24,14 @@ pub fn folded(text: &str) -> String {
     for c in text.chars() {
         match c {
             '\u{2010}'..='\u{2012}' | '−' => plain.push('-'),
+            // Unicode does not divide these into a letter and an accent.
+            'ł' | 'Ł' => plain.push('l'),
+            'ø' | 'Ø' => plain.push('o'),
+            'đ' | 'Đ' => plain.push('d'),
+            'œ' | 'Œ' => plain.push_str("oe"),
+            '\u{660}'..='\u{669}' | '\u{6f0}'..='\u{6f9}' => {
+                plain.extend(char::from_digit(u32::from(c) % 16, 10))
+            }
             // These would become a part of the word or the number before them.
             '™' | '℠' | '№' | '²' | '³' | '¹' | '¼'..='¾' | '⁰'..='⁹' | '⅐'..='⅞' | '①'..='⑳' => {
                 plain.extend([' ', c, ' '])

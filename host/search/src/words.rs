@@ -17,7 +17,10 @@ fn with_variants(plain: String) -> String {
         Some([
             " ",
             before.rsplit(is_gap).next()?,
-            after.trim_start().split(is_gap).next()?,
+            after
+                .trim_start_matches(|c: char| c.is_whitespace() || c == '|')
+                .split(is_gap)
+                .next()?,
         ])
     });
     let mut variants: String = joined.flatten().collect();

@@ -17,6 +17,7 @@ pub(super) fn read(source: &str, outline: &mut Outline) {
         outline,
         text: String::new(),
         heading: None,
+        nested: 0,
         grid: None,
         room: source.len(),
     };
@@ -53,6 +54,8 @@ struct Page<'a> {
     /// The level of the open heading.
     heading: Option<u8>,
     grid: Option<Grid>,
+    /// The number of open tables inside a cell of the grid.
+    nested: usize,
     /// The number of further places that merged cells may fill.
     room: usize,
 }
@@ -118,7 +121,16 @@ impl Page<'_> {
                 self.end_table();
                 self.heading = start.and_then(|_| name.trim_start_matches('h').parse().ok());
             }
-            // A table around another one only serves the layout.
+            "table" if start.is_some() && self.is_in_data() => self.nested += 1,
+            "table" if self.nested > 0 => self.nested -= 1,
+            "tr" | "td" | "th" if self.nested > 0 => {
+                self.write(if name == "tr" && start.is_none() {
+                    "; "
+                } else {
+                    " "
+                })
+            }
+            // Any other table around a table only serves the layout.
             "table" => {
                 self.end_table();
                 self.grid = start.map(|_| Grid::default());
@@ -139,6 +151,9 @@ impl Page<'_> {
                 }
             }
             "td" | "th" => self.text.push_str(if start.is_some() { "| " } else { " " }),
+            "sub" if start.is_some() && self.text.ends_with(char::is_numeric) => {
+                self.text.push('_')
+            }
             "sup" if start.is_some() => self.text.push('^'),
             "sup" => self.write(" "),
             "s" | "del" | "strike" => self.text.push_str("~~"),

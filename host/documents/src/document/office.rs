@@ -10,18 +10,6 @@ use anydoc::{ConvertError, Format};
 use anyhow::{Result, anyhow};
 use std::sync::OnceLock;
 
-pub(super) fn read_csv(text: &str, outline: &mut Outline) -> Result<()> {
-    // Excel writes the separator into a line of its own.
-    let hint = text
-        .split_once('\n')
-        .filter(|(first, _)| first.starts_with("sep="));
-    convert(
-        hint.map_or(text, |(_, rest)| rest).as_bytes(),
-        Format::Csv,
-        outline,
-    )
-}
-
 pub(super) fn read(bytes: Vec<u8>, by_ending: Format, outline: &mut Outline) -> Result<()> {
     let format = Format::from_bytes(&bytes).unwrap_or(by_ending);
     if !matches!(format, Format::Docx | Format::Pptx | Format::Excel) || !bytes.starts_with(b"PK") {
@@ -49,7 +37,7 @@ fn convert(bytes: &[u8], format: Format, outline: &mut Outline) -> Result<()> {
         ));
     }
     // In a sheet, the library only guesses the header.
-    let marks_headers = !matches!(format, Format::Excel | Format::Ods | Format::Csv);
+    let marks_headers = !matches!(format, Format::Excel | Format::Ods);
     Reader {
         outline,
         notes: document.notes,

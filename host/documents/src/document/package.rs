@@ -1,13 +1,14 @@
 //! Prepares a `.docx`, `.pptx` or `.xlsx` for `anydoc`, whose model lacks some things that change what a text says. They are written
 //! into the text itself. Otherwise ten to the sixth would become 106, and a slide would get the title of the one before it.
 
+use super::runs::Runs;
 use super::sheet::{self, Dates};
+use super::xml::{Edit, parse};
 use crate::outline::Outline;
 use anyhow::{Context as _, Result, ensure};
 use roxmltree::{Document, Node};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Cursor, Read as _, Write as _};
-use std::ops::Range;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
@@ -16,9 +17,6 @@ pub(super) const SLIDE: &str = "\u{e000}slide\u{e000}";
 pub(super) const TOO_LARGE: &str = "it has too much content; split it, or save a sheet as .csv";
 pub(super) const DAMAGED: &str = "it is damaged, or its ending is wrong";
 const UNPACKED_BYTES_MAX: u64 = 256 << 20;
-
-/// A part of the XML, and its replacement.
-type Edit = (Range<usize>, String);
 
 pub(super) struct Package {
     pub(super) bytes: Vec<u8>,
@@ -34,6 +32,8 @@ pub(super) fn prepare(bytes: Vec<u8>, outline: &mut Outline) -> Result<Package> 
         .zip(workbook)
         .map(|(styles, workbook)| Dates::new(&styles, &workbook))
         .unwrap_or_default();
+    let styles = parts.get("word/styles.xml").and_then(|bytes| parse(bytes));
+    let runs = Runs::new(styles.as_ref());
     let (mut archive, mut margins) = (ZipWriter::new(Cursor::new(Vec::new())), BTreeSet::new());
     for (name, bytes) in &parts {
         archive.start_file(
@@ -48,11 +48,15 @@ pub(super) fn prepare(bytes: Vec<u8>, outline: &mut Outline) -> Result<Package> 
                 node.tag_name().name(),
             ) {
                 ("hdr" | "ftr", "p") => {
-                    margins.insert(plain(node));
+                    margins.insert(runs.plain(node));
                     None
                 }
+                ("chartSpace", "pt") => sheet::point(node),
+                ("document", "pStyle") => runs.numbering(node),
                 ("sld", "spTree") => slide(node),
-                (_, "r") => run(node),
+                _ if node.parent().is_some_and(|parent| parent.has_tag_name("r")) => {
+                    runs.edit(node)
+                }
                 ("worksheet" | "workbook" | "styleSheet", _) => sheet::edit(node, &dates, outline),
                 _ => None,
             };
@@ -90,49 +94,6 @@ fn unpack(bytes: Vec<u8>) -> Result<BTreeMap<String, Vec<u8>>> {
     Ok(parts)
 }
 
-fn parse(bytes: &[u8]) -> Option<Document<'_>> {
-    Document::parse(str::from_utf8(bytes).ok()?).ok()
-}
-
-fn child<'a, 'b>(node: Node<'a, 'b>, name: &str) -> Option<Node<'a, 'b>> {
-    node.children().find(|child| child.has_tag_name(name))
-}
-
-/// The value of a run's property. It is empty if the property is only present.
-fn property<'a>(run: Node<'a, '_>, name: &str) -> Option<&'a str> {
-    let value = child(child(run, "rPr")?, name)?
-        .attributes()
-        .find(|attribute| attribute.name() == "val");
-    Some(value.map_or("", |attribute| attribute.value()))
-}
-
-fn is_raised(run: Node<'_, '_>) -> bool {
-    let baseline = child(run, "rPr").and_then(|properties| properties.attribute("baseline"));
-    property(run, "vertAlign") == Some("superscript")
-        || baseline.is_some_and(|height| !height.starts_with(['-', '0']))
-}
-
-/// Removes hidden text, and sets a raised number apart from its neighbours.
-fn run(node: Node<'_, '_>) -> Option<Edit> {
-    let text = child(node, "t")?.first_child()?;
-    if matches!(property(node, "vanish"), Some("" | "1" | "true" | "on")) {
-        return Some((text.range(), String::new()));
-    }
-    let before = node
-        .prev_siblings()
-        .skip(1)
-        .find(|other| child(*other, "t").is_some());
-    let is_number = text
-        .text()?
-        .starts_with(|c: char| c.is_numeric() || "-−+".contains(c));
-    let mark = match (before.is_some_and(is_raised), is_raised(node)) {
-        (false, true) if is_number => "^",
-        (true, false) if is_number => "\u{2009}",
-        _ => return None,
-    };
-    Some((text.range().start..text.range().start, mark.to_owned()))
-}
-
 fn slide(shapes: Node<'_, '_>) -> Option<Edit> {
     let start = shapes.first_child()?.range().start;
     let base = "http://schemas.openxmlformats.org";
@@ -143,15 +104,4 @@ fn slide(shapes: Node<'_, '_>) -> Option<Edit> {
         start..start,
         format!(r#"<sp xmlns="{base}/presentationml/2006/main"><txBody>{paragraph}</txBody></sp>"#),
     ))
-}
-
-fn plain(paragraph: Node<'_, '_>) -> String {
-    let parts = paragraph
-        .descendants()
-        .filter_map(|node| match node.tag_name().name() {
-            "t" => node.text(),
-            "p" | "tab" | "ptab" | "br" | "vertAlign" => Some(" "),
-            _ => None,
-        });
-    String::from_iter(parts).trim().to_owned()
 }

@@ -1,10 +1,11 @@
 //! Edits the XML of a workbook, so that each cell is read as the sheet shows it. Also names what the sheet does not show.
 
+use super::xml::{Edit, child, escaped};
 use crate::outline::Outline;
 use roxmltree::{Document, Node};
+use ssfmt::ast::{DatePart, FormatPart};
 use ssfmt::{DateSystem, FormatOptions, NumberFormat};
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 const ISO_DATE: &str = "yyyy-mm-dd";
 
@@ -63,10 +64,25 @@ impl Dates {
             .get(cell.attribute("s")?.parse::<usize>().ok()?)?
             .as_ref()?;
         let is_number = cell.attribute("t").is_none_or(|kind| kind == "n");
-        let days = value
+        let days: f64 = value
             .parse()
             .ok()
             .filter(|days| is_number && *days >= 0.0)?;
+        // A sum of hours can end just before midnight, and the library would round only the time.
+        let has_fraction =
+            |part: &FormatPart| matches!(part, FormatPart::DatePart(DatePart::SubSecond(_)));
+        let steps = 86_400.0
+            * if format
+                .sections()
+                .iter()
+                .flat_map(|section| &section.parts)
+                .any(has_fraction)
+            {
+                1000.0
+            } else {
+                1.0
+            };
+        let days = (days * steps).round() / steps;
         format
             .try_format(days, &self.options)
             .ok()
@@ -75,11 +91,7 @@ impl Dates {
 }
 
 /// The replacement for a node, if it needs one.
-pub(super) fn edit(
-    node: Node<'_, '_>,
-    dates: &Dates,
-    outline: &mut Outline,
-) -> Option<(Range<usize>, String)> {
+pub(super) fn edit(node: Node<'_, '_>, dates: &Dates, outline: &mut Outline) -> Option<Edit> {
     let inner = |name| node.descendants().find(|inner| inner.has_tag_name(name));
     let space = node.tag_name().namespace()?;
     match node.tag_name().name() {
@@ -120,12 +132,51 @@ pub(super) fn edit(
         "col" if is_set(node, "hidden") && node.attribute("max") != Some("16384") => {
             outline.lose("hidden columns are left out")
         }
+        // The library names the sheets only if there are several.
+        "sheets" => {
+            let visible = node.children().filter(|sheet| {
+                sheet
+                    .attribute("state")
+                    .is_none_or(|state| state == "visible")
+            });
+            if let [name] =
+                Vec::from_iter(visible.filter_map(|sheet| sheet.attribute("name"))).as_slice()
+            {
+                outline.heading(1, name, "");
+            }
+        }
         "sheet" if node.attribute("state") == Some("hidden") => {
             outline.lose("hidden sheets are left out")
         }
         _ => {}
     }
     None
+}
+
+/// A point of a chart in its format. The empty points before it are spelled out, because `anydoc` ignores the positions.
+pub(super) fn point(node: Node<'_, '_>) -> Option<Edit> {
+    const GAP_MAX: usize = 10_000;
+    let index = |point: Node<'_, '_>| point.attribute("idx")?.parse::<usize>().ok();
+    let expected = node
+        .prev_sibling_element()
+        .and_then(index)
+        .map_or(0, |before| before.saturating_add(1));
+    let value = child(node, "v")?.text().unwrap_or_default();
+    let code = node
+        .parent()?
+        .first_element_child()
+        .filter(|first| first.has_tag_name("formatCode"))
+        .and_then(|code| code.text());
+    let shown = code
+        .filter(|code| *code != "General")
+        .and_then(|code| ssfmt::format_default(value.parse().ok()?, &portable(code)).ok());
+    let space = node.tag_name().namespace()?;
+    let point = |text: &str| format!(r#"<pt xmlns="{space}"><v>{}</v></pt>"#, escaped(text));
+    let gap = point("").repeat(index(node)?.saturating_sub(expected).min(GAP_MAX));
+    Some((
+        node.range(),
+        gap + &point(shown.as_deref().unwrap_or(value)),
+    ))
 }
 
 /// The same format for plain text, and for parsers that are stricter than Excel.
@@ -158,10 +209,4 @@ fn portable(code: &str) -> String {
         *negative = format!("{colour}]-{plain}");
     }
     sections.join(";")
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('"', "&quot;")
 }

@@ -8,11 +8,17 @@ use std::collections::BTreeMap;
 
 const TABLE_ROWS_MIN: usize = 3;
 const HEADER_ROWS_MAX: usize = 5;
+/// The most that one line of a wrapped cell usually holds.
+const NAME_BYTES_MAX: usize = 32;
 const HEADING_BYTES_MAX: usize = 200;
 const ROW_BYTES_MAX: usize = PASSAGE_BYTES_MAX / 2;
 
 fn is_row(line: &Line) -> bool {
     line.cells.len() > 1 && line.text().len() < ROW_BYTES_MAX
+}
+
+fn is_partial(line: &Line, columns: &[Extent]) -> bool {
+    line.cells.len() * 2 < columns.len()
 }
 
 fn has_figure(line: &Line) -> bool {
@@ -21,7 +27,11 @@ fn has_figure(line: &Line) -> bool {
 
 /// Whether a table can go on after these lines, as it does after wrapped cells or the footer of a page.
 fn is_interlude(lines: &[Line]) -> bool {
-    let bytes_max = if lines.len() <= 2 { 100 } else { 30 };
+    let bytes_max = if lines.len() <= 2 {
+        100
+    } else {
+        NAME_BYTES_MAX
+    };
     lines.iter().all(|line| line.text().len() <= bytes_max)
 }
 
@@ -72,7 +82,7 @@ pub(super) fn arrange(pages: &[Vec<Line>], outline: &mut Outline) {
             let mut rest = run;
             while !rest.is_empty() {
                 let (block, after) = rest.split_at(block_length(rest));
-                open.add(block, outline);
+                open.add(run.split_at(run.len() - after.len()).0, block, outline);
                 rest = after;
             }
         }
@@ -104,7 +114,8 @@ struct OpenTable {
 }
 
 impl OpenTable {
-    fn add(&mut self, block: &[Line], outline: &mut Outline) {
+    /// `until` holds all lines since the last heading, and ends with the block.
+    fn add(&mut self, until: &[Line], block: &[Line], outline: &mut Outline) {
         let rows_in = |lines: &[Line]| lines.iter().filter(|line| is_row(line)).count();
         let columns = widest(block);
         let continues = columns.len() == self.width
@@ -118,42 +129,72 @@ impl OpenTable {
             }
             return;
         }
+        let is_wide = |line: &&Line| !is_partial(line, &columns);
         let fits = |names: &[Line]| {
-            rows_in(names) <= HEADER_ROWS_MAX && joined(names).len() <= ROW_BYTES_MAX
+            names.iter().filter(is_wide).count() <= HEADER_ROWS_MAX
+                && joined(names).len() <= ROW_BYTES_MAX
         };
-        let names = block
+        let count = block
             .iter()
-            .position(has_figure)
-            .filter(|names| fits(block.split_at(*names).0));
-        let (names, rows) = block.split_at(names.unwrap_or(1));
+            .position(|line| is_wide(&line) && has_figure(line))
+            .filter(|count| fits(block.split_at(*count).0));
+        let (mut names, rows) = block.split_at(count.unwrap_or(1));
         if !continues {
-            *self = Self {
-                header: names
+            // A header whose names wrap comes as many short lines.
+            let above = until.split_at(until.len() - rows.len()).0;
+            while names.iter().all(|line| line.cells.len() < columns.len())
+                && let Some(more @ [first, ..]) = above
+                    .len()
+                    .checked_sub(names.len() + 1)
+                    .and_then(|start| above.get(start..))
+                && first
+                    .cells
                     .iter()
-                    .map(|line| aligned(line, &columns) + "\n")
-                    .collect(),
+                    .all(|(_, text)| text.len() <= NAME_BYTES_MAX)
+                && !(is_wide(&first) && has_figure(first))
+                && fits(more)
+            {
+                names = more;
+            }
+            *self = Self {
+                header: header(names, &columns),
                 width: columns.len(),
             };
         }
-        let rows = Vec::from_iter(rows.iter().map(|line| aligned(line, &columns)));
+        let rows = Vec::from_iter(rows.chunks(1).map(|line| aligned(line, &columns)));
         outline.unbroken(pack(&self.header, rows.iter().map(String::as_str)));
     }
 }
 
-/// A line with its empty cells, so that no value moves into another column.
-fn aligned(line: &Line, columns: &[Extent]) -> String {
-    if line.cells.len() == columns.len() {
+/// The lines of wrapped names become one. Complete lines stay apart, because they may be data.
+fn header(names: &[Line], columns: &[Extent]) -> String {
+    let rows = names.chunk_by(|a, b| is_partial(a, columns) && is_partial(b, columns));
+    rows.map(|lines| aligned(lines, columns) + "\n").collect()
+}
+
+/// A row with its empty cells, so that no value moves into another column.
+fn aligned(lines: &[Line], columns: &[Extent]) -> String {
+    if let [line] = lines
+        && line.cells.len() == columns.len()
+    {
         return line.text();
     }
     let mut cells = vec![String::new(); columns.len()];
-    for ((start, end), text) in &line.cells {
+    for ((start, end), text) in lines.iter().flat_map(|line| &line.cells) {
         let distance = |(left, right): &Extent| (start.max(*left) - end.min(*right)).max(0.0);
-        if let Some((cell, _)) = cells
-            .iter_mut()
-            .zip(columns)
-            .min_by(|(_, a), (_, b)| distance(a).total_cmp(&distance(b)))
+        let mut places = Vec::from_iter(cells.iter_mut().zip(columns));
+        places.sort_by(|(_, a), (_, b)| distance(a).total_cmp(&distance(b)));
+        // Long figures can stand as close as words.
+        let covered = places
+            .iter()
+            .filter(|(_, column)| distance(column) == 0.0)
+            .count();
+        let is_crowded = text.split(' ').all(is_figure) && text.split(' ').count() == covered;
+        for ((cell, _), part) in places
+            .into_iter()
+            .zip(text.splitn(if is_crowded { covered } else { 1 }, ' '))
         {
-            cell.extend([if cell.is_empty() { "" } else { " " }, text]);
+            cell.extend([if cell.is_empty() { "" } else { " " }, part]);
         }
     }
     while cells.pop_if(|cell| cell.is_empty()).is_some() {}

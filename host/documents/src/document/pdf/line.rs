@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 pub(super) const GAP: &str = " | ";
 
-/// Where something begins and ends, along its line.
+/// Where something begins and ends, in the direction of most text on its page.
 pub(super) type Extent = (f64, f64);
 
 #[derive(Debug, Default)]
@@ -27,9 +27,9 @@ impl Line {
         Vec::from_iter(self.cells.iter().map(|(_, text)| text.as_str())).join(GAP)
     }
 
-    fn new(chars: &[(char, &CharBox)]) -> Self {
+    fn new(chars: &[(char, &CharBox)], is_turned: bool) -> Self {
         let inked = chars.iter().filter(|(own, _)| !own.is_whitespace());
-        let extents = clusters(inked.clone().map(|(_, c)| *c).collect());
+        let extents = clusters(inked.clone().map(|(_, c)| *c).collect(), is_turned);
         let letters = inked.filter(|(own, _)| own.is_alphabetic());
         let mut line = Self {
             cells: Vec::new(),
@@ -42,7 +42,7 @@ impl Line {
                 continue;
             }
             let place = extents
-                .get(extents.partition_point(|(_, end)| *end < extent(c).0))
+                .get(extents.partition_point(|(_, end)| *end < extent(c, is_turned).0))
                 .copied()
                 .unwrap_or_default();
             match (line.cells.last_mut(), last) {
@@ -73,7 +73,11 @@ fn append(
             return text.extend([own, previous]);
         }
         ('0'..='9', '0'..='9' | '-' | '−') if is_raised(c, before) => text.push('^'),
-        ('0'..='9', '0'..='9') if is_raised(before, c) => text.push(' '),
+        ('0'..='9', '0'..='9')
+            if (size(c) / size(before) - 1.0).abs() > 0.15 && before.origin.y != c.origin.y =>
+        {
+            text.push(' ')
+        }
         _ => text.push_str(space),
     }
     text.push(own);
@@ -83,21 +87,26 @@ fn size(c: &CharBox) -> f64 {
     f64::from(c.font_size).abs() * c.matrix.determinant().abs().sqrt()
 }
 
-fn extent(c: &CharBox) -> Extent {
-    let ([along_x, along_y, ..], area) = (c.matrix.as_coeffs(), c.loose_char_box.abs());
-    if along_x.abs() >= along_y.abs() {
-        (area.x0, area.x1)
-    } else {
+fn is_upright(c: &CharBox) -> bool {
+    let [along_x, along_y, ..] = c.matrix.as_coeffs();
+    along_x.abs() >= along_y.abs()
+}
+
+fn extent(c: &CharBox, is_turned: bool) -> Extent {
+    let area = c.loose_char_box.abs();
+    if is_turned {
         (area.y0, area.y1)
+    } else {
+        (area.x0, area.x1)
     }
 }
 
 /// The stretches of a line between those gaps that are wider than the type is high.
-fn clusters(mut chars: Vec<&CharBox>) -> Vec<Extent> {
-    chars.sort_by(|a, b| extent(a).0.total_cmp(&extent(b).0));
+fn clusters(mut chars: Vec<&CharBox>, is_turned: bool) -> Vec<Extent> {
+    chars.sort_by(|a, b| extent(a, is_turned).0.total_cmp(&extent(b, is_turned).0));
     let mut clusters: Vec<Extent> = Vec::new();
     for c in chars {
-        let (start, end) = extent(c);
+        let (start, end) = extent(c, is_turned);
         match clusters.last_mut() {
             Some((_, reached)) if start - *reached <= size(c).max(end - start) => {
                 *reached = reached.max(end)
@@ -153,11 +162,33 @@ pub(super) fn lines(chars: &[CharBox]) -> Vec<Line> {
             once.push((own, c));
         }
     }
-    let lines = once.split_inclusive(|(own, c)| {
-        c.char_type == CharType::Hyphen || (*own == '\n' && c.is_generated())
-    });
-    lines
-        .map(Line::new)
+    let is_turned = once.iter().filter(|(_, c)| !is_upright(c)).count() * 2
+        > once.iter().filter(|(_, c)| !c.is_generated()).count();
+    split(&once)
+        .into_iter()
+        .map(|chars| Line::new(chars, is_turned))
         .filter(|line| !line.cells.is_empty())
         .collect()
+}
+
+/// The library's line ends count only where positions cannot tell, because it misjudges the rows of tables.
+fn split<'a, 'b>(chars: &'a [(char, &'b CharBox)]) -> Vec<&'a [(char, &'b CharBox)]> {
+    let (mut last, mut has_ended) = (None::<&CharBox>, false);
+    let lines = chars.chunk_by(|&(previous, before), &(own, c)| {
+        if !previous.is_whitespace() {
+            (last, has_ended) = (Some(before), before.char_type == CharType::Hyphen);
+        }
+        has_ended |= previous == '\n';
+        let Some(last) = last.filter(|_| !own.is_whitespace()) else {
+            return true;
+        };
+        let step = (c.origin - last.origin) / size(c).max(size(last));
+        match (step.x, step.y.abs()) {
+            _ if !is_upright(c) || !is_upright(last) => !has_ended,
+            (0.0.., ..0.5) => true,
+            (..-2.0, 0.8..) => false,
+            _ => !has_ended,
+        }
+    });
+    lines.collect()
 }

@@ -194,14 +194,24 @@ fn package(folder: &str, language: &str, parts: &[(&str, &str, &str)]) -> Vec<u8
 fn word_and_powerpoint_show_what_their_programs_show() {
     let body = r#"<body><p><pPr><outlineLvl w:val="0"/></pPr><r><t>Limits</t></r></p>
         <p><r><t>Up to 10</t></r><r><rPr><vertAlign w:val="superscript"/></rPr><t>6</t></r><r><footnoteReference w:id="2"/></r>
-        <del><r><delText>canary</delText></r></del><r><rPr><vanish/></rPr><t>canary</t></r></p>
-        <p><r><rPr><strike/></rPr><t>30</t></r><r><t>14 days</t></r></p></body>"#;
+        <del><r><delText>canary</delText></r></del><r><rPr><vanish/></rPr><t>canary</t><br/><t>canary</t></r></p>
+        <p><r><t>10</t><noBreakHyphen/><t>20</t><sym w:font="Symbol" w:char="F06D"/><t>g for 500</t></r><r><rPr><rStyle w:val="Up"/></rPr><t>2</t></r></p>
+        <p><r><rPr><strike/></rPr><t>30</t></r><r><t>14 days</t></r></p>
+        <p><r><drawing><chart xmlns="http://schemas.openxmlformats.org/drawingml/2006/chart" r:id="r1"/></drawing></r></p></body>"#;
+    let chart = r#"<ser xmlns="http://schemas.openxmlformats.org/drawingml/2006/chart"><cat><pt idx="0"><v>Q1</v></pt><pt idx="1"><v>Q2</v></pt></cat>
+        <val><numCache><formatCode>0%</formatCode><pt idx="1"><v>0.25</v></pt></numCache></val></ser>"#;
     let word = [
         ("document", "document", body),
+        ("chart", "chartSpace", chart),
         (
             "footnotes",
             "footnotes",
             r#"<footnote w:id="2"><p><r><t>A year</t></r></p></footnote>"#,
+        ),
+        (
+            "styles",
+            "styles",
+            r#"<style w:styleId="Up"><rPr><vertAlign w:val="superscript"/></rPr></style>"#,
         ),
         ("footer", "ftr", "<p><r><t>Call 555</t></r></p>"),
     ];
@@ -228,6 +238,8 @@ fn word_and_powerpoint_show_what_their_programs_show() {
                 "[terms.docx, Limits]",
                 "10^6 (note: A year)",
                 "~~30~~14 days",
+                "| Q2 | 25% |",
+                "10-20μg for 500^2",
                 "footer]\nCall 555",
             ],
         ),
@@ -246,6 +258,7 @@ fn cells_are_read_as_the_sheet_shows_them() {
         ("mmm yy", "46085", "Mar 26"),
         ("yyyy年m月d日", "46085", "2026年3月4日"),
         ("[$-411]ggge年m月d日", "46085", "2026-03-04"),
+        ("yyyy-mm-dd hh:mm", "45000.99999999994", "2023-03-16 00:00"),
         ("h:mm", "0.3958333333333333", "9:30"),
         ("[h]:mm", "1.5", "36:00"),
         ("0.0%", "0.125", "12.5%"),
@@ -299,8 +312,22 @@ fn cells_are_read_as_the_sheet_shows_them() {
             &[
                 &cells.map(|cell| cell.2).join(" | "),
                 "no saved result",
+                "[prices.xlsx, A]",
                 "filtered rows",
             ],
+        ),
+        ("commas.csv", b"A;1,50\nB;2,75".to_vec(), &["| B | 2,75 |"]),
+        (
+            "plans.csv",
+            b"Plan,Help,Help\nFree,no,yes\nPro,no,no".to_vec(),
+            &["| Free | no | yes |"],
+        ),
+        ("quote.csv", b"a,\"b\nc,d".to_vec(), &["is not closed"]),
+        (
+            "nested.html",
+            b"<table><tr><th>A<th>B<tr><td><table><tr><td>1<td>2</table><td>101<sub>2</sub>"
+                .to_vec(),
+            &["| A | B |\n| 1 2 | 101_2 |"],
         ),
         ("mac.xlsx", book(true), &["05.03.2030"]),
         (

@@ -32,6 +32,12 @@ fn a_passage_repeats_its_headings_and_the_header_of_its_table() {
     );
     save(
         &desk,
+        "f.csv",
+        "For:,Acme\nItem,Net,Gross\nEurope\nBolt,1,2\nAsia\n".to_owned()
+            + &many(|n| format!("G{n},5,6\n")),
+    );
+    save(
+        &desk,
         "e.csv",
         format!("Id,Text,Owner\nK7,{},Miriam", "Long words. ".repeat(200)),
     );
@@ -52,6 +58,11 @@ fn a_passage_repeats_its_headings_and_the_header_of_its_table() {
             "T89",
             "[d.csv]\nIn cents\n| Tool | Price |\n",
             "| T89 | 5 |",
+        ),
+        (
+            "G89",
+            "[f.csv]\nFor: Acme\n| Item | Net | Gross |\n| Asia |",
+            "| G89 |",
         ),
         ("Miriam", "[e.csv]\n| Id | ", "Owner |\n| K7 | "),
     ] {
@@ -80,6 +91,7 @@ fn exact_codes_come_first_and_words_are_found_in_every_script() {
             "4.2.4 and 2.4.2",
         ),
         ("81616", "The total is 81,616 in all.", "181,616"),
+        ("lodz", "Łódź", "lod"),
         ("BUSSGELD", "Das Bußgeld", "Bus"),
         ("ΟΔΟΣ", "οδός", "οδ"),
         ("IŞIK", "ışık", "iş"),
