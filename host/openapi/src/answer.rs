@@ -14,7 +14,10 @@ const USUAL: &str = "link location content-location operation-location azure-asy
 const TECHNICAL: &str = "*ratelimit* *rate-limit* *request-id *requestid *correlation* *trace* *-time x-nextjs-* access-control-* cache-control \
     connection content-encoding content-type date expires pragma server transfer-encoding vary";
 /// Headers that can have a new credential.
-const PRIVATE: &str = "*cookie* *auth* *token *session* *secret* *key *jwt* *password*";
+const PRIVATE: &str =
+    "*cookie* *auth* *session* *secret* *jwt* *password* *access* *refresh* *api-key";
+/// These are credentials too, unless they name a page.
+const TOKENS: &str = "*token *key";
 /// The room for all headers of an answer.
 const BYTES_MAX: usize = 16 << 10;
 
@@ -46,12 +49,12 @@ impl AnswerHeaders {
             Some(listed) => listed
                 .iter()
                 .any(|own| matches_text(&own.to_ascii_lowercase(), name)),
-            None if is_among(TECHNICAL, name) => false,
+            None if is_among(TECHNICAL, name) || is_among(PRIVATE, name) => false,
             None => {
                 is_among(USUAL, name)
                     || (name == "etag" && self.has_conditions)
                     || (declared.iter().any(|own| own.eq_ignore_ascii_case(name))
-                        && !is_among(PRIVATE, name))
+                        && !is_among(TOKENS, name))
             }
         }
     }
