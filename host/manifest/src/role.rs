@@ -53,7 +53,7 @@ pub struct RoleSection {
     #[serde(default = "default_history")]
     #[schemars(range(max = HISTORY_KIB_MAX))]
     pub history_kib: u32,
-    /// The number of times that the model may answer in one turn, if its work needs more than 50 rounds of tool calls.
+    /// The number of times that the model may answer in one turn: once for each round of tool calls, and once at the end. The default of 50 is also the minimum.
     #[schemars(range(min = 50), extend("examples" = [500]))]
     pub answers_max: Option<u32>,
     /// The most that the role may use.

@@ -33,7 +33,8 @@ pub(super) fn page() -> anyhow::Result<String> {
             &serde_json::json!({
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
                 "budget": top["budget"], "unstreamed": top["unstreamed"], "retain": top["retain"],
-                "retain_threads": top["retain_threads"], "packed": top["packed"]
+                "retain_threads": top["retain_threads"], "packed": top["packed"],
+                "retry_for": top["retry_for"], "keep_alive": top["keep_alive"]
             }),
             &[]
         )
