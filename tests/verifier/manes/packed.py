@@ -6,7 +6,7 @@ BLOCK_BYTES = (1 << 24) - 1
 
 
 def unpack(stream, start, payload):
-    """Returns the block in a payload at the offset `start` of the segment in `stream`, which is left behind the payload."""
+    """Returns the block in a payload at the offset `start` of the segment. Leaves `stream` behind the payload."""
     if payload[:1] != b"\x02":
         return payload
     at = 1
