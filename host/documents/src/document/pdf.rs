@@ -1,6 +1,7 @@
 //! Reads the pages of a PDF with `pdfrum`, which follows PDFium, and names those whose text is missing.
 
 mod content;
+mod glyphs;
 mod layout;
 mod line;
 

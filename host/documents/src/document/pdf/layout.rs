@@ -168,7 +168,11 @@ impl OpenTable {
 
 /// The lines of wrapped names become one. Complete lines stay apart, because they may be data.
 fn header(names: &[Line], columns: &[Extent]) -> String {
-    let rows = names.chunk_by(|a, b| is_partial(a, columns) && is_partial(b, columns));
+    let rows = names.chunk_by(|a, b| {
+        [a, b]
+            .iter()
+            .all(|line| is_partial(line, columns) && !has_figure(line))
+    });
     rows.map(|lines| aligned(lines, columns) + "\n").collect()
 }
 

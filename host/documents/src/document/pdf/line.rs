@@ -1,7 +1,7 @@
 //! Joins the characters of a page into lines, which wide gaps divide into cells.
 
+use super::glyphs::{in_visible_order, is_upright, printed_once, size};
 use pdfrum_text::{CharBox, CharType};
-use std::collections::HashMap;
 
 pub(super) const GAP: &str = " | ";
 
@@ -72,6 +72,13 @@ fn append(
             text.pop();
             return text.extend([own, previous]);
         }
+        // The raised number was a part of a fraction.
+        ('0'..='9', '/' | '⁄') if is_raised(before, c) => {
+            let whole = text.trim_end_matches(|c: char| c.is_ascii_digit());
+            if let Some(mark) = whole.strip_suffix('^').map(str::len) {
+                text.replace_range(mark..=mark, " ");
+            }
+        }
         ('0'..='9', '0'..='9' | '-' | '−') if is_raised(c, before) => text.push('^'),
         ('0'..='9', '0'..='9')
             if (size(c) / size(before) - 1.0).abs() > 0.15 && before.origin.y != c.origin.y =>
@@ -81,15 +88,6 @@ fn append(
         _ => text.push_str(space),
     }
     text.push(own);
-}
-
-fn size(c: &CharBox) -> f64 {
-    f64::from(c.font_size).abs() * c.matrix.determinant().abs().sqrt()
-}
-
-fn is_upright(c: &CharBox) -> bool {
-    let [along_x, along_y, ..] = c.matrix.as_coeffs();
-    along_x.abs() >= along_y.abs()
 }
 
 fn extent(c: &CharBox, is_turned: bool) -> Extent {
@@ -145,28 +143,13 @@ pub(super) fn lines(chars: &[CharBox]) -> Vec<Line> {
         }
         _ => char::REPLACEMENT_CHARACTER,
     };
-    // Some programs imitate bold type by printing a text several times, which would turn 3 into 3333.
-    let mut printed = HashMap::<_, Vec<&CharBox>>::new();
-    let mut once = Vec::new();
-    for c in chars {
-        let (own, near) = (character(c), size(c) / 10.0);
-        let same = printed.entry(c.unicode).or_default();
-        if own.is_whitespace()
-            || !same
-                .iter()
-                .rev()
-                .take(100)
-                .any(|other| other.object != c.object && other.origin.distance(c.origin) < near)
-        {
-            same.push(c);
-            once.push((own, c));
-        }
-    }
+    let once = Vec::from_iter(printed_once(chars).map(|c| (character(c), c)));
     let is_turned = once.iter().filter(|(_, c)| !is_upright(c)).count() * 2
         > once.iter().filter(|(_, c)| !c.is_generated()).count();
     split(&once)
         .into_iter()
-        .map(|chars| Line::new(chars, is_turned))
+        .flat_map(in_visible_order)
+        .map(|chars| Line::new(&chars, is_turned))
         .filter(|line| !line.cells.is_empty())
         .collect()
 }
@@ -186,7 +169,7 @@ fn split<'a, 'b>(chars: &'a [(char, &'b CharBox)]) -> Vec<&'a [(char, &'b CharBo
         match (step.x, step.y.abs()) {
             _ if !is_upright(c) || !is_upright(last) => !has_ended,
             (0.0.., ..0.5) => true,
-            (..-2.0, 0.8..) => false,
+            (..-2.0, 0.6..) => false,
             _ => !has_ended,
         }
     });

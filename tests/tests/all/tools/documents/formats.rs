@@ -107,6 +107,21 @@ fn a_pdf_keeps_its_words_and_numbers() {
             &["Zone | Air | Sea\nEast |  | 4\nWest | 7"],
         ),
         (
+            "point.pdf",
+            pdf(&["BT /F 10 Tf 9 9 Td [(1) -278 (9 kg)] TJ 5.56 0 Td (.) Tj ET"]),
+            &["1.9 kg"],
+        ),
+        (
+            "overlap.pdf",
+            pdf(&[&(at(9, 9, "1234") + &at(9, 9, "5264"))]),
+            &["1234", "5264"],
+        ),
+        (
+            "again.pdf",
+            pdf(&["BT /F 10 Tf 9 9 Td [(On 27) 1090 (27 May)] TJ ET"]),
+            &["On 27 May"],
+        ),
+        (
             "power.pdf",
             pdf(&["BT /F 11 Tf 9 9 Td (About 10) Tj /F 7 Tf 3 Ts (6) Tj ET"]),
             &["10^6"],
