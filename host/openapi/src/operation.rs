@@ -1,9 +1,15 @@
 //! An operation as a tool: each parameter is an argument, and the body is the argument `body`.
 
+mod credential;
+mod parameter;
+
 use crate::schema::{declared_fields, is_file, requires, standalone, withhold};
 use crate::spec::{Entry, Spec, fields, is_required, plain, text};
 use crate::swagger;
+pub(crate) use credential::Credential;
+use credential::has_header;
 use manes_engine::content::tool_schema::UNCHECKED;
+pub(crate) use parameter::{Parameter, Place, Style};
 use reqwest::{Method, Url};
 use serde_json::{Map, Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,35 +48,6 @@ pub struct Operation {
     pub(crate) is_checked: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
-    Path,
-    Query,
-    Header,
-    Cookie,
-}
-
-#[derive(Debug)]
-pub(crate) struct Parameter {
-    pub(crate) argument: String,
-    /// Its name in the request.
-    pub(crate) name: String,
-    pub(crate) place: Place,
-    pub(crate) style: Style,
-}
-
-/// How a list or an object is written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Style {
-    /// One value, with this text between its items.
-    Joined(&'static str),
-    /// A value for each item.
-    Exploded,
-    /// `name[field][0]`.
-    Deep,
-    Json,
-}
-
 #[derive(Debug)]
 pub(crate) struct Body {
     pub(crate) media_type: String,
@@ -88,49 +65,6 @@ pub(crate) enum BodyKind {
     Multipart,
 }
 
-/// The place of the section's `key`.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Credential {
-    Bearer,
-    Basic,
-    /// The operation takes both, and a key with a colon is a user with a password.
-    BearerOrBasic,
-    Named(Place, String),
-    /// A field of the body.
-    Field(String),
-}
-
-impl Place {
-    fn of(object: &Json) -> Option<Self> {
-        Some(match text(object, "in") {
-            "path" => Self::Path,
-            "query" => Self::Query,
-            "header" => Self::Header,
-            "cookie" => Self::Cookie,
-            _ => return None,
-        })
-    }
-}
-
-impl Style {
-    pub(crate) fn of(parameter: &Json, place: Place) -> Result<Self, String> {
-        let explodes = parameter.get("explode").and_then(Json::as_bool);
-        Ok(match (text(parameter, "style"), explodes) {
-            _ if fields(parameter, "/content").any(|(kind, _)| kind.contains("json")) => Self::Json,
-            (style @ ("label" | "matrix"), _) => {
-                return Err(format!("the style {style} is not supported"));
-            }
-            ("deepObject", _) if place == Place::Query => Self::Deep,
-            (_, Some(true)) => Self::Exploded,
-            ("" | "form", None) if place == Place::Query => Self::Exploded,
-            ("spaceDelimited", _) => Self::Joined("%20"),
-            ("tabDelimited", _) => Self::Joined("%09"),
-            ("pipeDelimited", _) => Self::Joined("%7C"),
-            _ => Self::Joined(","),
-        })
-    }
-}
-
 impl BodyKind {
     fn of(media_type: &str) -> Option<Self> {
         match media_type.split(';').next()?.trim() {
@@ -141,51 +75,6 @@ impl BodyKind {
             kind => (kind.starts_with("text/") || kind.ends_with("xml")).then_some(Self::Text),
         }
     }
-}
-
-impl Credential {
-    /// The first alternative of the operation, or else of the file, for which one key is enough.
-    fn of(spec: &Spec, operation: &Json) -> Option<Self> {
-        let listed = [operation, &spec.files.root]
-            .into_iter()
-            .find_map(|owner| spec.field(owner, "security").ok()?.as_array());
-        let mut alternatives: Vec<&Json> = listed.into_iter().flatten().collect();
-        alternatives.sort_by_key(|all| fields(all, "").count());
-        let defined = match spec.is_swagger {
-            true => "#/securityDefinitions",
-            false => "#/components/securitySchemes",
-        };
-        let defined = spec
-            .target(defined)
-            .and_then(|all| spec.resolved(all))
-            .unwrap_or(&Json::Null);
-        if alternatives.is_empty() {
-            alternatives.push(defined);
-        }
-        let names = alternatives.into_iter().flat_map(|all| fields(all, ""));
-        let schemes = names.filter_map(|(name, _)| spec.resolved(defined.get(name)?).ok());
-        let places = schemes.map(|scheme| {
-            match Place::of(scheme).filter(|_| text(scheme, "type") == "apiKey") {
-                Some(place) => Self::Named(place, text(scheme, "name").to_owned()),
-                None if text(scheme, "scheme").eq_ignore_ascii_case("basic") => Self::Basic,
-                None if spec.is_swagger && text(scheme, "type") == "basic" => Self::Basic,
-                None => Self::Bearer,
-            }
-        });
-        let is_set = |place: &Self| matches!(place, Self::Named(Place::Header, name) if has_header(spec, name));
-        let places: Vec<Self> = places.filter(|place| !is_set(place)).collect();
-        if places.contains(&Self::Bearer) && places.contains(&Self::Basic) {
-            return Some(Self::BearerOrBasic);
-        }
-        places.into_iter().min_by_key(|place| *place == Self::Basic)
-    }
-}
-
-fn has_header(spec: &Spec, name: &str) -> bool {
-    spec.section
-        .headers
-        .keys()
-        .any(|own| own.eq_ignore_ascii_case(name))
 }
 
 /// The parameters of an operation, and then those of its path.
