@@ -46,6 +46,7 @@ const LONG = `long/${'x'.repeat(70)}`;
 const GRANTED = ['shop/echo', 'my-shop/get.order', 'a/same', 'b/same', LONG];
 const ID = '7123456789012345678';
 const RESULTS = [
+  ['Number("1500000000000000000") / 1e18', '1.5'],
   ...AS_IN_NODE,
   [`tools.echo(tools.echo({ id: -${ID}, text: '${ID}' }))`, `{"id":-${ID},"text":"${ID}"}`],
   [`JSON.parse('[${ID}]')[0] === ${ID}`, 'true'],

@@ -120,6 +120,7 @@ JSON.stringify = (whole, replacer, space) => {
 function converted(given, number) {
   if (!(Math.abs(number) > Number.MAX_SAFE_INTEGER) || typeof given === 'number') return number;
   if (/^[\s+-]*([\d.]+e[+-]?\d+|Infinity)\s*$/i.test(String(given))) return number;
+  if (!isRounded(number) && String(number) === String(given).trim()) return number;
   throw new RangeError(`${given} has too many digits for a Number; use BigInt(x), or round it with parseFloat(x)`);
 }
 
