@@ -64,7 +64,7 @@ impl Turn {
     }
 
     /// One step of a walk from the newest turn to the oldest. `up_to` is the newest position that can still count.
-    pub(crate) fn counts(&self, up_to: &mut Option<u64>) -> bool {
+    pub fn counts(&self, up_to: &mut Option<u64>) -> bool {
         let counts = Some(self.position) <= *up_to;
         if counts && let Some(branch) = self.mark.as_ref().and_then(|mark| mark.branch.as_ref()) {
             *up_to = branch.after;

@@ -182,6 +182,12 @@ impl OpenWork {
         self.events.contains_key(event)
     }
 
+    /// The agents that still have to handle each event.
+    pub(super) fn into_pending(self) -> HashMap<Digest, Vec<String>> {
+        let events = self.events.into_iter();
+        events.map(|(event, (_, agents))| (event, agents)).collect()
+    }
+
     /// Flows that have not ended.
     pub(super) fn flows(&self) -> HashSet<FlowId> {
         let events = self.events.values().map(|(flow, _)| *flow);

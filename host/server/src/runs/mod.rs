@@ -6,6 +6,7 @@
 //! | `messages`, `sending` | the messages that a chat client sends, and their event |
 //! | `chat` | the part of a run that a chat client shows |
 //! | `transcript` | the turns of a thread, as their streams have shown them |
+//! | `thread`, `other_calls` | the same turns for people, with all calls, costs, scores and waits |
 //! | `retries` | the flow to which the repeated request of a client belongs |
 //! | `openai`, `responses`, `ag_ui`, `use_chat`, `langgraph`, `mcp` | the same run in each protocol |
 
@@ -17,9 +18,11 @@ pub(crate) mod langgraph;
 pub(crate) mod mcp;
 pub(crate) mod messages;
 pub(crate) mod openai;
+mod other_calls;
 pub(crate) mod responses;
 pub(crate) mod retries;
 mod sending;
+pub(crate) mod thread;
 mod transcript;
 pub(crate) mod use_chat;
 

@@ -10,9 +10,9 @@ use manes_engine::content::pictures::Picture;
 use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records as _;
-use manes_ledger::{Ledger, RecordQuery};
+use manes_ledger::{Entry, Ledger, RecordQuery};
 use manes_runtime::manifest::Manifest;
-use manes_runtime::query::{self, FlowProgress};
+use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord};
 use manes_runtime::turns::{self, TURNS_MAX, Turn};
 use serde_json::Value;
 use std::sync::Arc;
@@ -136,27 +136,44 @@ impl Answer {
         let mut record = query::gather(ledger, flow)?;
         client.sight.choose_answers(&mut record);
         let (mut answer, mut progress) = (Self::default(), FlowProgress::new(None, manifest));
-        ledger.each_at(&ledger.positions(&RecordQuery::Flow(flow))?, |entry| {
-            answer.was_cancelled |=
-                entry.envelope.kind() == RecordKind::Cancel && entry.envelope.task.is_none();
-            progress.apply(&entry);
-        })?;
-        let mut events = progress.take();
         if record.open {
             answer.waits_for_people = !query::dead_letters_of(ledger, flow)?.1.is_empty();
         } else {
             answer.graph_state = graph_state(&record);
-            events.push((
-                progress.cursor(),
-                RunEvent::End(query::end(flow, record, progress.tokens())),
-            ));
         }
-        events.retain_mut(|(_, event)| client.sight.event(event));
+        let events = recorded_events(ledger, client, flow, record, &mut progress, |entry| {
+            answer.was_cancelled |=
+                entry.envelope.kind() == RecordKind::Cancel && entry.envelope.task.is_none();
+            None
+        })?;
         for event in Replies::default().of(progress.reply(), events) {
             answer.apply(&event);
         }
         Ok(answer)
     }
+}
+
+/// The events of a run so far that a client may see. `visit` gets each record, and can add an event for it.
+pub(super) fn recorded_events(
+    ledger: &Arc<dyn Ledger>,
+    client: &Principal,
+    flow: FlowId,
+    record: FlowRecord,
+    progress: &mut FlowProgress,
+    mut visit: impl FnMut(&Entry) -> Option<RunEvent>,
+) -> Result<Vec<(Cursor, RunEvent)>, RouteError> {
+    let mut events = Vec::new();
+    ledger.each_at(&ledger.positions(&RecordQuery::Flow(flow))?, |entry| {
+        progress.apply(&entry);
+        events.extend(progress.take());
+        events.extend(visit(&entry).map(|event| (progress.cursor(), event)));
+    })?;
+    if !record.open {
+        let end = query::end(flow, record, progress.tokens());
+        events.push((progress.cursor(), RunEvent::End(end)));
+    }
+    events.retain_mut(|(_, event)| client.sight.event(event));
+    Ok(events)
 }
 
 /// A message and its answer.
