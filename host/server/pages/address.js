@@ -30,3 +30,6 @@ export function days() {
   const limits = [['since_ns', begin('from', 0)], ['until_ns', begin('to', 1)]];
   return Object.fromEntries(limits.filter(([, ms]) => ms > 0).map(([name, ms]) => [name, `${ms}000000`]));
 }
+
+/** The parameters that name a thread. */
+export const threadQuery = (thread, user, more = {}) => new URLSearchParams({ thread, ...(user && { user }), ...more });

@@ -3,11 +3,14 @@
 import { days, here } from './address.js';
 
 const TOKEN = 'manes-token';
+/** The key under which a tab keeps its chat. */
+export const CHAT = 'manes-chat';
 /** Number of flows in one answer. */
 const PAGE = 100;
 /** Number of flows that the page keeps. Older ones can be loaded again. */
 const FLOWS_MAX = 1000;
 const RETRY_MS = 1000;
+const SEARCH_AGAIN_MS = 2000;
 /** Time that another tab has to answer. */
 const TAB_MS = 300;
 /** Time in which the browser leaves a page. */
@@ -65,6 +68,7 @@ function tokenOfOtherTab() {
 /** Signs in with a token, or signs out with `null`. A kept token outlives the tab. */
 export function useToken(secret, isKept = false) {
   [sessionStorage, localStorage].forEach((storage) => storage.removeItem(TOKEN));
+  sessionStorage.removeItem(CHAT);
   if (secret) (isKept ? localStorage : sessionStorage).setItem(TOKEN, secret);
   location.reload();
 }
@@ -141,10 +145,16 @@ export async function request(path, options = {}) {
 export const getText = async (path) => (await request(path)).text();
 export const get = async (path) => (await request(path)).json();
 
-export async function post(path, body) {
-  const headers = { 'Content-Type': 'application/json' };
-  return (await request(path, { method: 'POST', headers, body: JSON.stringify(body) })).json();
-}
+export const send = (path, body) => request(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+export const post = async (path, body) => (await send(path, body)).json();
+
+/** The values of `score` in the address, with the lowest scores that they select. */
+export const SCORES = {
+  bad: { text: 'bad', matches: (score) => score !== null && score < 0.5 },
+  good: { text: 'good', matches: (score) => score >= 0.5 },
+  any: { text: 'rated', matches: (score) => score !== null },
+  none: { text: 'not rated', matches: (score) => score === null },
+};
 
 /** The values of `show` in the address, with their parameters for the host and the flows that they select. */
 export const FILTERS = {
@@ -159,7 +169,7 @@ export const FILTERS = {
 export function currentFilter() {
   const { query } = here();
   const show = query.get('show');
-  const names = ['user', 'thread'].filter((name) => query.get(name)).map((name) => [name, query.get(name)]);
+  const names = ['user', 'thread', 'score', 'version'].filter((name) => query.get(name)).map((name) => [name, query.get(name)]);
   return { show: show in FILTERS ? show : 'all', text: query.get('q') ?? '', only: { ...Object.fromEntries(names), ...days() } };
 }
 
@@ -180,6 +190,8 @@ async function loadHost() {
 let lastRequest = 0;
 /** The changes that arrived since that request, because its answer may be older. `null` without a request. */
 let missed = null;
+/** True if a flow has changed that a new search may find. */
+let mayFindMore = false;
 
 async function flowsOf(filter, more) {
   lastRequest += 1;
@@ -223,17 +235,31 @@ export function listedFlows() {
   return (groups.get(null) ?? []).flatMap(withForks);
 }
 
-/** Puts the new state of a flow into the list, or removes it from there. */
-function place(flow, { show, text, only: { user, thread, since_ns: since = 0, until_ns: until = Infinity } }) {
+/** Puts the new state of a flow into the list, or removes it from there. Only the host knows whether a flow has the text. */
+function place(flow, { show, text, only: { user, thread, score, version, since_ns: since = 0, until_ns: until = Infinity } }) {
   const began = Date.parse(flow.time) * 1e6;
   const isSelected = (!(user || thread) || flow.user === (user ?? null)) && (!thread || flow.thread === thread) && began >= since && began < until;
-  const searched = `${flow.flow} ${flow.topic} ${flow.data}`.toLowerCase();
-  const matches = isSelected && FILTERS[show].matches(flow) && searched.includes(text.toLowerCase());
+  const hasScore = !score || SCORES[score]?.matches(flow.score);
+  const matches = isSelected && hasScore && (!version || flow.version === Number(version)) && FILTERS[show].matches(flow);
   const at = store.flows.findIndex((known) => known.record <= flow.record);
   const isKnown = store.flows[at]?.flow === flow.flow;
   if (isKnown) store.flows.splice(at, 1, ...(matches ? [flow] : []));
+  else if (text) mayFindMore ||= matches;
   else if (matches && at >= 0) store.flows.splice(at, 0, flow);
   else if (matches && !store.hasOlder) store.flows.push(flow);
+}
+
+/** Adds the flows that have got the text since the last search. */
+async function searchAgain(filter, changed) {
+  if (!mayFindMore || missed) return;
+  mayFindMore = false;
+  const flows = await flowsOf(filter);
+  if (!flows) return;
+  // Older flows stay in the list, unless there would be a gap before them.
+  const last = store.flows.findIndex(({ flow }) => flow === flows[PAGE - 1]?.flow);
+  store.flows = [...flows, ...(last < 0 ? [] : store.flows.slice(last + 1))];
+  added(flows, filter);
+  changed();
 }
 
 function update(flow, filter) {
@@ -253,6 +279,7 @@ function update(flow, filter) {
  * the last record that this page has seen. `filter` returns the current filter, and `changed` shows the new state.
  */
 export async function follow(filter, changed) {
+  setInterval(() => searchAgain(filter(), changed).catch(() => {}), SEARCH_AGAIN_MS);
   for (;;) {
     await visible();
     const stop = new AbortController();

@@ -3,7 +3,7 @@ import { html, repeat } from './vendor/lit.js';
 import { getText, post, readsAll, store } from './api.js';
 import { here } from './address.js';
 import { Page } from './page.js';
-import { exactJson, inert } from './value.js';
+import { exactJson, inert, json, object, singleValues } from './value.js';
 import { clock, headline, many, short } from './words.js';
 
 /**
@@ -18,21 +18,6 @@ import { clock, headline, many, short } from './words.js';
 const NAME = 'manes-name';
 /** The number of questions that the inbox shows, the oldest first. */
 const SHOWN_MAX = 100;
-
-/** JSON text that keeps all digits of large numbers. @param {unknown} value @returns {string} */
-function json(value) {
-  if (typeof value === 'bigint') return String(value);
-  if (Array.isArray(value)) return `[${value.map(json).join(',')}]`;
-  return value && typeof value === 'object' ? object(Object.entries(value).map(([name, field]) => [name, json(field)])) : JSON.stringify(value);
-}
-
-/** @param {string[][]} fields Names, each with the JSON text of its value. */
-const object = (fields) => `{${fields.map(([name, text]) => `${JSON.stringify(name)}:${text}`).join(',')}}`;
-
-/** The single values in arguments, with their paths. @param {unknown} value @returns {string[][]} */
-const singleValues = (value, path = '') => (value && typeof value === 'object' && Object.keys(value).length
-  ? Object.entries(value).flatMap(([name, field]) => singleValues(field, path ? `${path}.${name}` : name))
-  : [[path, json(value)]]);
 
 /** Who has to answer, and until when. @param {Question} question */
 export function askedPeople({ people, until }) {

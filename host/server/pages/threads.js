@@ -1,7 +1,7 @@
 // The list of threads.
 import { html } from './vendor/lit.js';
 import { get } from './api.js';
-import { days, go, here } from './address.js';
+import { days, go, here, threadQuery } from './address.js';
 import { Page } from './page.js';
 import { dayFields } from './period.js';
 import { inert } from './value.js';
@@ -11,7 +11,7 @@ import { clock, count, headline } from './words.js';
 
 /** @param {Thread} thread */
 function row({ thread, user, flows, topic, time, data }) {
-  return html`<tr><td><a class="link" href="/flows?${new URLSearchParams({ thread, ...(user !== null && { user }) })}">${inert(thread)}</a></td>
+  return html`<tr><td><a class="link" href="/threads?${threadQuery(thread, user)}">${inert(thread)}</a></td>
     <td data-label="User">${user === null ? html`<span class="dim">none</span>` : inert(user)}</td>
     <td data-label="Last message"><code class="dim">${topic}</code> ${inert(headline(data))}</td>
     <td data-label="Flows" class="r">${count(flows)}</td><td data-label="Time" class="r">${clock(time)}</td></tr>`;

@@ -1,11 +1,13 @@
 // Prepares a flow for the page: the calls in their order, and the rows of the graph.
-import { getText } from './api.js';
+import { get, getText } from './api.js';
 import { isLog } from './calls.js';
 import { exactJson } from './value.js';
 import { headline } from './words.js';
 
 export async function loadFlow(id, hasLocal = true) {
-  return arrange(exactJson(await getText(`flows/${id}`)), hasLocal);
+  const view = exactJson(await getText(`flows/${id}`));
+  view.waits = view.status === 'open' ? await get(`flows/${id}/waits`) : [];
+  return arrange(view, hasLocal);
 }
 
 /** True for calls such as clocks and random bytes. Lines of the log and denied calls always matter. */

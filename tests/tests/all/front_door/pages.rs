@@ -5,7 +5,7 @@ use crate::dashboard::{check_accessibility, check_console};
 use manes_tests::Browser;
 use serde_json::json;
 
-fn enter(browser: &mut Browser, selector: &str, text: &str) {
+pub(super) fn enter(browser: &mut Browser, selector: &str, text: &str) {
     browser.until(&format!("document.querySelector('{selector}')"));
     browser.js(&format!(
         "(field => {{ field.focus(); field.select(); }})(document.querySelector('{selector}'))"
@@ -14,14 +14,14 @@ fn enter(browser: &mut Browser, selector: &str, text: &str) {
     browser.js("document.activeElement.blur()");
 }
 
-fn sign_in(browser: &mut Browser, address: &str, token: &str) {
+pub(super) fn sign_in(browser: &mut Browser, address: &str, token: &str) {
     browser.open(address);
     enter(browser, "[name=token]", token);
     browser.click("Sign in");
 }
 
 /// Waits for a text, and checks the page.
-fn sees(browser: &mut Browser, name: &str, text: &str) {
+pub(super) fn sees(browser: &mut Browser, name: &str, text: &str) {
     browser.until(&format!(
         "document.querySelector('main')?.textContent.replace(/\\s+/g, ' ').includes({})",
         json!(text)
@@ -115,6 +115,9 @@ fn a_person_chats_another_approves_on_a_phone_and_the_overview_has_the_cost() {
     desktop.click("Threads");
     sees(&mut desktop, "threads", "And another refund");
     desktop.js("document.querySelector('tbody a').click()");
+    sees(&mut desktop, "transcript", "2 turns for $0.0600");
+    assert!(desktop.text(".changed").contains("\"amount\":20"));
+    desktop.click("Show as flows");
     desktop.until(
         "document.querySelectorAll('.flows a').length == 2 && document.querySelector('.calls')",
     );
