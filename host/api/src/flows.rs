@@ -59,6 +59,12 @@ pub struct FlowSummary {
     /// Index of the root event's record.
     #[serde(default)]
     pub record: u64,
+    /// The lowest of its scores. `None` if it has none, and for a chat token.
+    #[serde(default)]
+    pub score: Option<f64>,
+    /// The version of the project under which its first attempt began. `None` without `manes deploy`.
+    #[serde(default)]
+    pub version: Option<u64>,
 }
 
 /// An event.
@@ -290,9 +296,16 @@ pub struct FlowsQuery {
     /// True for only flows with denied calls, false for only flows without them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub denied: Option<bool>,
-    /// Only flows whose id, topic or data contains this text. Upper and lower case are the same.
+    /// Only flows whose id, topic, messages, answers or results of tools contain this text. Case and accents make no difference.
+    /// A token without `--read` searches no results of tools.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
+    /// Only flows whose lowest score is `bad` (below 0.5) or `good`, or that have `any` score or `none`. A chat token cannot use it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub score: Option<String>,
+    /// Only flows that began under this version of the project.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<u64>,
 }
 
 /// Where a stream of flows begins.

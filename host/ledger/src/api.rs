@@ -2,8 +2,10 @@
 
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
+use crate::excerpts::Excerpts;
 use crate::tag::Tag;
 use bytes::Bytes;
+use manes_format::absent::Erasure;
 use manes_format::block::Block;
 use manes_format::ids::{Digest, FlowId, LedgerId, PublicKey, unhex};
 use manes_format::record::{Envelope, Record};
@@ -238,6 +240,11 @@ pub trait Ledger: RecordSink {
     /// The folder for files that are derived from the records, if this ledger has one.
     fn derived(&self) -> Option<DerivedFiles>;
 
+    /// The folder for files with content of the records, if this ledger has one.
+    fn excerpts(&self) -> Option<Excerpts> {
+        self.derived()?.excerpts()
+    }
+
     /// Number of durable records. The receiver is notified when the number grows. It closes when
     /// the ledger accepts no more appends.
     fn durable(&self) -> tokio::sync::watch::Receiver<u64>;
@@ -360,6 +367,15 @@ pub struct ErasedBodies {
     pub bodies: u64,
     /// Number of bytes that the segment becomes shorter.
     pub bytes: u64,
+}
+
+/// The records that an erasure names. As for a verifier, a malformed one names nothing, and none names a later record.
+pub(super) fn named_by(erasure: Entry) -> impl Iterator<Item = Range<u64>> {
+    let named = Erasure::decode(&erasure.body.unwrap_or_default()).unwrap_or_default();
+    named
+        .records
+        .into_iter()
+        .filter(move |range| range.end <= erasure.index)
 }
 
 /// Visits the entries at `positions`, in the order of the ledger. Entries that are close to

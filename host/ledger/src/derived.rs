@@ -5,6 +5,7 @@
 //! They are never required. Each file has checksums. If a file is missing, torn or of another
 //! version, the host reads the ledger from its first block and rebuilds the files.
 
+use crate::excerpts::Excerpts;
 use manes_format::ids::{Digest, LedgerId};
 use manes_system::disk::{Disk, DiskFile, OpenMode, read_from};
 use manes_system::disk::{ensure_dir, remove_if_exists};
@@ -64,7 +65,7 @@ impl DerivedFiles {
         }
     }
 
-    /// Removes the SQLite databases with their logs. No other derived file has the content of bodies.
+    /// Removes the SQLite databases with their logs. Except for excerpts, no other derived file has the content of bodies.
     pub(super) fn remove_databases(&self) -> io::Result<()> {
         let mut names = match self.disk.list(&self.folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -88,6 +89,10 @@ impl DerivedFiles {
     #[must_use]
     pub fn foreign_file(&self, name: &str) -> Option<PathBuf> {
         self.disk.is_real().then(|| self.path(name))
+    }
+
+    pub(super) fn excerpts(&self) -> Option<Excerpts> {
+        self.foreign_file("excerpts").map(Excerpts)
     }
 
     pub(super) fn open(&self, path: &Path) -> Option<Arc<dyn DiskFile>> {

@@ -11,6 +11,7 @@ use crate::api::{
 use crate::artifacts;
 use crate::derived::DerivedFiles;
 use crate::error::{LedgerError, OpenError};
+use crate::excerpts::Excerpts;
 use crate::opening;
 use crate::options::LedgerOptions;
 use crate::reader::LedgerReader;
@@ -37,6 +38,8 @@ const LARGE_BATCH_BYTES: u64 = 64 << 10;
 /// A ledger in a folder.
 #[derive(Debug)]
 pub struct EmbeddedLedger {
+    derived: DerivedFiles,
+    id: LedgerId,
     store: Arc<BlockStore>,
     /// The log that this host shares with others, if there is one. The writer owns it.
     log: Option<Weak<dyn SharedLog>>,
@@ -112,6 +115,17 @@ impl EmbeddedLedger {
             ..LedgerOptions::default()
         };
         Self::open(Path::new("/ledger"), Path::new("/home"), system, options)
+    }
+
+    /// A ledger in memory that gives another one's id as its own. An event of that ledger then leads to the same activations, tasks and
+    /// idempotency keys here. Its records do not verify.
+    ///
+    /// # Errors
+    /// Like [`EmbeddedLedger::in_memory`].
+    pub fn scratch(id: LedgerId, system: System) -> Result<Self, OpenError> {
+        let mut ledger = Self::in_memory(system)?;
+        ledger.id = id;
+        Ok(ledger)
     }
 
     /// Opens the ledger in `folder` for reading. The folder may be a copy, or another process may
@@ -286,7 +300,7 @@ impl RecordSink for EmbeddedLedger {
 
 impl Ledger for EmbeddedLedger {
     fn id(&self) -> LedgerId {
-        self.store.id
+        self.id
     }
 
     fn append(&self, batch: Vec<Record>) -> BoxFuture<'_, Result<Appended, LedgerError>> {
@@ -370,6 +384,10 @@ impl Ledger for EmbeddedLedger {
         self.store.old_flows(segment, until)
     }
 
+    fn excerpts(&self) -> Option<Excerpts> {
+        self.derived.excerpts()
+    }
+
     fn segments(&self) -> Vec<std::ops::Range<u64>> {
         self.store.segments()
     }
@@ -392,6 +410,8 @@ impl Ledger for EmbeddedLedger {
             if let Err(error) = self
                 .ask_and_delay_positions(|reply| WriterMessage::Erase(erase.clone(), reply))
                 .await
+                // The excerpts go first, because an erasure is repeated only while the segment has the bodies.
+                .and_then(|()| self.store.erase_excerpts(&self.derived, &erase.records))
             {
                 self.store.drop_erasure(&prepared);
                 return Err(error);
@@ -431,6 +451,7 @@ pub(super) fn start(mut writer: LedgerWriter, in_task: bool) -> Result<EmbeddedL
         .as_ref()
         .map(|shared| Arc::downgrade(&shared.log));
     let restored = writer.restored;
+    let derived = writer.derived_files();
     writer.finish_without_positions(0);
     writer.chain.forget_past();
     let durable = writer
@@ -447,6 +468,8 @@ pub(super) fn start(mut writer: LedgerWriter, in_task: bool) -> Result<EmbeddedL
         Some(spawned.map_err(OpenError::io(store.files.folder()))?)
     };
     Ok(EmbeddedLedger {
+        derived,
+        id: store.id,
         store,
         log,
         restored,

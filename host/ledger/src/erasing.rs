@@ -8,7 +8,7 @@
 //! Blocks have other offsets in the new segment. A reader that still has the old offsets searches
 //! for its block, see [`BlockStore::read_verified`].
 
-use crate::api::{EraseRequest, ErasedBodies};
+use crate::api::{EraseRequest, ErasedBodies, RecordQuery};
 use crate::derived::DerivedFiles;
 use crate::error::LedgerError;
 use crate::files::LedgerFiles;
@@ -19,6 +19,7 @@ use crate::scan::sealed;
 use crate::shared_log::{NextBlock, PendingCut};
 use crate::store::BlockStore;
 use crate::stored_blocks::StoredBlocks;
+use crate::tag::Tag;
 use crate::writer::LedgerWriter;
 use manes_format::absent::Erasure;
 use manes_format::block::{Block, BlockHeader, StoredBody};
@@ -56,6 +57,12 @@ pub(super) struct StagedSegment {
 }
 
 impl LedgerWriter {
+    /// The derived files of this ledger on this machine, even if the store does not use them.
+    pub(super) fn derived_files(&self) -> DerivedFiles {
+        let home = self.heads.keystore().home();
+        DerivedFiles::new(self.store.files.disk.clone(), home, &self.store.id)
+    }
+
     /// Begins a new segment, if this one is the last.
     pub(super) fn end_segment(&mut self, segment: u32) -> Result<(), LedgerError> {
         self.store.health.check()?;
@@ -97,11 +104,11 @@ impl LedgerWriter {
             }
         }
         // These files may be older than this copy, which then does not use them.
-        let home = self.heads.keystore().home();
-        let derived = DerivedFiles::new(self.store.files.disk.clone(), home, &self.store.id);
+        let derived = self.derived_files();
         derived
             .remove_databases()
             .map_err(LedgerError::read(&derived.path("")))?;
+        self.store.erase_excerpts(&derived, erased.as_slice())?;
         self.store.note_applied_erasures();
         // The last block of the stored snapshot may have moved.
         if self.chain.is_enrolled() {
@@ -145,6 +152,19 @@ impl BlockStore {
         if let Some(derived) = self.derived() {
             derived.save(APPLIED, &self.records());
         }
+    }
+
+    /// Removes the excerpts of records that a durable erasure names.
+    pub(super) fn erase_excerpts(
+        &self,
+        derived: &DerivedFiles,
+        records: &[Range<u64>],
+    ) -> Result<(), LedgerError> {
+        let Some(excerpts) = derived.excerpts() else {
+            return Ok(());
+        };
+        let last = self.positions(&RecordQuery::Tagged(Tag::Erasures))?.pop();
+        excerpts.erase(&records.iter().cloned().collect(), last.unwrap_or_default())
     }
 
     /// Counts the bodies that can be erased.

@@ -15,6 +15,7 @@
 //! | `store`, `index`, `decoded` | reads, checked against the verified chain; finding records |
 //! | `derived` | files that can be rebuilt from the blocks; they speed up starts and lookups |
 //! | `erasing`, `ranges` | removing old bodies, after a record that names them |
+//! | `excerpts` | files outside the ledger that go when their records are erased |
 //! | `backup` | a verified copy, taken while the host runs |
 //! | `shared_log`, `copy`, `stored_blocks` | a ledger that several hosts share: its log, and the copy of each host |
 //! | `health` | stops all writes after the first failure |
@@ -42,6 +43,7 @@ mod derived;
 mod embedded;
 mod erasing;
 mod error;
+mod excerpts;
 mod files;
 mod health;
 mod index;
@@ -77,6 +79,7 @@ pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;
 pub use error::{LedgerError, OpenError, SharedLogError};
+pub use excerpts::{Excerpts, ExcerptsLock};
 pub use opening::restore_record;
 pub use options::{LedgerOptions, RollbackPolicy};
 pub use ranges::RecordRanges;

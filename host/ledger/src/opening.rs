@@ -377,6 +377,9 @@ impl LedgerOpener {
         let incarnation = self.keystore.next_incarnation(&id, seen)?;
         let mut writer = self.continue_writer(id, found, key, incarnation, only)?;
         if !restored.is_empty() {
+            if let Some(excerpts) = writer.derived_files().excerpts() {
+                excerpts.clear()?;
+            }
             writer.restored = Some(writer.write_block(restored)?.first);
         }
         // Covers the verified blocks after the last checkpoint. On a full disk, this may wait.

@@ -29,6 +29,12 @@ impl RecordRanges {
         Some(range.start.max(from))
     }
 
+    /// True if the set has this record.
+    #[must_use]
+    pub fn contains(&self, position: u64) -> bool {
+        self.first_from(position) == Some(position)
+    }
+
     /// True if the set has one of these records.
     #[must_use]
     pub fn overlaps(&self, records: Range<u64>) -> bool {

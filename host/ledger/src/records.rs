@@ -1,9 +1,14 @@
 //! One interface to read an open ledger, or a folder that another process may be writing.
 
-use crate::{DerivedFiles, Entry, Ledger, LedgerError, LedgerReader, RecordQuery, read_each};
+use crate::api::named_by;
+use crate::{
+    DerivedFiles, Entry, Excerpts, Ledger, LedgerError, LedgerReader, RecordQuery, RecordRanges,
+    Tag, read_each,
+};
 use bytes::Bytes;
 use manes_format::ids::{Digest, LedgerId};
 use manes_format::program;
+use manes_format::record::RecordKind;
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -76,6 +81,36 @@ pub trait Records {
     /// The folder for files that are derived from the records, if this ledger has one.
     fn derived(&self) -> Option<DerivedFiles> {
         None
+    }
+
+    /// The folder for files with content of the records, if this ledger has one.
+    fn excerpts(&self) -> Option<Excerpts> {
+        self.derived()?.excerpts()
+    }
+
+    /// True if the record at this position can be read.
+    fn has(&self, position: u64) -> bool {
+        self.window(position, 1)
+            .is_ok_and(|found| !found.is_empty())
+    }
+
+    /// The records that the erasures at position `from` or later name. Their bodies may still be readable.
+    ///
+    /// # Errors
+    /// The ledger is damaged, or the disk cannot be read.
+    fn erased_since(&self, from: u64) -> Result<RecordRanges, LedgerError>
+    where
+        Self: Sized,
+    {
+        let mut erasures = self.positions(&RecordQuery::Tagged(Tag::Erasures))?;
+        erasures.retain(|position| *position >= from);
+        let mut ranges = Vec::new();
+        self.each_at(&erasures, |entry| {
+            if entry.envelope.kind() == RecordKind::Erasure {
+                ranges.extend(named_by(entry));
+            }
+        })?;
+        Ok(ranges.into_iter().collect())
     }
 
     /// Calls `visit` on the entries at `positions`, which must be in ascending order.
@@ -157,5 +192,8 @@ impl Records for Arc<dyn Ledger> {
     }
     fn derived(&self) -> Option<DerivedFiles> {
         (**self).derived()
+    }
+    fn excerpts(&self) -> Option<Excerpts> {
+        (**self).excerpts()
     }
 }

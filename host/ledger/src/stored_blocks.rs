@@ -1,12 +1,12 @@
 //! A host's copy as the source of the blocks that a shared log stores again without erased bodies.
 
-use crate::api::{Entry, RecordQuery};
+use crate::api::{Entry, RecordQuery, named_by};
 use crate::error::LedgerError;
 use crate::ranges::{RecordRanges, erase_in};
 use crate::store::BlockStore;
 use crate::tag::Tag;
 use bytes::Bytes;
-use manes_format::absent::{Erasure, may_be_left_out};
+use manes_format::absent::may_be_left_out;
 use manes_format::block::{Block, StoredBody};
 use manes_format::ids::{Digest, LedgerId};
 use manes_format::record::Envelope;
@@ -55,15 +55,7 @@ impl StoredBlocks<'_> {
         let mut ranges = Vec::new();
         let erasures = self.0.positions(&RecordQuery::Tagged(Tag::Erasures))?;
         for position in erasures.into_iter().filter(|position| *position >= from) {
-            let body = self.entry(position)?.and_then(|entry| entry.body);
-            // As for a verifier, a malformed erasure names nothing, and none names a later record.
-            let named = Erasure::decode(&body.unwrap_or_default()).unwrap_or_default();
-            ranges.extend(
-                named
-                    .records
-                    .into_iter()
-                    .filter(|range| range.end <= position),
-            );
+            ranges.extend(self.entry(position)?.into_iter().flat_map(named_by));
         }
         Ok(ranges.into_iter().collect())
     }

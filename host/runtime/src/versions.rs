@@ -12,7 +12,7 @@ use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_system::System;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 const NAME: &str = ".project";
@@ -91,6 +91,39 @@ impl Versions {
             previous: self.last.map(|last| last.number),
             project,
         }
+    }
+}
+
+/// Tells the versions of attempts while the ledger is read.
+#[derive(Default)]
+pub(crate) struct AttemptVersions {
+    versions: Versions,
+    /// The active deployment of each agent.
+    active: HashMap<Option<String>, Digest>,
+    /// The last version of each replaced deployment. The start of an attempt can reach the ledger after the next version.
+    replaced: HashMap<Digest, Option<Version>>,
+}
+
+impl AttemptVersions {
+    /// Reads the next deployment record.
+    pub(crate) fn learn(&mut self, record: &Entry) {
+        let replaced = self
+            .active
+            .insert(record.envelope.agent.clone(), record.leaf);
+        self.replaced
+            .extend(replaced.map(|leaf| (leaf, self.versions.active)));
+        self.versions.learn(record);
+    }
+
+    /// The version of the attempt that starts with the next record.
+    pub(crate) fn of(&self, start: &Entry) -> Option<u64> {
+        let replaced = start
+            .envelope
+            .deployment
+            .and_then(|leaf| self.replaced.get(&leaf));
+        replaced
+            .unwrap_or(&self.versions.active)
+            .map(|version| version.number)
     }
 }
 

@@ -3,15 +3,15 @@
 use crate::error::RouteError;
 use crate::json::{Json, Query};
 use crate::principal::Principal;
+use crate::sight::Sight;
 use crate::state::LedgerState;
 use axum::extract::{Path, State};
 use manes_api::{
     ErrorCode, FlowQuery, FlowSummary, FlowView, FlowsQuery, Scopes, ThreadView, ThreadsQuery,
 };
 use manes_memory::User;
-use manes_policy::topic::{Pattern, Topic};
 use manes_runtime::host::check_name;
-use manes_runtime::query::{self, FlowSelection};
+use manes_runtime::query::{self, FlowSearch, FlowSelection};
 
 /// Number of flows in a list, if the request does not say it.
 const LAST: usize = 100;
@@ -20,31 +20,17 @@ const LAST_MAX: usize = 1000;
 /// Number of the newest flows that a search looks at.
 const SEARCHED_MAX: usize = 10_000;
 
-/// The possible statuses of a flow.
-const STATUSES: [&str; 3] = ["done", "failed", "open"];
-
 pub(crate) async fn list(
     State(state): State<LedgerState>,
     client: Principal,
     Query(query): Query<FlowsQuery>,
 ) -> Result<Json<Vec<FlowSummary>>, RouteError> {
     let last = query.last.unwrap_or(LAST).min(LAST_MAX);
-    let topic: Option<Pattern> = match query.topic.as_deref().map(str::parse).transpose() {
-        Ok(topic) => topic,
-        Err(error) => {
-            return Err(RouteError::new(
-                ErrorCode::Malformed,
-                format!("topic: {error}"),
-            ));
-        }
-    };
-    if let Some(status) = &query.status
-        && !STATUSES.contains(&status.as_str())
-    {
-        let message = format!("status: use {}, not {status:?}", STATUSES.join(", "));
-        return Err(RouteError::new(ErrorCode::Malformed, message));
-    }
-    let text = query.text.as_deref().map(str::to_lowercase);
+    let search =
+        FlowSearch::new(&query).map_err(|why| RouteError::new(ErrorCode::Malformed, why))?;
+    client.check("filter by score", |scopes| {
+        !scopes.chat || query.score.is_none()
+    })?;
     let mut selection =
         selection(&state, &client, query.user, query.thread, query.until_ns).await?;
     selection.status = query
@@ -54,27 +40,18 @@ pub(crate) async fn list(
     selection.before = selection.before.into_iter().chain(query.before).min();
     selection.last = Some(last);
     let sight = client.sight.clone();
-    let matches = move |flow: &FlowSummary| {
-        let has_text = |text: &String| {
-            let data = flow.data.as_deref().unwrap_or_default();
-            let searched = format!("{} {} {data}", flow.flow, flow.topic);
-            searched.to_lowercase().contains(text)
-        };
-        let on_topic = |pattern: &Pattern| {
-            let topic = flow.topic.parse::<Topic>();
-            topic.is_ok_and(|topic| pattern.matches(&topic))
-        };
-        client.sees(&flow.source, flow.user.as_deref())
-            && topic.as_ref().is_none_or(on_topic)
-            && query
-                .denied
-                .is_none_or(|denied| denied == (flow.denied > 0))
-            && query.waiting.is_none_or(|waiting| waiting == flow.waiting)
-            && text.as_ref().is_none_or(has_text)
+    let find = move |ledger: &_| {
+        Ok(match &client.sight {
+            Sight::All => search.everywhere(ledger, selection)?,
+            sight => search.in_sight(
+                ledger,
+                &selection,
+                |flow| client.sees(&flow.source, flow.user.as_deref()),
+                |flow| sight.choose_answers(flow),
+            )?,
+        })
     };
-    let mut flows = state
-        .run(move |ledger| Ok(query::select(ledger, &selection, matches)?))
-        .await?;
+    let mut flows = state.run(find).await?;
     flows.iter_mut().for_each(|flow| sight.summary(flow));
     Ok(Json(flows))
 }

@@ -3,6 +3,7 @@
 use crate::error::RouteError;
 use crate::json::Json;
 use crate::principal::Principal;
+use crate::sight::CUSTOMER;
 use crate::state::HostState;
 use axum::extract::{Path, State};
 use http::StatusCode;
@@ -12,8 +13,11 @@ pub(crate) async fn score(
     State(state): State<HostState>,
     principal: Principal,
     Path(id): Path<String>,
-    Json(score): Json<ScoreRequest>,
+    Json(mut score): Json<ScoreRequest>,
 ) -> Result<StatusCode, RouteError> {
+    if principal.sight.is_customer() {
+        CUSTOMER.clone_into(&mut score.by);
+    }
     let name = principal.name.clone();
     let find = move |ledger: &_| principal.find_own_flow(ledger, &id);
     let flow = state.ledger.run(find).await?;

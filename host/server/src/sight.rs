@@ -1,7 +1,7 @@
 //! What a client sees inside a flow that it may see. Every route that shows a flow to a token passes it through here.
 
-use manes_api::FlowSummary;
 use manes_api::{ApiError, DeadLetter, ErrorCode, FlowView, QuestionView, RunEvent};
+use manes_api::{FlowSummary, FlowWait};
 use manes_ledger::Entry;
 use manes_policy::topic::Pattern;
 use manes_policy::wildcard::matches_text;
@@ -10,6 +10,8 @@ use manes_runtime::query::FlowRecord;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
+/// The name under which every chat token scores. A flow has only one customer.
+pub(crate) const CUSTOMER: &str = "(customer)";
 /// Stands for the call that waits, whose name a customer does not see.
 const REQUEST: &str = "this request";
 /// What a customer reads instead of the reason for a failure.
@@ -140,6 +142,23 @@ impl Sight {
         true
     }
 
+    /// A customer learns only whether people or an earlier message are the reason. The load of the host needs `--read`.
+    pub(crate) fn waits(&self, waits: &mut Vec<FlowWait>) {
+        if matches!(self, Self::All) {
+            return;
+        }
+        for wait in waits.iter_mut() {
+            wait.detail.clear();
+            if self.is_customer() {
+                (wait.agent, wait.until) = (String::new(), None);
+                if !matches!(wait.reason.as_str(), "approval" | "turn") {
+                    "queue".clone_into(&mut wait.reason);
+                }
+            }
+        }
+        waits.dedup();
+    }
+
     /// Keeps the host's own troubles from a customer.
     pub(crate) fn error(&self, error: ApiError) -> ApiError {
         match error.code {
@@ -156,6 +175,7 @@ impl Sight {
     pub(crate) const fn summary(&self, flow: &mut FlowSummary) {
         if self.is_customer() {
             flow.cost = 0;
+            flow.score = None;
         }
     }
 
@@ -186,7 +206,7 @@ impl Sight {
                 .iter_mut()
                 .for_each(|event| event.unrouted = None);
             flow.activations.clear();
-            flow.scores.clear();
+            flow.scores.retain(|score| score.by == CUSTOMER);
             flow.cost = 0;
         }
     }

@@ -9,13 +9,16 @@ use manes_api::FlowsQuery;
 use manes_format::ids::FlowId;
 use manes_memory::User;
 use manes_runtime::host::check_name;
-use manes_runtime::query::{self, FlowSelection, FlowSummary};
+use manes_runtime::query::{self, FlowSearch, FlowSelection, FlowSummary};
 use manes_system::System;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// Lists the flows, oldest first.
-pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<CommandExit> {
+/// The flows that these options select, oldest first.
+pub(super) async fn selected(
+    global: &Global,
+    args: &FlowsArgs,
+) -> anyhow::Result<Vec<FlowSummary>> {
     args.user
         .as_deref()
         .map_or(Ok(()), check_name)
@@ -25,21 +28,25 @@ pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<C
         thread: args.thread.clone(),
         status: args.status.clone(),
         since_ns: args.since.as_deref().map(since_ns).transpose()?,
+        text: args.text.clone(),
+        topic: args.topic.clone(),
+        score: args.score.clone(),
+        version: args.version,
+        last: args.last,
         ..FlowsQuery::default()
     };
-    let is_filtered = filter != FlowsQuery::default();
-    let shown = match is_filtered || args.last.is_some() {
-        true => {
-            find(
-                global,
-                FlowsQuery {
-                    last: args.last,
-                    ..filter
-                },
-            )
-            .await?
-        }
-        false => query::flows(&context::reader(global)?)?,
+    match filter == FlowsQuery::default() {
+        true => Ok(query::flows(&context::reader(global)?)?),
+        false => find(global, filter).await,
+    }
+}
+
+/// Lists the flows, oldest first.
+pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<CommandExit> {
+    let shown = selected(global, args).await?;
+    let unfiltered = FlowsArgs {
+        last: args.last,
+        ..FlowsArgs::default()
     };
     if global.json {
         print_line!("{}", serde_json::to_string(&shown)?);
@@ -57,6 +64,9 @@ pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<C
         let audience = audience
             .map(|names| format!("  {names}"))
             .unwrap_or_default();
+        let version = flow.version.map(|number| format!("  version {number}"));
+        let score = flow.score.map(|score| format!("  score {score}"));
+        let marks: String = version.into_iter().chain(score).collect();
         let cells = vec![
             match flow.forked_from {
                 Some(_) => format!("└ {}", style.name(&flow.flow.short())),
@@ -68,7 +78,7 @@ pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<C
         (
             cells,
             format!(
-                "{}  {}{audience}",
+                "{}  {}{audience}{marks}",
                 style.dim(&flow.time),
                 style.dim(&numbers)
             ),
@@ -82,7 +92,7 @@ pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<C
             (None, Some(_)) => {
                 print_note!("no flow matches; if the thread belongs to a user, add --user NAME")
             }
-            _ if is_filtered => print_note!("no flow matches"),
+            _ if *args != unfiltered => print_note!("no flow matches"),
             _ => print_note!("no flows yet; begin one with `manes run TOPIC DATA`"),
         }
     }
@@ -113,9 +123,12 @@ pub(super) fn since_ns(text: &str) -> anyhow::Result<u64> {
 }
 
 async fn find(global: &Global, query: FlowsQuery) -> anyhow::Result<Vec<FlowSummary>> {
+    let search = FlowSearch::new(&query).map_err(|why| usage(format!("--{why}")))?;
     let has_names = query.user.is_some() || query.thread.is_some();
     // A running host has the index open. This process would first have to verify the latest blocks.
-    if has_names && let Some((host, _)) = HostClient::find_here(global).await? {
+    if (has_names || search.is_exhaustive())
+        && let Some((host, _)) = HostClient::find_here(global).await?
+    {
         return ask(&host, query).await;
     }
     let reader = context::reader(global)?;
@@ -129,7 +142,7 @@ async fn find(global: &Global, query: FlowsQuery) -> anyhow::Result<Vec<FlowSumm
         last: query.last,
         ..FlowSelection::default()
     };
-    Ok(query::select(&reader, &selection, |_| true)?)
+    Ok(search.everywhere(&reader, selection)?)
 }
 
 /// Asks a host for one page after the other.

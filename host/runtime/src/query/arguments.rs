@@ -23,9 +23,18 @@ pub(super) struct ArgumentReader {
     history: CallHistory,
     /// The id of the last started call. Only the first record of such a call counts with its arguments.
     last_started: u64,
+    keeps_repeated: bool,
 }
 
 impl ArgumentReader {
+    /// A reader that leaves nothing out.
+    pub(super) fn whole() -> Self {
+        Self {
+            keeps_repeated: true,
+            ..Self::default()
+        }
+    }
+
     /// The arguments in this record. `None` if it has no arguments, or if they cannot be read.
     pub(super) fn read(&mut self, entry: &Entry, body: &CallBody) -> Option<Json> {
         let envelope = &entry.envelope;
@@ -49,6 +58,9 @@ impl ArgumentReader {
                 .ok()
                 .and_then(|expanded| {
                     self.history.add_args(function, &expanded.args);
+                    if self.keeps_repeated {
+                        return Some(Item::decode(&expanded.args).ok()?.to_json());
+                    }
                     let mut json = without_repeated(&expanded).ok()?;
                     if is_relayed(function)
                         && let Some(Json::String(body)) = json.pointer_mut("/0/body")

@@ -1,9 +1,10 @@
 //! Collects the records of one flow.
 
 use super::open_work::OpenWork;
+use super::scores::is_score;
 use super::subscriptions::Subscriptions;
 use crate::attempt_record::{AttemptRecord, OpenQuestion, ParkedCall};
-use crate::versions::{Version, Versions};
+use crate::versions::AttemptVersions;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::record::{AnswerStatus, RecordKind};
 use manes_ledger::records::Records;
@@ -26,6 +27,8 @@ pub struct FlowRecord {
     pub answers: HashSet<Digest>,
     /// True if an agent still has to handle an event, or if an attempt is running.
     pub open: bool,
+    /// The agents that have not finished with an event, by its leaf hash.
+    pub pending: HashMap<Digest, Vec<String>>,
     /// True if an agent's last attempt for an event failed.
     pub failed: bool,
     /// The version of the project under which its first attempt began.
@@ -148,7 +151,11 @@ fn collect(
     positions.dedup();
     records.each_at(&positions, |mut entry| {
         let is_root = entry.envelope.kind() == RecordKind::Event && entry.envelope.cause.is_none();
-        if !(has_bodies || is_root || entry.envelope.kind() == RecordKind::Deployment) {
+        if !(has_bodies
+            || is_root
+            || is_score(&entry)
+            || entry.envelope.kind() == RecordKind::Deployment)
+        {
             entry.body = None;
         }
         match entry.envelope.kind() {
@@ -169,11 +176,7 @@ struct FlowBuilder {
     record: FlowRecord,
     left: OpenWork,
     deployments: HashMap<Digest, Entry>,
-    versions: Versions,
-    /// The active deployment of each agent.
-    active: HashMap<Option<String>, Digest>,
-    /// The last version of each replaced deployment. The start of an attempt can reach the ledger after the next version.
-    replaced: HashMap<Digest, Option<Version>>,
+    versions: AttemptVersions,
     /// Index of each event in the record, by leaf hash.
     events: HashMap<Digest, usize>,
     /// Events without subscribers.
@@ -185,9 +188,6 @@ struct FlowBuilder {
 impl FlowBuilder {
     fn deployment(&mut self, entry: Entry) {
         self.left.apply(&entry);
-        let replaced = self.active.insert(entry.envelope.agent.clone(), entry.leaf);
-        self.replaced
-            .extend(replaced.map(|leaf| (leaf, self.versions.active)));
         self.versions.learn(&entry);
         self.deployments.insert(entry.leaf, entry);
     }
@@ -256,13 +256,7 @@ impl FlowBuilder {
                     .and_then(|leaf| self.deployments.get(&leaf))
                     .cloned();
                 if record.attempts.is_empty() {
-                    let replaced = entry
-                        .envelope
-                        .deployment
-                        .and_then(|leaf| self.replaced.get(&leaf));
-                    record.version = replaced
-                        .unwrap_or(&self.versions.active)
-                        .map(|version| version.number);
+                    record.version = self.versions.of(&entry);
                 }
                 record.attempts.push(AttemptRecord {
                     start: entry,
@@ -380,6 +374,7 @@ impl FlowBuilder {
             .collect();
         record.open = !left.flows().is_empty();
         record.failed = !left.failed().is_empty();
+        record.pending = left.into_pending();
         record
     }
 }
@@ -404,14 +399,22 @@ pub fn gather_activation(
 /// # Errors
 /// The ledger cannot be read.
 pub fn gather_around(records: &impl Records, id: ActivationId) -> Result<FlowRecord, LedgerError> {
+    flow_of(records, id)?.map_or_else(|| Ok(FlowRecord::default()), |flow| gather(records, flow))
+}
+
+/// The flow of an activation that has started.
+pub(super) fn flow_of(
+    records: &impl Records,
+    id: ActivationId,
+) -> Result<Option<FlowId>, LedgerError> {
     let mut flow = None;
     let Some(beginning) = IdPrefix::new(&id.to_string()) else {
-        return Ok(FlowRecord::default());
+        return Ok(None);
     };
     records.each_at(&records.positions(&RecordQuery::Id(beginning))?, |entry| {
         if entry.envelope.kind() == RecordKind::Start && entry.envelope.activation == Some(id) {
             flow = entry.envelope.flow;
         }
     })?;
-    flow.map_or_else(|| Ok(FlowRecord::default()), |flow| gather(records, flow))
+    Ok(flow)
 }

@@ -11,12 +11,14 @@ mod progress;
 mod questions;
 mod relayed;
 mod scores;
+mod search;
 mod select;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod usage;
 mod view;
+mod waits;
 
 pub use agents::{deployed, deployed_with, deployments};
 pub use conversation::conversation;
@@ -35,7 +37,9 @@ pub use manes_api::{
 pub use progress::{Cursor, FlowProgress};
 pub use questions::obstacle_to_change;
 pub use scores::{score, scores};
+pub use search::FlowSearch;
 pub use select::{FlowSelection, select, threads};
 pub use subscriptions::Subscriptions;
 pub use usage::{SLOT_MIN, UsageCounter, UsageSums};
 pub use view::{flow_summary, flows, used, view};
+pub use waits::waits;

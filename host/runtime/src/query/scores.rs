@@ -4,6 +4,8 @@ use super::gather::FlowRecord;
 use manes_api::ScoreView;
 use manes_engine::content::time::rfc3339;
 use manes_engine::recorded::bodies::MemoryBody;
+use manes_format::record::RecordKind;
+use manes_ledger::Entry;
 use manes_memory::{MemoryEntry, SCORES};
 use serde_json::Value as Json;
 
@@ -24,8 +26,25 @@ pub fn score(entry: &MemoryEntry) -> Option<ScoreView> {
 /// The current scores of a flow.
 #[must_use]
 pub fn scores(flow: &FlowRecord) -> Vec<ScoreView> {
+    current(&flow.scores)
+}
+
+/// True if a record of a flow changes a score.
+pub(super) fn is_score(record: &Entry) -> bool {
+    record.envelope.kind() == RecordKind::Memory && record.envelope.activation.is_none()
+}
+
+/// The lowest score that counts after these records.
+pub(super) fn lowest(records: &[Entry]) -> Option<f64> {
+    current(records)
+        .iter()
+        .map(|given| given.score)
+        .reduce(f64::min)
+}
+
+fn current(records: &[Entry]) -> Vec<ScoreView> {
     let mut scores: Vec<ScoreView> = Vec::new();
-    for record in &flow.scores {
+    for record in records {
         let Some(body) = record.body.as_deref().and_then(MemoryBody::decode) else {
             continue;
         };

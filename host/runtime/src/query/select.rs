@@ -19,6 +19,8 @@ const PAGE: usize = 256;
 pub struct FlowSelection {
     /// The root events are in one of these lists.
     pub tags: Option<Vec<Tag>>,
+    /// The root events are at these positions.
+    pub roots: Option<BTreeSet<u64>>,
     /// `done`, `failed` or `open`.
     pub status: Option<String>,
     pub since_ns: Option<u64>,
@@ -68,11 +70,12 @@ impl FlowSelection {
                 let letters = records.positions(&RecordQuery::DeadLetters)?;
                 records.each_at(&letters, |entry| flows.extend(entry.envelope.flow))?;
             }
-            (None, _) => return Ok(None),
+            (None, _) => return Ok(self.roots.clone()),
         }
         for flow in flows {
             roots.extend(records.positions(&RecordQuery::Flow(flow))?.first());
         }
+        roots.retain(|root| self.roots.as_ref().is_none_or(|only| only.contains(root)));
         Ok(Some(roots))
     }
 }
@@ -123,6 +126,15 @@ pub fn select(
     selection: &FlowSelection,
     matches: impl Fn(&FlowSummary) -> bool,
 ) -> Result<Vec<FlowSummary>, LedgerError> {
+    select_where(records, selection, |flow| Ok(matches(flow)))
+}
+
+/// Like [`select`], for a condition that reads the ledger.
+pub(super) fn select_where(
+    records: &impl Records,
+    selection: &FlowSelection,
+    matches: impl Fn(&FlowSummary) -> Result<bool, LedgerError>,
+) -> Result<Vec<FlowSummary>, LedgerError> {
     let mut found = Vec::new();
     let has_status = |flow: &FlowSummary| {
         selection
@@ -132,11 +144,11 @@ pub fn select(
     };
     if selection.last != Some(0) {
         each_root(records, selection, |flow, _| {
-            found.extend(
-                flow_summary(records, flow)?
-                    .filter(has_status)
-                    .filter(&matches),
-            );
+            if let Some(summary) = flow_summary(records, flow)?.filter(has_status)
+                && matches(&summary)?
+            {
+                found.push(summary);
+            }
             Ok(Some(found.len()) != selection.last)
         })?;
     }

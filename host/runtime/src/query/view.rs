@@ -4,8 +4,9 @@ use super::arguments::ArgumentReader;
 use super::gather::{FlowRecord, gather_without_bodies};
 use super::open_work::OpenWork;
 use super::questions;
-use super::scores::scores;
+use super::scores::{is_score, lowest, scores};
 use crate::attempt_record::AttemptRecord;
+use crate::versions::AttemptVersions;
 use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView};
 use manes_engine::content::event::{Event, EventData};
 use manes_engine::content::pictures::without_content;
@@ -41,12 +42,23 @@ pub fn flows(records: &impl Records) -> Result<Vec<FlowSummary>, LedgerError> {
     let mut left = OpenWork::default();
     // The records of calls name only the activation.
     let mut running: HashMap<ActivationId, FlowId> = HashMap::new();
+    let (mut versions, mut began_under) = (AttemptVersions::default(), HashMap::new());
+    let mut scores: HashMap<FlowId, Vec<Entry>> = HashMap::new();
     records.each(|entry| {
         left.apply(&entry);
         let activation = entry.envelope.activation;
-        if entry.envelope.kind() == RecordKind::Memory && activation.is_none() {
-            // An operator has changed the memory.
-            return true;
+        match (entry.envelope.kind(), entry.envelope.flow) {
+            (RecordKind::Deployment, _) => versions.learn(&entry),
+            (RecordKind::Start, Some(flow)) => {
+                began_under
+                    .entry(flow)
+                    .or_insert_with(|| versions.of(&entry));
+            }
+            (_, Some(flow)) if is_score(&entry) => {
+                scores.entry(flow).or_default().push(entry);
+                return true;
+            }
+            _ => {}
         }
         let known = activation.and_then(|activation| running.get(&activation).copied());
         let Some(flow) = entry.envelope.flow.or(known) else {
@@ -74,6 +86,8 @@ pub fn flows(records: &impl Records) -> Result<Vec<FlowSummary>, LedgerError> {
         .collect();
     let summary = |mut counter: FlowCounter| {
         let flow = counter.0.flow;
+        counter.0.score = scores.get(&flow).and_then(|records| lowest(records));
+        counter.0.version = began_under.get(&flow).copied().flatten();
         counter.0.waiting = waiting.contains(&flow);
         counter.finish(open.contains(&flow), failed.contains(&flow))
     };
@@ -109,6 +123,8 @@ impl FlowCounter {
             writes: 0,
             elapsed_ns: 0,
             record: root.index,
+            score: None,
+            version: None,
         };
         Self(summary, root.envelope.time_ns)
     }
@@ -185,6 +201,8 @@ pub fn flow_summary(
             .and_then(|end| ActivationState::after(&end.envelope));
         attempt.question.is_some() || state.is_some_and(ActivationState::waits_for_people)
     };
+    counter.0.score = lowest(&record.scores);
+    counter.0.version = record.version;
     counter.0.waiting = record.open && last.collect::<HashMap<_, _>>().into_values().any(asks);
     Ok(Some(counter.finish(record.open, record.failed)))
 }

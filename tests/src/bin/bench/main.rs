@@ -9,6 +9,8 @@
 //!
 //! `bench --users N` compares a ledger of so many users with one of 100.
 //!
+//! `bench --search N` compares a search in so many flows with one in 1000.
+//!
 //! `bench --nats` measures a ledger that several hosts share.
 //!
 //! `bench --compare` runs the measurements that `tests/compare` runs for other frameworks.
@@ -23,6 +25,7 @@ mod live;
 mod memory;
 mod nats;
 mod process;
+mod search;
 mod users;
 mod waiting;
 
@@ -119,6 +122,12 @@ fn main() -> Result<()> {
             "--agents" => agents = arguments.next().context("--agents N")?.parse()?,
             "--flows" => flows = arguments.next().context("--flows N")?.parse()?,
             "--memory" => return memory(),
+            "--search" => {
+                let flows = arguments.next().context("--search N")?.parse()?;
+                print_head();
+                search::measure(flows)?.iter().for_each(BenchRow::print);
+                return Ok(());
+            }
             "--users" => {
                 let users = arguments.next().context("--users N")?.parse()?;
                 print_head();

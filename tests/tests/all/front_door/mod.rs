@@ -5,13 +5,16 @@
 
 mod approvals;
 mod clients;
+mod finding;
 mod limits;
 mod pages;
 mod privacy;
 mod protocols;
 mod retries;
+mod review;
 mod runs;
 mod tokens;
+mod transcripts;
 mod webhooks;
 
 use crate::cli::desk::{Desk, Up};

@@ -85,6 +85,17 @@ fn forget_on_three_servers(version: NatsVersion) {
         "the Raft logs have the canary"
     );
 
+    let indexes = || {
+        Cmd::program("find")
+            .args([first.home(), second.home()])
+            .args(["-path", "*/excerpts/search/*"])
+            .ok()
+            .stdout
+    };
+    for desk in [&first, &second] {
+        command(desk, "flows --text canary42").ok();
+    }
+    assert_eq!(indexes().lines().count(), 2);
     assert_eq!(command(&second, "forget canary42 --yes").json()["flows"], 2);
     assert_eq!(with_canary(&[second.home()]), "");
     canary_leaves(&stores);
@@ -94,6 +105,7 @@ fn forget_on_three_servers(version: NatsVersion) {
         assert_eq!(command(desk, "flows").json().as_array().unwrap().len(), 4);
         assert_eq!(with_canary(&[desk.home()]), "");
     }
+    assert_eq!(indexes(), "");
 
     leader.terminate();
     let _leader = Up::ready(command(&first, "up"));
