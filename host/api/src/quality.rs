@@ -13,8 +13,19 @@ pub struct ScoreRequest {
     /// The reason.
     #[serde(default)]
     pub reason: String,
-    /// Name of the person. A new score replaces the earlier one of the same person.
+    /// Name of the person. A new score replaces the earlier one of the same person. A chat token needs none,
+    /// and always scores as `(customer)`.
+    #[serde(default)]
     pub by: String,
+}
+
+/// A flow as a lasting test case.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CaseFile {
+    /// A name for the file in the folder `cases`.
+    pub name: String,
+    /// The content of the file, in TOML.
+    pub text: String,
 }
 
 /// The score of a flow by one person.

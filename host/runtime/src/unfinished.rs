@@ -64,7 +64,8 @@ pub(crate) fn describe(
 }
 
 /// The messages with which an attempt has started.
-pub(crate) fn in_start(start: &Entry) -> Option<String> {
+#[must_use]
+pub fn in_start(start: &Entry) -> Option<String> {
     let body = Item::decode(start.body.as_deref()?).ok()?;
     Some(body.get(UNFINISHED)?.as_text()?.to_owned())
 }

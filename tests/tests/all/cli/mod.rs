@@ -22,6 +22,7 @@ mod help;
 mod ids;
 mod keys;
 pub(crate) mod killed;
+mod lasting;
 mod manifest;
 mod patterns;
 mod private;

@@ -5,8 +5,9 @@ use super::people::CaseAnswer;
 use crate::exit::usage;
 use manes_engine::content::event::{EventContent, EventData, THREAD, USER};
 use manes_format::record::EndStatus;
+use manes_policy::likeness::Likeness;
 use manes_runtime::manifest::text_file;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,20 @@ pub(super) struct TestCase {
     /// A description in one line.
     #[serde(default)]
     pub(super) about: String,
+    /// True if the stubs of models also answer requests with other words.
+    #[serde(default)]
+    pub(super) lasting: bool,
+    /// The arguments of writes that may differ in an evaluation.
+    #[serde(default)]
+    free: Vec<String>,
+    /// Those that must be equal, although they look like free text.
+    #[serde(default)]
+    exact: Vec<String>,
+    /// The earlier messages of the conversation, for a judge.
+    #[serde(default)]
+    pub(super) history: Vec<EarlierMessage>,
+    #[serde(default)]
+    pub(super) avoid: Vec<BadAnswer>,
     /// Time on the clock at the start, in RFC 3339.
     #[serde(default = "time")]
     pub(super) time: String,
@@ -75,6 +90,22 @@ const fn ok() -> u16 {
     200
 }
 
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct EarlierMessage {
+    role: String,
+    content: String,
+}
+
+/// An answer that was rated as bad.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct BadAnswer {
+    pub(super) answer: String,
+    #[serde(default)]
+    reason: String,
+}
+
 /// An input event.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -107,6 +138,9 @@ pub(super) struct HttpStub {
     /// Text, or a value that becomes JSON.
     #[serde(default)]
     pub(super) answer: Option<toml::Value>,
+    /// True if an evaluation has to make this request.
+    #[serde(default)]
+    pub(super) action: bool,
 }
 
 /// An expected call and its result.
@@ -125,6 +159,9 @@ pub(super) struct CallStub {
     /// Message with which the capability fails.
     #[serde(default)]
     pub(super) fails: Option<String>,
+    /// True if an evaluation has to make this call.
+    #[serde(default)]
+    pub(super) action: bool,
 }
 
 /// An expected event.
@@ -136,6 +173,9 @@ pub(super) struct ExpectedEvent {
     pub(super) agent: Option<String>,
     #[serde(default)]
     pub(super) data: Option<toml::Value>,
+    /// Takes the place of `data`, which a real model may word differently.
+    #[serde(default)]
+    pub(super) like: Option<toml::Value>,
     #[serde(default)]
     pub(super) content_type: Option<String>,
     /// Delay between the event's time and its delivery.
@@ -220,6 +260,13 @@ impl TestCase {
         Ok(case)
     }
 
+    pub(super) fn likeness(&self) -> Likeness {
+        Likeness {
+            free: self.free.clone(),
+            exact: self.exact.clone(),
+        }
+    }
+
     /// An error with the line of the file.
     pub(super) fn error_at<T>(
         &self,
@@ -229,6 +276,12 @@ impl TestCase {
         let before = self.text.get(..place.span().start).unwrap_or_default();
         let line = before.matches('\n').count() + 1;
         usage(format!("{} line {line}: {message}", self.path.display()))
+    }
+}
+
+impl ExpectedEvent {
+    pub(super) fn example(&self) -> Option<&toml::Value> {
+        self.data.as_ref().or(self.like.as_ref())
     }
 }
 

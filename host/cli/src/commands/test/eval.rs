@@ -1,11 +1,11 @@
 //! `manes eval`: runs test cases with real models, and scores the results. With a change of the manifest, it compares
 //! the versions before and after the change.
 
-use super::case::{TestCase, json as json_of};
-use super::found;
+use super::case::{ExpectedEvent, TestCase, json as json_of};
 use super::play::{CaseEvaluation, CaseRunner};
 use super::score::{CaseScore, Comparison, by_expectation};
 use super::transcript::CaseOutcome;
+use super::{found, lasting};
 use crate::args::{EvalArgs, Global};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
@@ -13,6 +13,7 @@ use crate::progress::Progress;
 use crate::render::{self, Style};
 use crate::{build, context};
 use futures_util::{StreamExt as _, stream};
+use manes_engine::content::event::HISTORY;
 use manes_policy::budget::dollars;
 use manes_policy::topic::Topic;
 use manes_runtime::manifest::Manifest;
@@ -90,7 +91,7 @@ pub(crate) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
 }
 
 /// The manifest with the changes of `--set` and `--against`. `None` without such an option.
-fn changed(manifest: &Manifest, args: &EvalArgs) -> anyhow::Result<Option<Manifest>> {
+pub(crate) fn changed(manifest: &Manifest, args: &EvalArgs) -> anyhow::Result<Option<Manifest>> {
     let other = args.against.as_deref().map(Manifest::read).transpose();
     let other = other.map_err(|error| usage(error.to_string()))?;
     if args.set.is_empty() {
@@ -134,7 +135,7 @@ fn put(table: &mut toml::Table, change: toml::Table, path: &mut Vec<String>) -> 
     Ok(())
 }
 
-fn check_judge(manifest: &Manifest, judge: &str) -> anyhow::Result<()> {
+pub(crate) fn check_judge(manifest: &Manifest, judge: &str) -> anyhow::Result<()> {
     let topic: Topic = judge
         .parse()
         .map_err(|error| usage(format!("--judge: {error}")))?;
@@ -189,12 +190,27 @@ impl Evaluator {
                 failure.agent, failure.status, failure.message
             )
         });
+        let is_bad = |answer: String| {
+            case.avoid
+                .iter()
+                .any(|bad| !answer.is_empty() && bad.answer == answer)
+        };
         let (score, why) = match &self.judge {
+            _ if !run.other_actions.is_empty() => (0.0, run.other_actions.clone()),
+            None if run.flows.last().map(lasting::answer).is_some_and(is_bad) => (
+                0.0,
+                vec!["it repeats the answer that was rated as bad".to_owned()],
+            ),
             None => by_expectation(case, &outcome),
             Some(judge) if results(&views).is_empty() => (0.0, vec!["no result".to_owned()]),
             Some(judge) => self.judge(judge, case, &views).await?,
         };
         notes.extend(why);
+        if self.judge.is_none() && !case.avoid.is_empty() && score > 0.0 {
+            notes.push(
+                "only --judge can tell whether this answer is better than the bad one".to_owned(),
+            );
+        }
         if score < 1.0 {
             notes.extend(failures);
         }
@@ -220,16 +236,21 @@ impl Evaluator {
         let expected = case
             .expect
             .iter()
-            .filter_map(|event| event.data.as_ref())
-            .map(json_of);
+            .filter_map(ExpectedEvent::example)
+            .map(json_of)
+            .collect::<Vec<_>>();
         let mut question = json!({
             "event": one_or_all(events.collect()),
             "result": one_or_all(results(views)),
         });
-        if let Some(fields) = question.as_object_mut()
-            && !case.expect.is_empty()
-        {
-            fields.insert("expected".to_owned(), one_or_all(expected.collect()));
+        if let Some(fields) = question.as_object_mut() {
+            if !expected.is_empty() || (!case.expect.is_empty() && case.avoid.is_empty()) {
+                fields.insert("expected".to_owned(), one_or_all(expected));
+            }
+            fields.extend(history(case).map(|history| ("history".to_owned(), history)));
+            if !case.avoid.is_empty() {
+                fields.insert("avoid".to_owned(), json!(case.avoid));
+            }
         }
         let question = TestCase::of_event(judge, question.to_string());
         let run = self.before.evaluate(&question, self.time_max).await?;
@@ -253,6 +274,14 @@ impl Evaluator {
         let why = answer.as_ref().and_then(|answer| answer.get("why"));
         let why = why.and_then(Json::as_str).filter(|_| score < 1.0);
         Ok((score, why.map(str::to_owned).into_iter().collect()))
+    }
+}
+
+/// The messages before the first event, from the case or from the chat client that has sent the event.
+fn history(case: &TestCase) -> Option<Json> {
+    match case.history.is_empty() {
+        true => serde_json::from_str(case.event.first()?.extensions.get(HISTORY)?).ok(),
+        false => Some(json!(case.history)),
     }
 }
 

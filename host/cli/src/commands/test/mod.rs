@@ -3,12 +3,14 @@
 
 mod case;
 pub(crate) mod eval;
-mod exchange;
+mod fit;
+mod lasting;
 mod people;
 mod play;
 mod record;
-mod score;
+pub(crate) mod score;
 mod secrets;
+mod stand_in;
 mod stub_network;
 mod transcript;
 mod write;
@@ -21,7 +23,12 @@ use crate::render::Style;
 use crate::{build, context, files, render};
 use anyhow::Context as _;
 use case::TestCase;
-use manes_api::ScoreView;
+use manes_api::{CaseFile, ScoreView};
+use manes_engine::sandbox::engine::WasmEngine;
+use manes_format::ids::FlowId;
+use manes_ledger::records::Records;
+use manes_policy::classifier::MODELS;
+use manes_runtime::host::Host;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
 use play::CaseRunner;
@@ -63,7 +70,13 @@ pub(crate) async fn test(global: &Global, args: TestArgs) -> anyhow::Result<Comm
         manifest,
     };
     let cases = match &args.from {
-        Some(flow) => vec![create_case(global, &stage, flow, args.to.as_deref())?],
+        Some(flow) => vec![create_case(
+            global,
+            &stage,
+            flow,
+            args.to.as_deref(),
+            args.lasting,
+        )?],
         None => found(&stage.manifest, &args.cases)?,
     };
     let mut verdicts = Vec::new();
@@ -253,16 +266,24 @@ fn none(folder: &Path) -> anyhow::Error {
     ))
 }
 
-/// Writes a recorded flow as a case.
-fn create_case(
-    global: &Global,
-    stage: &CaseRunner,
-    id: &str,
-    to: Option<&Path>,
-) -> anyhow::Result<PathBuf> {
-    let reader = context::reader(global)?;
-    let flow = manes_server::find_flow(&reader, id)?;
-    let record = query::gather(&reader, flow)?;
+/// The lasting case of a flow, for the API.
+pub(crate) fn lasting_case(host: &Host, flow: FlowId) -> Result<CaseFile, String> {
+    let (name, texts) =
+        forms(host.ledger(), host.engine(), flow, true).map_err(|error| render::error(&error))?;
+    Ok(CaseFile {
+        name,
+        text: texts.into_iter().next().unwrap_or_default(),
+    })
+}
+
+/// The name of the file for a flow, and the forms that its case can have.
+fn forms(
+    reader: &impl Records,
+    wasm: &WasmEngine,
+    flow: FlowId,
+    is_lasting: bool,
+) -> anyhow::Result<(String, Vec<String>)> {
+    let record = query::gather(reader, flow)?;
     if record.open {
         return Err(usage(format!(
             "flow {} has not ended yet; see `manes flow {}`",
@@ -275,20 +296,6 @@ fn create_case(
         .first()
         .and_then(|event| event.envelope.topic.clone())
         .unwrap_or_default();
-    let path = match to {
-        Some(path) => path.to_owned(),
-        None => relative(stage.manifest.folder.join(CASES)).join(format!(
-            "{}-{}.toml",
-            topic.replace(['/', '.'], "-"),
-            flow.short()
-        )),
-    };
-    if path.exists() {
-        return Err(usage(format!(
-            "{} already exists; choose another file with --to",
-            path.display()
-        )));
-    }
     let mut about = format!("flow {}, as it was recorded", flow.short());
     for ScoreView {
         by, score, reason, ..
@@ -310,7 +317,7 @@ fn create_case(
     let mut texts: Vec<String> = Vec::new();
     let mut first_error = None;
     for way in ways {
-        match record::from(&reader, &stage.wasm, &record, &about, way) {
+        match record::from(reader, wasm, &record, &about, is_lasting, way) {
             Ok(document) => {
                 texts.extend(
                     document
@@ -326,6 +333,33 @@ fn create_case(
         && let Some(error) = first_error
     {
         return Err(error);
+    }
+    Ok((
+        format!("{}-{}.toml", topic.replace(['/', '.'], "-"), flow.short()),
+        texts,
+    ))
+}
+
+/// Writes a recorded flow as a case.
+fn create_case(
+    global: &Global,
+    stage: &CaseRunner,
+    id: &str,
+    to: Option<&Path>,
+    is_lasting: bool,
+) -> anyhow::Result<PathBuf> {
+    let reader = context::reader(global)?;
+    let flow = manes_server::find_flow(&reader, id)?;
+    let (name, texts) = forms(&reader, &stage.wasm, flow, is_lasting)?;
+    let path = match to {
+        Some(path) => path.to_owned(),
+        None => relative(stage.manifest.folder.join(CASES)).join(name),
+    };
+    if path.exists() {
+        return Err(usage(format!(
+            "{} already exists; choose another file with --to",
+            path.display()
+        )));
     }
     // The file needs its final folder, because paths in a case are relative to it.
     let new = path.with_extension("toml.new");
@@ -344,6 +378,11 @@ fn create_case(
     }
     written?;
     print_note!("created {}", path.display());
+    if !is_lasting && text.is_some_and(|text| text.contains(MODELS)) {
+        print_note!(
+            "this case holds the prompt and the answer word for word; one that is made with --lasting survives a reworded prompt"
+        );
+    }
     Ok(path)
 }
 

@@ -2,7 +2,9 @@
 //! stands still while there is work to do. Stubs replace everything outside the host.
 
 use super::case::{self, CallStub, SubmittedEvent, TestCase};
+use super::fit::Fit;
 use super::people::People;
+use super::stand_in::StandIn;
 use super::stub_network::StubNetwork;
 use crate::exit::usage;
 use crate::{context, files};
@@ -10,6 +12,7 @@ use anyhow::Context as _;
 use manes_engine::content::memory_keys;
 use manes_engine::content::own;
 use manes_engine::content::snippet;
+use manes_engine::content::turn;
 use manes_engine::interface::InterfaceFunction;
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::script::OUTSIDE;
@@ -50,6 +53,8 @@ pub(super) struct CaseEvaluation {
     pub(super) flows: Vec<FlowRecord>,
     /// Why a flow did not end.
     pub(super) unfinished: Option<&'static str>,
+    /// The actions of the case that did not happen, and the writes that it does not have.
+    pub(super) other_actions: Vec<String>,
 }
 
 /// Result of running a case.
@@ -107,7 +112,7 @@ impl CaseRunner {
             entropy: Arc::new(SeededEntropy::new(1)),
             network: Arc::new(wire.clone()),
         };
-        let CaseHost { host, script } = Box::pin(self.start(case, manifest, system, false)).await?;
+        let CaseHost { host, script } = Box::pin(self.start(case, manifest, system, None)).await?;
         let mut people = People::of(case);
         let played = submit(&host, case, &mut people).await;
         host.stop().await?;
@@ -119,21 +124,10 @@ impl CaseRunner {
                 .into_iter()
                 .map(|line| format!("request {line}")),
         );
-        let shown =
-            |(agent, function, args): &(String, manes_policy::function::FunctionId, Vec<_>)| {
-                let args: Vec<String> = args.iter().map(ToString::to_string).collect();
-                format!("{agent} calls {function}({})", args.join(", "))
-            };
-        let mut unexpected: Vec<String> = script.unexpected().iter().map(shown).collect();
-        unexpected.extend(
-            wire.unexpected()
-                .into_iter()
-                .map(|line| format!("request {line}")),
-        );
         Ok(CaseRun {
             flows,
             unmet: left,
-            unexpected,
+            unexpected: unexpected(&script, &wire),
             used: script.used(),
             sent: wire.used(),
             stuck,
@@ -146,15 +140,12 @@ impl CaseRunner {
         case: &TestCase,
         time_max: Duration,
     ) -> anyhow::Result<CaseEvaluation> {
-        if let Some(stub) = case.http.first() {
-            let message = "`manes eval` makes real requests; remove the [[http]]";
-            return Err(case.error_at(&stub.request, message));
-        }
+        let wire = StubNetwork::new(case)?;
         let scratch =
             TempDir::new().context("failed to create a folder for the agents' directories")?;
         let manifest = self.staged(case, scratch.path())?;
-        let started = self.start(case, manifest, System::real(), true);
-        let CaseHost { host, .. } = Box::pin(started).await?;
+        let started = self.start(case, manifest, System::real(), Some(&wire));
+        let CaseHost { host, script } = Box::pin(started).await?;
         let evaluated = evaluate_events(&host, case, time_max).await;
         match &evaluated {
             Ok(CaseEvaluation {
@@ -162,17 +153,21 @@ impl CaseRunner {
             }) => host.stop().await?,
             _ => host.leave().await?,
         }
-        evaluated
+        Ok(CaseEvaluation {
+            other_actions: other_actions(case, &script, &wire),
+            ..evaluated?
+        })
     }
 
-    /// Starts a host for the case. If `reads_are_real`, the stubs answer only writes and what they have an answer for.
+    /// Starts a host for the case. In an evaluation, which passes its `[[http]]`, the stubs answer only writes and what they have an answer for.
     async fn start(
         &self,
         case: &TestCase,
         mut manifest: Manifest,
         system: System,
-        reads_are_real: bool,
+        evaluated: Option<&StubNetwork>,
     ) -> anyhow::Result<CaseHost> {
+        let reads_are_real = evaluated.is_some();
         if !reads_are_real {
             // No MCP program starts, so its folders need not exist.
             manifest
@@ -203,18 +198,35 @@ impl CaseRunner {
             .agent
             .values()
             .find_map(|agent| agent.wanted_tools().map(|_| own::SERVER.to_owned()));
+        // A real model writes other snippets.
+        let has_snippets = reads_are_real
+            && case.lasting
+            && manifest
+                .capability
+                .values()
+                .any(|section| section.kind() == snippet::SERVER);
         let live = case
             .live
             .iter()
             .cloned()
             .chain(scripted)
             .chain(own)
+            .chain(has_snippets.then(|| snippet::SERVER.to_owned()))
             .collect();
         let stubs = lines(case, &manifest, &prepared)?;
         let mut script = StubScript::new(stubs, case.env.clone(), live);
-        let mut prepared = prepared
-            .with_providers(self.providers.clone())
-            .with_native(context::services().documents.clone());
+        if reads_are_real || case.lasting {
+            let agents = manifest.agent.values();
+            let functions = agents.flat_map(|agent| {
+                prepared
+                    .imports(&manifest.resolve(&agent.component))
+                    .collect::<Vec<_>>()
+            });
+            let has_all_tools = manifest.capability.values().all(|section| section.load);
+            script =
+                script.with_tolerance(Fit::new(case, reads_are_real, has_all_tools, functions));
+        }
+        let mut prepared = prepared.with_native(context::services().documents.clone());
         if reads_are_real || has_scripts {
             prepared = prepared.with_native(context::services().models.clone());
         }
@@ -226,13 +238,28 @@ impl CaseRunner {
                 .with_native(context::services().apis.clone());
         }
         let script = Arc::new(script);
+        let mut providers = self.providers.clone();
+        if let Some(network) = evaluated.filter(|_| has_stand_in(case)) {
+            Arc::make_mut(&mut providers).past = Some(Arc::new(StandIn {
+                script: script.clone(),
+                network: network.clone(),
+                likeness: case.likeness(),
+                files: case
+                    .event
+                    .iter()
+                    .flat_map(|event| turn::files(&event.extensions))
+                    .collect(),
+            }));
+        }
         let ledger: Arc<dyn Ledger> = Arc::new(EmbeddedLedger::in_memory(system.clone())?);
         let host = Host::start_prepared(
             ledger,
             self.wasm.clone(),
             system,
             manifest.clone(),
-            prepared.with_script(script.clone()),
+            prepared
+                .with_providers(providers)
+                .with_script(script.clone()),
         )
         .await;
         let host = host.map_err(|error| context::with_manifest_line(&manifest, error))?;
@@ -324,6 +351,57 @@ impl CaseRunner {
         }
         Ok(manifest)
     }
+}
+
+const fn has_stand_in(case: &TestCase) -> bool {
+    case.lasting || !case.http.is_empty()
+}
+
+/// The calls and requests without a stub, as text.
+fn unexpected(script: &StubScript, wire: &StubNetwork) -> Vec<String> {
+    let calls = script
+        .unexpected()
+        .into_iter()
+        .map(|(agent, function, args)| {
+            let args: Vec<String> = args.iter().map(ToString::to_string).collect();
+            format!("{agent} calls {function}({})", args.join(", "))
+        });
+    let requests = wire.unexpected().into_iter();
+    calls
+        .chain(requests.map(|line| format!("request {line}")))
+        .collect()
+}
+
+fn other_actions(case: &TestCase, script: &StubScript, wire: &StubNetwork) -> Vec<String> {
+    let mut found = Vec::new();
+    for (call, used) in case.call.iter().zip(script.used()) {
+        if call.action && !used {
+            let args = call.args.as_ref().map_or("…", |args| args.get_ref());
+            found.push(format!(
+                "missing: {} calls {}({args})",
+                call.agent.get_ref(),
+                call.function.get_ref()
+            ));
+        }
+    }
+    for (http, used) in case.http.iter().zip(wire.used()) {
+        if http.action && !used {
+            let body = http.body.as_ref().map(case::text).unwrap_or_default();
+            found.push(format!(
+                "missing: request {} {body}",
+                http.request.get_ref()
+            ));
+        }
+    }
+    // A program can catch the error of a refused request, and answer as if all were well.
+    if has_stand_in(case) {
+        found.extend(
+            unexpected(script, wire)
+                .iter()
+                .map(|write| format!("not in the case: {write}")),
+        );
+    }
+    found
 }
 
 /// Refuses names without a grant. Otherwise a typing error would look like an empty folder or
@@ -460,7 +538,11 @@ async fn evaluate_events(
             break;
         }
     }
-    Ok(CaseEvaluation { flows, unfinished })
+    Ok(CaseEvaluation {
+        flows,
+        unfinished,
+        other_actions: Vec::new(),
+    })
 }
 
 /// Submits one event of the case.

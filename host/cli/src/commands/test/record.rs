@@ -1,6 +1,6 @@
 //! `manes test --from`: writes a recorded flow as a case.
 
-use super::exchange::{ExchangeTracker, HttpExchange, NotRepresentable, is_http};
+use super::lasting::{self, RecalledMemory, Surroundings};
 use super::people;
 use super::secrets::RecordedEnvironment;
 use super::transcript::CaseOutcome;
@@ -20,11 +20,12 @@ use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::{Handle, Origin, Value};
-use manes_ledger::records::Records as _;
-use manes_ledger::{Entry, LedgerReader};
+use manes_ledger::records::Records;
+use manes_ledger::{Entry, LedgerError};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::host_package::HostPackage;
 use manes_runtime::attempt_record::AttemptRecord;
+use manes_runtime::exchange::{ExchangeTracker, HttpExchange, NotRepresentable, is_http};
 use manes_runtime::query::FlowRecord;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -60,20 +61,32 @@ impl AttemptOrder {
 
 /// Writes a recorded flow as a case. Returns `None` if its requests do not have the requested form.
 pub(super) fn from(
-    reader: &LedgerReader,
+    reader: &impl Records,
     wasm: &WasmEngine,
     flow: &FlowRecord,
     about: &str,
+    is_lasting: bool,
     (requests, order): (HttpEncoding, AttemptOrder),
 ) -> anyhow::Result<Option<DocumentMut>> {
     flow.attempts.iter().try_for_each(check)?;
     let mut components = RecordedComponents {
-        reader,
+        stored: &|digest| reader.component(digest),
         wasm,
         loaded: HashMap::new(),
     };
-    let environment = RecordedEnvironment::read(&mut components, flow)?;
-    let attempts = order.of(flow);
+    let environment = RecordedEnvironment::read(&mut components, flow, is_lasting)?;
+    let around = match is_lasting {
+        true => Surroundings::read(reader, flow)?,
+        false => Surroundings::default(),
+    };
+    // The rating does not say whether the actions were right.
+    let demands_actions = is_lasting && around.avoid.is_empty();
+    let mut attempts = order.of(flow);
+    // The order of a case leaves out tasks, whose agents run in a lasting case.
+    if is_lasting && attempts.len() < flow.attempts.len() {
+        attempts = AttemptOrder::AsRecorded.of(flow);
+        attempts.sort_by_key(|attempt| attempt.event.as_ref().map(|event| event.index));
+    }
     let exchanges = match requests {
         HttpEncoding::Whole => match exchanges(&mut components, &attempts)? {
             Ok(exchanges) => exchanges,
@@ -87,6 +100,8 @@ pub(super) fn from(
         environment: &environment,
         numbers: HashMap::new(),
         lines: Vec::new(),
+        memory: is_lasting.then(RecalledMemory::default),
+        demands_actions,
     };
     attempts
         .iter()
@@ -94,6 +109,7 @@ pub(super) fn from(
     let lines = recorder.lines;
     let mut document = DocumentMut::new();
     document.insert("about", value(about));
+    document.extend(is_lasting.then_some(("lasting", true)));
     let mut events = ArrayOfTables::new();
     for root in flow
         .events
@@ -104,19 +120,45 @@ pub(super) fn from(
             .body
             .as_deref()
             .and_then(|body| Event::from_record(&root.envelope, body));
-        let event = body.ok_or_else(|| {
+        let mut event = body.ok_or_else(|| {
             usage("cannot create a case: the content of the flow's first event is missing")
         })?;
         document.insert(
             "time",
             value(manes_engine::content::time::rfc3339(event.time_ns)),
         );
+        event.content.extensions.extend(
+            around
+                .extensions
+                .iter()
+                .map(|(name, json)| (name.clone(), environment.data(json))),
+        );
         events.push(root_table(&event, &environment));
     }
     if !environment.shown.is_empty() {
         document.insert("env", value(texts(&environment.shown)));
     }
+    let tables = |key, [first, second]: [&str; 2], pairs: &[(String, String)]| {
+        let table = |(one, other): &(String, String)| {
+            Table::from_iter([
+                (first, environment.hide(one)),
+                (second, environment.hide(other)),
+            ])
+        };
+        (!pairs.is_empty()).then(|| (key, Item::ArrayOfTables(pairs.iter().map(table).collect())))
+    };
+    document.extend(tables("history", ["role", "content"], &around.history));
     document.insert("event", Item::ArrayOfTables(events));
+    document.extend(tables("avoid", ["answer", "reason"], &around.avoid));
+    let memory: Table = recorder
+        .memory
+        .unwrap_or_default()
+        .entries()
+        .map(|(key, text)| (environment.hide(&key), environment.data(&text)))
+        .collect();
+    if !memory.is_empty() {
+        document.insert("memory", Item::Table(memory));
+    }
     let decided = attempts.iter().flat_map(|attempt| &attempt.decided);
     let answers: ArrayOfTables = decided
         .map(|decided| people::table(decided, &environment))
@@ -130,9 +172,14 @@ pub(super) fn from(
         document.insert("call", Item::ArrayOfTables(calls));
     }
     let mut http = ArrayOfTables::new();
-    exchanges
-        .iter()
-        .for_each(|exchange| http.push(environment.exchange(exchange)));
+    for exchange in &exchanges {
+        let mut table = environment.exchange(exchange);
+        if demands_actions && lasting::has_written(&exchange.method, exchange.status.map(u64::from))
+        {
+            table.insert("action", value(true));
+        }
+        http.push(table);
+    }
     if !http.is_empty() {
         document.insert("http", Item::ArrayOfTables(http));
     }
@@ -281,7 +328,7 @@ fn check(attempt: &AttemptRecord) -> anyhow::Result<()> {
 
 /// The components that a ledger contains. They have the types of the recorded calls.
 pub(super) struct RecordedComponents<'a> {
-    reader: &'a LedgerReader,
+    stored: &'a dyn Fn(&Digest) -> Result<Option<bytes::Bytes>, LedgerError>,
     wasm: &'a WasmEngine,
     loaded: HashMap<Digest, Arc<CompiledComponent>>,
 }
@@ -298,10 +345,8 @@ impl RecordedComponents<'_> {
         if let Some(loaded) = self.loaded.get(&body.component) {
             return Ok(loaded.clone());
         }
-        let bytes = self
-            .reader
-            .component(&body.component)?
-            .context("a component is missing in the ledger")?;
+        let bytes =
+            (self.stored)(&body.component)?.context("a component is missing in the ledger")?;
         let loaded = CompiledComponent::new(self.wasm, &bytes)?;
         self.loaded.insert(body.component, loaded.clone());
         Ok(loaded)
@@ -327,6 +372,9 @@ struct CaseRecorder<'a> {
     /// Number of stubs of each agent so far.
     numbers: HashMap<String, u64>,
     lines: Vec<Table>,
+    /// `None` unless the case is lasting.
+    memory: Option<RecalledMemory>,
+    demands_actions: bool,
 }
 
 impl CaseRecorder<'_> {
@@ -351,6 +399,13 @@ impl CaseRecorder<'_> {
             let Some(args) = call.arguments(&function.signature) else {
                 continue;
             };
+            let result = call.returned(&function.signature);
+            if let Some(memory) = &mut self.memory {
+                memory.observe(attempt, call, &args, result.as_ref());
+                if !lasting::needs_stub(call, &args) {
+                    continue;
+                }
+            }
             let renumbered = |handle: &Handle| {
                 let stub = stubs.get(&handle.origin.call)?;
                 Some(Handle {
@@ -384,6 +439,12 @@ impl CaseRecorder<'_> {
             };
             if attempt.decided.iter().any(is_changed) {
                 line.remove("args");
+            }
+            if self.demands_actions
+                && !line.contains_key("fails")
+                && lasting::is_action(call, &args, result.as_ref())
+            {
+                line.insert("action", value(true));
             }
             stubs.insert(call.number, number);
             self.numbers.insert(attempt.agent().to_owned(), number);

@@ -58,13 +58,19 @@ pub(super) fn by_expectation(case: &TestCase, outcome: &CaseOutcome) -> (f64, Ve
             Some(place) => {
                 events.remove(place);
             }
-            None => missing.push(match &expected.data {
+            None => missing.push(match expected.example() {
                 Some(data) => format!("no event {} with {}", expected.topic, text(data)),
                 None => format!("no event {}", expected.topic),
             }),
         }
     }
-    for expected in &case.fail {
+    // A failure that was rated as bad is no goal.
+    let failures: &[_] = if case.avoid.is_empty() {
+        &case.fail
+    } else {
+        &[]
+    };
+    for expected in failures {
         let is_expected = |failure: &super::transcript::ActualFailure| {
             failure.agent == expected.agent && failure.status == *expected.status.get_ref()
         };
@@ -73,17 +79,44 @@ pub(super) fn by_expectation(case: &TestCase, outcome: &CaseOutcome) -> (f64, Ve
             missing.push(format!("{} did not fail with {status}", expected.agent));
         }
     }
-    let all = case.expect.len() + case.fail.len();
+    let all = case.expect.len() + failures.len();
+    if all == 0 {
+        return (
+            f64::from(outcome.failures.is_empty() && !outcome.events.is_empty()),
+            missing,
+        );
+    }
     let found = all - missing.len();
-    (as_float(found) / as_float(all.max(1)), missing)
+    (as_float(found) / as_float(all), missing)
 }
 
 fn has_data(expected: &ExpectedEvent, actual: &str) -> bool {
-    let Some(data) = &expected.data else {
-        return true;
+    let parsed = |data: &str| serde_json::from_str(data).unwrap_or_else(|_| Json::from(data));
+    match (&expected.data, &expected.like) {
+        (Some(data), _) => includes(&json(data), &parsed(actual)),
+        (None, Some(like)) => resembles(&parsed(&text(like)), &parsed(actual)),
+        (None, None) => true,
+    }
+}
+
+/// True if an answer has the numbers, flags and labels of the example. Its sentences and its lists of objects can be any.
+fn resembles(example: &Json, actual: &Json) -> bool {
+    let is_label = |text: &str| {
+        text.chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
     };
-    let actual = serde_json::from_str(actual).unwrap_or_else(|_| Json::from(actual));
-    includes(&json(data), &actual)
+    let is_free =
+        |item: &Json| item.is_object() || item.as_str().is_some_and(|text| !is_label(text));
+    match (example, actual) {
+        (Json::Object(example), Json::Object(actual)) => example.iter().all(|(name, value)| {
+            actual
+                .get(name)
+                .is_some_and(|actual| resembles(value, actual))
+        }),
+        (Json::Array(example), Json::Array(_)) if example.iter().any(is_free) => true,
+        (Json::String(_), Json::String(actual)) if is_free(example) => !actual.trim().is_empty(),
+        _ => includes(example, actual),
+    }
 }
 
 /// True if `actual` has all expected fields. An expected text can have the wildcard `*`.
@@ -105,20 +138,20 @@ fn includes(expected: &Json, actual: &Json) -> bool {
 
 /// How the second version differs from the first.
 #[derive(Debug, Clone, Copy, Serialize)]
-pub(super) struct Comparison {
+pub(crate) struct Comparison {
     /// Number of cases with a higher score.
-    pub(super) better: usize,
+    pub(crate) better: usize,
     /// Number of cases with a lower score.
-    pub(super) worse: usize,
+    pub(crate) worse: usize,
     /// Number of cases with the same score.
     pub(super) equal: usize,
     /// Probability of such a difference between two versions that are equally good.
-    pub(super) p: f64,
+    pub(crate) p: f64,
 }
 
 impl Comparison {
     /// Compares the scores before and after a change.
-    pub(super) fn new(pairs: &[(f64, f64)]) -> Self {
+    pub(crate) fn new(pairs: &[(f64, f64)]) -> Self {
         let better = pairs
             .iter()
             .filter(|(before, after)| after > before)
@@ -135,7 +168,7 @@ impl Comparison {
         }
     }
 
-    pub(super) fn is_significant(&self) -> bool {
+    pub(crate) fn is_significant(&self) -> bool {
         self.p < SIGNIFICANT
     }
 }
@@ -166,6 +199,16 @@ mod tests {
             [1.0, 0.0625, 0.0156, 0.0127, 1.0]
         );
         assert!(sign_test(3000, 0) < 1e-100 && sign_test(1500, 1500) > 0.99);
+    }
+
+    #[test]
+    fn an_answer_resembles_another_in_all_but_its_sentences() {
+        let answer = |ok, team, why| json!({ "ok": ok, "team": team, "why": why });
+        let example = answer(true, "billing", "It came back.");
+        assert!(resembles(&example, &answer(true, "billing", "Returned")));
+        assert!(!resembles(&example, &answer(false, "billing", "Returned")));
+        assert!(!resembles(&example, &answer(true, "sales", "Returned")));
+        assert!(!resembles(&example, &answer(true, "billing", "")));
     }
 
     #[test]

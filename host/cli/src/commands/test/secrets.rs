@@ -1,7 +1,6 @@
 //! Keeps the values of environment variables out of cases, because cases are usually committed to a
 //! repository.
 
-use super::exchange::HttpExchange;
 use super::record::{RecordedComponents, function};
 use super::transcript::{ActualEvent, ActualFailure, CaseOutcome};
 use super::write::{data, exact, texts};
@@ -10,6 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use manes_engine::deploy::DeploymentBody;
 use manes_format::value::Value;
+use manes_runtime::exchange::HttpExchange;
 use manes_runtime::query::{self, FlowRecord};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -32,13 +32,23 @@ impl RecordedEnvironment {
     pub(super) fn read(
         components: &mut RecordedComponents<'_>,
         flow: &FlowRecord,
+        keeps_addresses: bool,
     ) -> anyhow::Result<Self> {
         let mut environment = Self::default();
         for attempt in &flow.attempts {
             let loaded = components.of(attempt)?;
             // The manifest sets the other variables, also in a test.
             let deployment = attempt.deployment.as_ref().and_then(DeploymentBody::of);
-            let granted = deployment.map(|body| body.grants.env).unwrap_or_default();
+            let grants = deployment.map(|body| body.grants).unwrap_or_default();
+            // An address that the manifest spells out is no secret, and the requests need it.
+            let is_public = |value: &str| {
+                keeps_addresses
+                    && value.contains("://")
+                    && grants
+                        .http
+                        .iter()
+                        .any(|grant| grant.to_string().contains(value))
+            };
             for call in attempt
                 .recorded_calls()?
                 .iter()
@@ -52,8 +62,11 @@ impl RecordedEnvironment {
                 pairs
                     .iter()
                     .filter_map(pair)
-                    .filter(|(name, _)| granted.contains(name))
-                    .for_each(|(name, value)| environment.add(name, value));
+                    .filter(|(name, _)| grants.env.contains(name))
+                    .for_each(|(name, value)| match is_public(&value) {
+                        true => drop(environment.shown.insert(name, value)),
+                        false => environment.add(name, value),
+                    });
             }
         }
         environment.look_into_capabilities(flow);

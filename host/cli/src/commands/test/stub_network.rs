@@ -1,11 +1,14 @@
 //! A network that answers the requests of a case, and nothing else.
 
 use super::case::{TestCase, canonical, text};
+use super::fit::Request;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use manes_format::value::Value;
+use manes_policy::likeness::Likeness;
 use manes_system::{Network, NetworkFuture, Stream};
 use std::convert::Infallible;
 use std::io;
@@ -118,6 +121,44 @@ impl StubNetwork {
     /// Requests without an `[[http]]`.
     pub(super) fn unexpected(&self) -> Vec<String> {
         self.state().unexpected.clone()
+    }
+
+    pub(super) fn add_unexpected(&self, request: String) {
+        self.state().unexpected.push(request);
+    }
+
+    /// Answers a request of an evaluation, in which free text may differ. The value is a result of `http-calls`.
+    pub(super) fn answer_alike(&self, request: &Request<'_>, likeness: &Likeness) -> Option<Value> {
+        let line = line_of(request.method, &request.url.parse().ok()?, None)?;
+        let request = Request {
+            url: line.split_once(' ')?.1,
+            ..*request
+        };
+        let mut state = self.state();
+        let open = state.expected.iter_mut().filter(|stub| !stub.used);
+        let near = open.filter_map(|stub| {
+            let (method, url) = stub.line.split_once(' ')?;
+            let body = stub.body.as_ref().map_or(request.body, String::as_bytes);
+            Some((
+                Request { method, url, body }.distance(&request, likeness)?,
+                stub,
+            ))
+        });
+        let (_, stub) = near.min_by_key(|(distance, _)| *distance)?;
+        stub.used = true;
+        let headers = stub
+            .headers
+            .iter()
+            .cloned()
+            .map(|(name, value)| Value::Tuple(vec![Value::String(name), Value::String(value)]));
+        Some(Value::ok(Some(Value::Record(vec![
+            ("status".to_owned(), Value::U16(stub.status)),
+            ("headers".to_owned(), Value::List(headers.collect())),
+            (
+                "body".to_owned(),
+                Value::Bytes(stub.answer.clone().into_bytes()),
+            ),
+        ]))))
     }
 
     /// Answers a request.

@@ -295,7 +295,7 @@ fn wanted(event: &ExpectedEvent, actual: Option<&ActualEvent>) -> ActualEvent {
         topic: event.topic.clone(),
         agent: text_or_actual(event.agent.as_ref(), |actual| &actual.agent, "any agent"),
         data: text_or_actual(
-            event.data.as_ref().map(text).as_ref(),
+            event.example().map(text).as_ref(),
             |actual| &actual.data,
             "any data",
         ),

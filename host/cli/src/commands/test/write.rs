@@ -123,7 +123,14 @@ fn renumbered(text: &str, numbers: &BTreeMap<u64, u64>) -> String {
 
 /// Replaces the expected results. A comment above the first one stays.
 pub(super) fn put(document: &mut DocumentMut, outcome: &CaseOutcome) {
-    let events = outcome.events.iter().map(event).collect();
+    let is_lasting = document.get("lasting").and_then(Item::as_bool) == Some(true);
+    let key = if is_lasting { "like" } else { "data" };
+    let key = (!document.contains_key("avoid")).then_some(key);
+    let events = outcome
+        .events
+        .iter()
+        .map(|actual| event(actual, key))
+        .collect();
     let failures = outcome.failures.iter().map(|failure| {
         let mut table = Table::new();
         table.insert("agent", value(&failure.agent));
@@ -154,7 +161,8 @@ fn replace(document: &mut DocumentMut, key: &str, tables: Vec<Table>) {
     }
 }
 
-fn event(event: &ActualEvent) -> Table {
+/// The data goes under `key`, or is left out.
+fn event(event: &ActualEvent, key: Option<&str>) -> Table {
     let mut table = Table::new();
     table.insert("topic", value(&event.topic));
     table.insert("agent", value(&event.agent));
@@ -173,7 +181,7 @@ fn event(event: &ActualEvent) -> Table {
     if event.unrouted {
         table.insert("unrouted", value(true));
     }
-    table.insert("data", Item::Value(data(&event.data)));
+    table.extend(key.map(|key| (key, data(&event.data))));
     table
 }
 

@@ -59,6 +59,7 @@ pub(super) async fn run(
         ..process.links.clone()
     };
     let routes = client::routes(global, host.clone())?;
+    let routes = manes_server::with_cases(routes, crate::commands::test::lasting_case);
     let api = client::for_commands(observers.add_links(routes.clone()));
     // The observers must see the first record of this host.
     let (observing, listeners) = observers.start(&host, routes.clone());

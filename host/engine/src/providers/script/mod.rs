@@ -6,4 +6,4 @@
 mod stubs;
 pub mod text;
 
-pub use stubs::{OUTSIDE, Stub, StubAnswer, StubScript, is_ambient};
+pub use stubs::{OUTSIDE, Stub, StubAnswer, StubScript, Tolerance, is_ambient};

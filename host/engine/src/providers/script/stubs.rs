@@ -35,6 +35,15 @@ pub struct Stub {
     pub answer: StubAnswer,
 }
 
+/// Lets stubs answer calls whose arguments are not exactly theirs.
+pub trait Tolerance: Send + Sync + std::fmt::Debug {
+    /// True if the run goes on as if this stub did not exist.
+    fn ignores(&self, stub: &Stub) -> bool;
+
+    /// How far `args` are from those of a stub of the same function. The nearest stub answers, and `None` rules one out.
+    fn distance(&self, stub: &Stub, call: &ProviderCall<'_>, args: &[Value]) -> Option<usize>;
+}
+
 /// A call that a stub answered: activation, attempt, and number of the call.
 type StubUse = (ActivationId, u64, u64);
 
@@ -58,6 +67,7 @@ struct StubState {
     answered: HashMap<StubUse, u64>,
     /// Calls without a matching stub.
     unexpected: Vec<(String, FunctionId, Vec<Value>)>,
+    tolerance: Option<Box<dyn Tolerance>>,
 }
 
 /// The capability that answers a call. For a tool, this is its server, and for a model its name.
@@ -138,6 +148,12 @@ impl StubScript {
         self
     }
 
+    #[must_use]
+    pub fn with_tolerance(self, tolerance: impl Tolerance + 'static) -> Self {
+        self.state().tolerance = Some(Box::new(tolerance));
+        self
+    }
+
     fn state(&self) -> MutexGuard<'_, StubState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -151,8 +167,22 @@ impl StubScript {
             .collect()
     }
 
+    /// The answer of a stub, for a caller that decides by itself about a call without one.
+    pub fn stubbed(
+        &self,
+        subject: &AttemptContext,
+        provider: &str,
+        call: &ProviderCall<'_>,
+    ) -> Option<Result<Option<Value>, AbortReason>> {
+        let mut state = self.state();
+        let used = (subject.activation, subject.attempt, call.number);
+        let own = state.named(used, &call.args);
+        let line = state.take(used, &subject.agent, call, own.as_deref())?;
+        Some(answered(line.answer, provider, used, &state))
+    }
+
     /// Answers a call for `provider`. Returns `None` if the provider itself must answer.
-    pub(crate) fn answer(
+    pub fn answer(
         &self,
         subject: &AttemptContext,
         provider: &str,
@@ -172,7 +202,7 @@ impl StubScript {
             return (!foreign).then_some(Ok(None));
         }
         let own = state.named(used, args);
-        let line = state.take(used, &subject.agent, function, own.as_deref());
+        let line = state.take(used, &subject.agent, call, own.as_deref());
         match line {
             Some(line) => Some(answered(line.answer, provider, used, &state)),
             None if provider == BASE => None,
@@ -241,30 +271,52 @@ impl StubScript {
 
 impl StubState {
     /// Takes the first unused stub with exactly these arguments, or else the first unused stub that
-    /// accepts any arguments.
+    /// accepts any arguments, or else the nearest one.
     fn take(
         &mut self,
         call: StubUse,
         agent: &str,
-        function: &FunctionId,
+        made: &ProviderCall<'_>,
         args: Option<&[Value]>,
     ) -> Option<Stub> {
         let free = |(_, line, used): &(u64, Stub, Option<StubUse>)| {
-            used.is_none() && line.agent == agent && line.function == *function
+            used.is_none()
+                && line.agent == agent
+                && line.function == *made.function
+                && self.counts(line)
+                && (self.tolerance.is_none() || has_size(line, made))
         };
         let same = |entry: &(u64, Stub, Option<StubUse>)| {
             free(entry) && args.is_some() && entry.1.args.as_deref() == args
         };
         let any = |entry: &(u64, Stub, Option<StubUse>)| free(entry) && entry.1.args.is_none();
+        let nearest = || {
+            let open = self
+                .lines
+                .iter()
+                .enumerate()
+                .filter(|(_, entry)| free(entry));
+            let near = open.filter_map(|(place, (_, line, _))| {
+                Some((self.tolerance.as_ref()?.distance(line, made, args?)?, place))
+            });
+            near.min().map(|(_, place)| place)
+        };
         let place = self
             .lines
             .iter()
             .position(same)
-            .or_else(|| self.lines.iter().position(any))?;
+            .or_else(|| self.lines.iter().position(any))
+            .or_else(nearest)?;
         let (number, line, used) = self.lines.get_mut(place)?;
         *used = Some(call);
         self.answered.insert(call, *number);
         Some(line.clone())
+    }
+
+    fn counts(&self, stub: &Stub) -> bool {
+        self.tolerance
+            .as_ref()
+            .is_none_or(|tolerance| !tolerance.ignores(stub))
     }
 
     /// Returns the arguments with handles that refer to stub numbers instead of call numbers.
@@ -300,11 +352,15 @@ impl StubState {
     }
 
     /// Timers are always real. Other WASI functions are real only for agents without stubs for WASI
-    /// functions.
+    /// functions. For `wasi:http`, only its own stubs count, because the test's network answers it.
     fn is_live(&self, agent: &str, function: &FunctionId) -> bool {
-        let wasi = |function: &FunctionId| {
-            (function.interface.starts_with("wasi:") && !is_ambient(function))
-                || function.unversioned() == REQUESTS
+        let is_http = |function: &FunctionId| function.interface.starts_with("wasi:http/");
+        let wasi = |stubbed: &FunctionId| match is_http(function) {
+            true => is_http(stubbed),
+            false => {
+                (stubbed.interface.starts_with("wasi:") && !is_ambient(stubbed))
+                    || stubbed.unversioned() == REQUESTS
+            }
         };
         let spoken = self
             .lines
@@ -321,8 +377,23 @@ impl StubState {
             args.is_none_or(|args| args.first() == call.args.first())
         };
         self.lines.iter().any(|(_, line, _)| {
-            line.agent == agent && line.function == *call.function && is_same(&line.args)
+            line.agent == agent
+                && line.function == *call.function
+                && is_same(&line.args)
+                && self.counts(line)
         })
+    }
+}
+
+/// False if a stub has another number of random bytes than the call asks for.
+fn has_size(stub: &Stub, call: &ProviderCall<'_>) -> bool {
+    match (&stub.answer, call.args.as_slice()) {
+        (StubAnswer::Returns(Some(Value::Bytes(bytes))), [Value::U64(size)])
+            if is_ambient(call.function) =>
+        {
+            bytes.len() as u64 == *size
+        }
+        _ => true,
     }
 }
 
