@@ -129,7 +129,8 @@ impl FromStr for Budget {
 }
 
 /// An amount of dollars in millionths.
-fn millionths(dollars: &str) -> Option<u64> {
+#[must_use]
+pub fn millionths(dollars: &str) -> Option<u64> {
     let (whole, fraction) = dollars.split_once('.').unwrap_or((dollars, ""));
     let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if whole.is_empty() || fraction.len() > 6 || !is_number(whole) || !is_number(fraction) {

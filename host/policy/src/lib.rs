@@ -14,6 +14,7 @@ pub mod function;
 pub mod grants;
 pub mod host_package;
 pub mod idempotency;
+pub mod likeness;
 pub mod percent;
 pub mod toml;
 pub mod topic;

@@ -53,7 +53,7 @@ pub use handle::{HandleFacts, RequestFacts, RequestPart};
 pub use http::request_facts;
 pub use memory::{MEMORY, SCHEDULES};
 pub(crate) use relay::extras;
-pub use relay::{FurtherFormat, TOKEN_LIMITS, camel_case};
+pub use relay::{FurtherFormat, TOKEN_LIMITS, camel_case, effect_at_provider};
 pub use target::normal_path;
 pub(crate) use target::{method_of, path_of};
 pub use tasks::{PEERS, PROOFS, TASKS};

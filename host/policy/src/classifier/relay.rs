@@ -92,6 +92,27 @@ pub(crate) fn extras<'a>(model: &'a str, arguments: &'a Json) -> impl Iterator<I
     extras.filter_map(move |extra| Some(format!("{model}/{}", extra.as_str()?)))
 }
 
+/// What a request lets the provider do beside answering. MCP servers may write, and a stored conversation grows.
+#[must_use]
+pub fn effect_at_provider(body: &str) -> super::Effect {
+    let arguments = arguments("", "", body);
+    let extras = extras("", &arguments).collect::<String>().to_lowercase();
+    if extras.contains("mcp")
+        || arguments
+            .get("conversation")
+            .is_some_and(|id| !id.is_null())
+    {
+        super::Effect::Write
+    } else if ["search", "fetch", "url", "maps", "code", "shell", "plugins"]
+        .iter()
+        .any(|word| extras.contains(word))
+    {
+        super::Effect::Read
+    } else {
+        super::Effect::Local
+    }
+}
+
 fn add_tools(tools: &Json, extras: &mut BTreeSet<String>) {
     for tool in tools
         .as_array()
@@ -151,6 +172,17 @@ fn add_references(content: &Json, extras: &mut BTreeSet<String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tools_of_the_provider_read_or_write() {
+        use crate::classifier::Effect::{Local, Read, Write};
+        let effect = |kind| effect_at_provider(&json!({ "tools": [{ "type": kind }] }).to_string());
+        assert_eq!(
+            ["function", "web_search_20250305", "mcp"].map(effect),
+            [Local, Read, Write]
+        );
+        assert_eq!(effect_at_provider(r#"{"conversation": "c1"}"#), Write);
+    }
 
     #[test]
     fn all_that_reaches_beyond_the_request_is_an_extra() {
