@@ -21,6 +21,7 @@ use cost::{is_within, left, sum};
 use manes_engine::provider::BoxFuture;
 use manes_engine::scheduling::gate::{Gate, GatePass};
 use manes_engine::shared::spending::{Allowance, CallCost};
+use manes_format::ids::Digest;
 use manes_manifest::{ModelPrice, ModelSection};
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -60,6 +61,8 @@ pub(crate) struct Model {
     /// The name in replies and notes: `provider/model`, or `script/FILE`.
     pub(crate) label: String,
     pub(crate) section: ModelSection,
+    /// What decides its answers: its name, most of its section, and its script.
+    pub(crate) settings: Digest,
     /// The price for a million tokens, if it is known.
     pub(crate) price: Option<ModelPrice>,
     pub(crate) source: ModelSource,
@@ -196,6 +199,16 @@ impl ModelSet {
         let fallbacks = first.map_or(&[][..], |model| &model.section.fallback);
         let fallbacks = fallbacks.iter().filter_map(|name| self.0.get(name));
         first.into_iter().chain(fallbacks).collect()
+    }
+
+    /// A short hash of the settings of a model and its fallbacks.
+    pub(crate) fn settings(&self, name: &str) -> String {
+        let all: Vec<u8> = self
+            .chain(name)
+            .iter()
+            .flat_map(|model| model.settings.0)
+            .collect();
+        Digest::of(&all).short()
     }
 
     /// The error for a name that no model has.

@@ -2,11 +2,13 @@
 
 use crate::files;
 use crate::listener::Listener;
+use crate::model::Model;
 use crate::model::{Embedded, Fittings, ModelCall, ModelSet};
 use crate::relay::{EmbeddingRequest, RelayArguments, RelayedAnswer, Work};
 use crate::types::{ChatError, Message, Request, Turn};
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::interface::Interface;
+use manes_engine::provider::past::SETTINGS;
 use manes_engine::provider::{
     BoxFuture, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, ProviderIdentity,
@@ -40,6 +42,16 @@ pub(crate) struct ModelCapability {
     pub(crate) models: Arc<ModelSet>,
     pub(crate) version: Digest,
     pub(crate) text: LiveText,
+}
+
+impl ModelCapability {
+    fn asked(&self, args: &[Value]) -> Option<&Model> {
+        let first = args.first()?;
+        let name = first.field("model").unwrap_or(first).as_str()?;
+        self.models
+            .0
+            .get(if name.is_empty() { DEFAULT_MODEL } else { name })
+    }
 }
 
 impl ProviderFactory for ModelCapability {
@@ -82,13 +94,11 @@ impl ProviderFactory for ModelCapability {
     }
 
     fn gate(&self, args: &[Value]) -> Option<Gate> {
-        let first = args.first()?;
-        let name = first.field("model").unwrap_or(first).as_str()?;
-        let model = self
-            .models
-            .0
-            .get(if name.is_empty() { DEFAULT_MODEL } else { name })?;
-        Some(model.gate.clone())
+        Some(self.asked(args)?.gate.clone())
+    }
+
+    fn settings(&self, args: &[Value]) -> Option<String> {
+        Some(self.models.settings(&self.asked(args)?.name))
     }
 
     fn cost_for(&self, guest: &GuestContext, _function: &FunctionId, args: &[Value]) -> CostRange {
@@ -182,7 +192,14 @@ impl ModelInstance {
                     .await
             }
         };
-        model.embed(request, pass).await
+        let mut embedded = model.embed(request, pass).await;
+        if let Some(notes) = embedded.notes.as_object_mut() {
+            notes.insert(
+                SETTINGS.to_owned(),
+                json!(self.models.settings(&model.name)),
+            );
+        }
+        embedded
     }
 
     async fn answer(&self, call: ProviderCall<'_>) -> Result<ProviderAnswer, ProviderFailure> {
@@ -279,6 +296,7 @@ impl ModelInstance {
         let mut note = |name: &str, value: Json| notes.insert(name.to_owned(), value);
         if let Some(model) = self.models.0.get(&request.model) {
             note("asked", json!(model.label));
+            note(SETTINGS, json!(self.models.settings(&model.name)));
         }
         if let Ok(reply) = &reply {
             note("model", json!(reply.model));

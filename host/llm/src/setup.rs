@@ -99,6 +99,20 @@ impl ModelFactory {
                 .await
                 .map_err(|why| at(&name, &why))?;
             identity.push(format!("{name}\n{section_json}\n{content}"));
+            let deciding = ModelSection {
+                key: None,
+                price: None,
+                timeout_s: None,
+                stall_s: None,
+                concurrency: None,
+                proxy: None,
+                ..section.clone()
+            };
+            let hashed = Digest::of(
+                serde_json::json!([name, deciding, content])
+                    .to_string()
+                    .as_bytes(),
+            );
             let is_local =
                 !manifest.model.contains_key(&name) || section.uses.starts_with("ollama/");
             let is_local = is_local && matches!(source, ModelSource::Endpoint(_));
@@ -107,6 +121,7 @@ impl ModelFactory {
                 .or(is_local.then_some(LOCAL_CONCURRENCY));
             let patience = Duration::from_secs(section.timeout_s());
             let model = Model {
+                settings: hashed,
                 gate: Gate::new(&format!("model.{name}"), most.unwrap_or(u32::MAX), patience),
                 name: name.clone(),
                 price,

@@ -9,6 +9,6 @@ pub(crate) mod printed;
 pub mod snippet;
 pub mod thoughts;
 pub mod time;
-pub(crate) mod tool_result;
+pub mod tool_result;
 pub mod tool_schema;
 pub mod turn;

@@ -27,7 +27,8 @@ pub(crate) fn output(text: String, data: Option<String>) -> Value {
 }
 
 /// The result of a call with this case of `error`.
-pub(crate) fn error(case: &str, message: String) -> Value {
+#[must_use]
+pub fn error(case: &str, message: String) -> Value {
     Value::err(Some(Value::Variant(
         case.to_owned(),
         Some(Box::new(Value::String(message))),

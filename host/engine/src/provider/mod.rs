@@ -12,6 +12,7 @@ pub mod embedding;
 mod environment;
 mod folders;
 mod native;
+pub mod past;
 pub mod per_user;
 pub mod renewable;
 pub(crate) mod secrets;
@@ -100,6 +101,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
     /// The same for a guest, whose arguments may refer to data that the host keeps for it.
     fn cost_for(&self, _guest: &GuestContext, function: &FunctionId, args: &[Value]) -> CostRange {
         self.cost(function, args)
+    }
+
+    /// A short hash of the settings on which the answer to these arguments depends, if they are fewer than those of the version.
+    fn settings(&self, _args: &[Value]) -> Option<String> {
+        None
     }
 
     /// The model that helps a function which is no tool. Its calls count for budgets under this name.

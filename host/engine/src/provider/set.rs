@@ -3,6 +3,7 @@
 //! A call with a handle goes to the provider that owns the handle, for every interface. A call
 //! without a handle goes to the provider of its interface.
 
+use super::past::Past;
 use super::{
     BASE, Capabilities, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, SendableSecrets, WASI, is_draft,
@@ -39,6 +40,8 @@ pub struct HostProviders {
     pub quotas: Quotas,
     /// The credentials that guests can send in requests.
     pub secrets: SendableSecrets,
+    /// Set in a host that runs a recorded turn again.
+    pub past: Option<Arc<dyn Past>>,
 }
 
 impl HostProviders {

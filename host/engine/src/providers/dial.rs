@@ -5,6 +5,7 @@
 
 use super::connect::{authorize, open};
 use crate::journal::Journal;
+use crate::provider::past::Past;
 use crate::provider::per_user::ActingUser;
 use crate::provider::secrets::{UserTokens, hide};
 use crate::provider::user_secret::NoCredential;
@@ -16,9 +17,11 @@ use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use futures_util::stream;
 use http::HeaderValue;
 use http_body::{Body as _, Frame};
+use http_body_util::Full;
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper_util::rt::TokioIo;
 use manes_format::ids::Digest;
+use manes_format::value::Value;
 use manes_policy::classifier::normal_path;
 use manes_policy::grants::Grants;
 use manes_system::Network;
@@ -50,6 +53,7 @@ pub(super) struct Dialler {
     pub(super) secrets: SendableSecrets,
     /// The fetch for which the last request of `wasi:http` waits, and the method of that request.
     pub(super) fetching: Option<(Fetch, http::Method)>,
+    past: Option<Arc<dyn Past>>,
 }
 
 type Fetch = Shared<BoxFuture<'static, Result<UserTokens, NoCredential>>>;
@@ -81,6 +85,7 @@ impl Dialler {
             grants: guest.grants.clone(),
             secrets: guest.host.secrets.clone(),
             fetching: None,
+            past: guest.host.past.clone(),
         }
     }
 
@@ -156,6 +161,25 @@ impl Dialler {
         }
     }
 
+    /// Sends a request of `wasi:http`, after fetching the user's credentials if it needs them.
+    fn exchange(
+        &mut self,
+        request: http::Request<WasiBody>,
+        options: Option<RequestOptions>,
+    ) -> Exchange {
+        let Some(fetch) = self.fetch(&request) else {
+            return self.start(request, options, &UserTokens::new());
+        };
+        let dialler = self.clone();
+        self.fetching = Some((fetch.clone(), request.method().clone()));
+        Box::new(async move {
+            let tokens = fetch
+                .await
+                .map_err(|lack| Error::InternalError(Some(internal_error(lack))))?;
+            Box::into_pin(dialler.start(request, options, &tokens)).await
+        })
+    }
+
     /// Prepares and sends a request of `wasi:http`.
     fn start(
         &self,
@@ -178,6 +202,35 @@ impl Dialler {
     }
 }
 
+fn whole(body: Bytes) -> WasiBody {
+    Full::new(body)
+        .map_err(|never| match never {})
+        .boxed_unsync()
+}
+
+/// The response in a result of `http-calls`.
+fn response(result: Value) -> Option<http::Response<WasiBody>> {
+    let Value::Result(Ok(Some(value))) = result else {
+        return None;
+    };
+    let (Value::U16(status), Value::List(headers), Value::Bytes(body)) = (
+        value.field("status")?,
+        value.field("headers")?,
+        value.field("body")?,
+    ) else {
+        return None;
+    };
+    let mut response = http::Response::builder().status(*status);
+    for header in headers {
+        if let Value::Tuple(pair) = header
+            && let [name, value] = pair.as_slice()
+        {
+            response = response.header(name.as_str()?, value.as_str()?);
+        }
+    }
+    response.body(whole(body.clone().into())).ok()
+}
+
 /// The text of the error in `wasi:http`. The HTTP client of the SDKs knows its beginning.
 pub(super) fn internal_error(lack: NoCredential) -> String {
     match lack {
@@ -193,17 +246,35 @@ impl WasiHttpHooks for Dialler {
         options: Option<RequestOptions>,
         _sent: Connection,
     ) -> Exchange {
-        let Some(fetch) = self.fetch(&request) else {
-            return self.start(request, options, &UserTokens::new());
-        };
-        let dialler = self.clone();
-        self.fetching = Some((fetch.clone(), request.method().clone()));
-        Box::new(async move {
-            let tokens = fetch
-                .await
-                .map_err(|lack| Error::InternalError(Some(internal_error(lack))))?;
-            Box::into_pin(dialler.start(request, options, &tokens)).await
-        })
+        if let Some(past) = self.past.clone() {
+            let mut real = self.clone();
+            return Box::new(async move {
+                let (head, body) = request.into_parts();
+                let body = body.collect().await?.to_bytes();
+                match past.respond(
+                    real.journal.subject(),
+                    head.method.as_str(),
+                    &head.uri.to_string(),
+                    &body,
+                ) {
+                    None => {
+                        Box::into_pin(
+                            real.exchange(http::Request::from_parts(head, whole(body)), options),
+                        )
+                        .await
+                    }
+                    Some(recorded) => {
+                        let response = recorded
+                            .ok()
+                            .flatten()
+                            .and_then(response)
+                            .ok_or(Error::DestinationNotFound)?;
+                        Ok((response, Box::new(std::future::ready(Ok(()))) as Connection))
+                    }
+                }
+            });
+        }
+        self.exchange(request, options)
     }
 
     fn p2_outgoing_body_buffer_chunks(&mut self) -> usize {

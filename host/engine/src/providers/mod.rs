@@ -35,6 +35,7 @@ use std::sync::Arc;
 #[must_use]
 pub fn host_providers(wasm: &WasmEngine) -> HostProviders {
     HostProviders {
+        past: None,
         base: Arc::new(BaseWorld::new(wasm)),
         wasi: Arc::new(WasiBridge::new(wasm)),
         requests: Arc::new(request::provider()),

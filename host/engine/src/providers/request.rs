@@ -111,6 +111,18 @@ impl Requests {
             }
             None => return Err(ProviderFailure::Trap("the request is missing".to_owned())),
         };
+        if let Some(past) = &self.0.host.past
+            && let Some(Value::Bytes(body)) =
+                call.args.first().and_then(|request| request.field("body"))
+            && let Some(recorded) = past.respond(
+                self.0.journal.subject(),
+                request.method().as_str(),
+                &request.uri().to_string(),
+                body,
+            )
+        {
+            return recorded.map_err(ProviderFailure::Ended);
+        }
         let is_safe = request.method().is_safe();
         let dialler = Dialler::new(&self.0, call.key);
         let fetched = match dialler.fetch(&request) {

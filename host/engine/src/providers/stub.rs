@@ -2,6 +2,7 @@
 //! other calls on to the real provider, if the test allows that.
 
 use crate::interface::Interface;
+use crate::provider::past::RealProvider;
 use crate::provider::{
     BASE, Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
     ProviderFactory, ProviderFailure, ProviderIdentity,
@@ -109,7 +110,7 @@ impl ProviderFactory for StubbedProvider {
     }
 
     fn has_stubbed(&self, guest: &GuestContext, call: u64) -> bool {
-        self.script.has_answered(guest.journal.subject(), call)
+        self.host.past.is_some() || self.script.has_answered(guest.journal.subject(), call)
     }
 
     fn identity(&self) -> ProviderIdentity {
@@ -126,18 +127,20 @@ impl ProviderFactory for StubbedProvider {
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
         let mut instance = Box::new(StubbedInstance {
             script: self.script.clone(),
-            name: self.name().to_owned(),
-            guest: GuestContext {
-                host: self.host.clone(),
-                ..guest.clone()
+            real: RealProvider {
+                name: self.name().to_owned(),
+                guest: GuestContext {
+                    host: self.host.clone(),
+                    ..guest.clone()
+                },
+                factory: self.real.clone(),
+                instance: None,
             },
-            factory: self.real.clone(),
-            real: None,
         });
         Box::pin(async move {
             // An attempt that continues from its records gives its handles to the base world before any call.
-            if instance.name == BASE {
-                instance.real(agent_call).await?;
+            if instance.real.name == BASE {
+                instance.real.instance(agent_call).await?;
             }
             Ok(instance as Box<dyn Provider>)
         })
@@ -147,32 +150,19 @@ impl ProviderFactory for StubbedProvider {
 #[derive(Debug)]
 struct StubbedInstance {
     script: Arc<StubScript>,
-    name: String,
-    guest: GuestContext,
-    factory: Option<Arc<dyn ProviderFactory>>,
-    /// Created by the first call that has no stub.
-    real: Option<Box<dyn Provider>>,
+    real: RealProvider,
 }
 
 impl StubbedInstance {
     async fn answer(&mut self, call: ProviderCall<'_>) -> ProviderAnswer {
-        let attempt = self.guest.journal.subject();
-        if let Some(outcome) = self.script.answer(attempt, &self.name, &call) {
+        if let Some(past) = self.real.guest.host.past.clone() {
+            return past.answer(call, &mut self.real).await;
+        }
+        let attempt = self.real.guest.journal.subject();
+        if let Some(outcome) = self.script.answer(attempt, &self.real.name, &call) {
             return outcome.map_err(ProviderFailure::Ended).into();
         }
-        match self.real(call.agent_call).await {
-            Ok(real) => real.call(call).await,
-            Err(failure) => Err(failure).into(),
-        }
-    }
-
-    async fn real(&mut self, agent_call: u64) -> Result<&mut Box<dyn Provider>, ProviderFailure> {
-        let missing = || ProviderFailure::Trap(format!("the test has no provider {}", self.name));
-        if self.real.is_none() {
-            let factory = self.factory.as_ref().ok_or_else(missing)?;
-            self.real = Some(factory.instantiate(&self.guest, agent_call).await?);
-        }
-        self.real.as_mut().ok_or_else(missing)
+        self.real.call(call).await
     }
 }
 
@@ -182,14 +172,14 @@ impl Provider for StubbedInstance {
     }
 
     fn check(&mut self) -> BoxFuture<'_, Result<(), ProviderFailure>> {
-        match &mut self.real {
+        match &mut self.real.instance {
             Some(real) => real.check(),
             None => Box::pin(std::future::ready(Ok(()))),
         }
     }
 
     fn register_handles(&mut self, function: &FunctionId, outcome: &Value) {
-        if let Some(real) = &mut self.real {
+        if let Some(real) = &mut self.real.instance {
             real.register_handles(function, outcome);
         }
     }

@@ -67,7 +67,9 @@ pub(crate) fn has_changed_nothing(facts: &CallFacts, returned: Option<&Value>) -
     }
 }
 
-pub(crate) fn is_safe(method: &str) -> bool {
+/// True for an HTTP method that only reads.
+#[must_use]
+pub fn is_safe(method: &str) -> bool {
     ["GET", "HEAD", "OPTIONS", "TRACE"].contains(&method)
 }
 

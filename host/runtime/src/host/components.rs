@@ -3,7 +3,9 @@
 
 use super::deploying::LoadedComponents;
 use super::folder_grants;
-use super::prepared::{ComponentSource, ComponentWithBytes, PreparedManifest, Role};
+use super::prepared::{
+    ComponentSource, ComponentWithBytes, NamedComponents, PreparedManifest, Role,
+};
 use super::{Host, HostError};
 use crate::manifest::Manifest;
 use manes_engine::sandbox::component::CompiledComponent;
@@ -23,6 +25,7 @@ struct CachedComponents {
     kept: HashMap<Digest, Arc<CompiledComponent>>,
     /// Components that no active deployment needs yet. Their bytes are not stored with the ledger.
     fresh: HashMap<Digest, ComponentWithBytes>,
+    given: NamedComponents,
 }
 
 impl ComponentCache {
@@ -30,6 +33,7 @@ impl ComponentCache {
         Self(Mutex::new(CachedComponents {
             kept: HashMap::new(),
             fresh: prepared.compiled,
+            given: prepared.given,
         }))
     }
 
@@ -113,6 +117,12 @@ impl Host {
         source: ComponentSource<'_>,
         stored: Option<&Digest>,
     ) -> Result<Arc<CompiledComponent>, HostError> {
+        if let Some(given) = self
+            .cache
+            .with(|contents| contents.given.get(source.name).cloned())
+        {
+            return Ok(given);
+        }
         let missing = || {
             HostError::Native(format!(
                 "the ledger does not contain the component of {}",

@@ -433,7 +433,15 @@ impl Host {
         registry: &mut Registry,
         plan: DeploymentPlan,
     ) -> Result<(), HostError> {
-        let secrets = plan.manifest.sendable_secrets(self.script.is_some());
+        let reads = self
+            .context
+            .providers
+            .past
+            .as_ref()
+            .is_some_and(|past| past.has_real_reads());
+        let secrets = plan
+            .manifest
+            .sendable_secrets(self.script.is_some() && !reads);
         let secrets = secrets.map_err(HostError::Native)?;
         self.keep(
             plan.components

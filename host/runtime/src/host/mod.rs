@@ -33,6 +33,7 @@ pub use drift::ManifestDrift;
 pub use folder_grants::ProtectedFolders;
 pub use loading::{ApplyOutcome, LoadOutcome};
 pub use manes_api::CapabilityView;
+pub(crate) use prepared::NamedComponents;
 pub use prepared::{PreparedManifest, Role};
 pub use run::{Host, HostError, Submission, SubmissionReceipt};
 pub(crate) use submissions::event_key;

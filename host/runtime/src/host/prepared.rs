@@ -138,12 +138,17 @@ impl ComponentSource<'_> {
     }
 }
 
+/// Components by the names of their agents and capabilities.
+pub(crate) type NamedComponents = BTreeMap<String, Arc<CompiledComponent>>;
+
 /// The compiled components that a host needs to start with a manifest.
 #[derive(Debug, Default)]
 pub struct PreparedManifest {
     pub(super) compiled: HashMap<Digest, ComponentWithBytes>,
     /// Digests of the components, by file.
     at: HashMap<PathBuf, Digest>,
+    /// Components that the host takes as they are, by name. It neither reads nor stores their files.
+    pub(super) given: NamedComponents,
     /// The providers of the host, if they are not the usual ones.
     pub(super) providers: Option<Arc<HostProviders>>,
     /// Creates the native capabilities that depend on the manifest.
@@ -218,6 +223,22 @@ impl PreparedManifest {
     pub fn with_own(mut self, own: ProtectedFolders) -> Self {
         self.own = own;
         self
+    }
+
+    /// Lets a short-lived host start without the cost of reading and storing its components.
+    pub(crate) fn with_components(mut self, components: NamedComponents) -> Self {
+        self.given = components;
+        self
+    }
+
+    pub(crate) fn components(&self, manifest: &Manifest) -> NamedComponents {
+        let named = |(_, name, path): (Role, &str, PathBuf)| {
+            Some((
+                name.to_owned(),
+                self.compiled.get(self.at.get(&path)?)?.loaded.clone(),
+            ))
+        };
+        sources(manifest).into_iter().filter_map(named).collect()
     }
 
     /// Lists the functions that a component of the manifest imports.

@@ -387,7 +387,12 @@ impl Router {
                 // An old event has to be read from the disk and checked. This counts as computing time
                 // of its agent, and must not delay the router.
                 let read = async move { AttemptTask::read(&**ledger, &order) };
-                let task = deployment.compute_time().run(read).await?;
+                let mut task = deployment.compute_time().run(read).await?;
+                if let Some(past) = &context.providers.past {
+                    let inputs = past.inputs(&deployment.name, &task.event);
+                    (task.event, task.unfinished, task.files) =
+                        (inputs.event, inputs.unfinished, inputs.files);
+                }
                 let _user = activate_user(&context, &task, deployment.budgets()).await?;
                 activation::execute(
                     system,

@@ -15,22 +15,23 @@ const SENDERS: [&str; 4] = [
 
 /// A request and its answer, as far as the agent read it.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
-pub(super) struct HttpExchange {
-    pub(super) method: String,
-    pub(super) url: String,
-    pub(super) body: String,
-    pub(super) status: Option<u16>,
-    pub(super) headers: BTreeMap<String, String>,
-    pub(super) answer: String,
+pub struct HttpExchange<Body = String> {
+    pub method: String,
+    pub url: String,
+    pub body: Body,
+    pub status: Option<u16>,
+    pub headers: BTreeMap<String, String>,
+    pub answer: Body,
 }
 
 /// The calls cannot be written as requests and answers. For example, a request ended with an error,
 /// or its bytes are not text.
 #[derive(Debug)]
-pub(super) struct NotRepresentable;
+pub struct NotRepresentable;
 
 /// True for calls that belong to a request or its answer.
-pub(super) fn is_http(call: &RecordedCall) -> bool {
+#[must_use]
+pub fn is_http(call: &RecordedCall) -> bool {
     call.function.interface.starts_with("wasi:http/")
 }
 
@@ -45,7 +46,7 @@ struct OutgoingRequest {
 
 /// The requests of an attempt so far. Calls are assigned to them by the handles that they returned.
 #[derive(Debug, Default)]
-pub(super) struct ExchangeTracker {
+pub struct ExchangeTracker {
     requests: HashMap<Origin, OutgoingRequest>,
     /// Request for each body and stream of a request.
     sent: HashMap<Origin, Origin>,
@@ -57,6 +58,7 @@ pub(super) struct ExchangeTracker {
 
 #[derive(Debug)]
 struct SentRequest {
+    call: u64,
     request: Origin,
     answered: bool,
     status: Option<u16>,
@@ -66,7 +68,10 @@ struct SentRequest {
 
 impl ExchangeTracker {
     /// Processes the next call of the attempt. `returned` is its result, if it has one.
-    pub(super) fn take(
+    ///
+    /// # Errors
+    /// The call belongs to a request that failed.
+    pub fn take(
         &mut self,
         call: &RecordedCall,
         args: &[Value],
@@ -125,7 +130,26 @@ impl ExchangeTracker {
     }
 
     /// The requests with their answers, in the order in which they were sent.
-    pub(super) fn finish(self) -> Result<Vec<HttpExchange>, NotRepresentable> {
+    ///
+    /// # Errors
+    /// A request got no answer, or a body is not text.
+    pub fn finish(self) -> Result<Vec<HttpExchange>, NotRepresentable> {
+        let text = |bytes| String::from_utf8(bytes).map_err(|_| NotRepresentable);
+        let exchange = |sent: HttpExchange<Vec<u8>>| {
+            Ok(HttpExchange {
+                method: sent.method,
+                url: sent.url,
+                body: text(sent.body)?,
+                status: sent.status,
+                headers: sent.headers,
+                answer: text(sent.answer)?,
+            })
+        };
+        self.by_call()?.into_values().map(exchange).collect()
+    }
+
+    /// The same with any bodies, by the number of the call that has sent each request.
+    pub(crate) fn by_call(self) -> Result<BTreeMap<u64, HttpExchange<Vec<u8>>>, NotRepresentable> {
         let exchange = |made: SentRequest| {
             let request = self
                 .requests
@@ -137,14 +161,17 @@ impl ExchangeTracker {
             } else {
                 &request.path
             };
-            Ok(HttpExchange {
-                method: request.method.clone(),
-                url: format!("{}://{}{path}", request.scheme, request.authority),
-                body: String::from_utf8(request.body.clone()).map_err(|_| NotRepresentable)?,
-                status: made.status,
-                headers: made.headers,
-                answer: String::from_utf8(made.bytes).map_err(|_| NotRepresentable)?,
-            })
+            Ok((
+                made.call,
+                HttpExchange {
+                    method: request.method.clone(),
+                    url: format!("{}://{}{path}", request.scheme, request.authority),
+                    body: request.body.clone(),
+                    status: made.status,
+                    headers: made.headers,
+                    answer: made.bytes,
+                },
+            ))
         };
         self.exchanges.into_iter().map(exchange).collect()
     }
@@ -159,6 +186,7 @@ impl ExchangeTracker {
             .ok_or(NotRepresentable)?;
         self.answers.insert(future, self.exchanges.len());
         self.exchanges.push(SentRequest {
+            call: future.call,
             request,
             answered: false,
             status: None,
@@ -311,7 +339,7 @@ impl ExchangeTracker {
     }
 }
 
-/// Adds a header that the agent read. A case cannot have two different headers with the same name.
+/// Adds a header that the agent read. Different values of one name become a list.
 fn header(
     headers: &mut BTreeMap<String, String>,
     name: &str,
@@ -325,10 +353,11 @@ fn header(
     if SENDERS.contains(&name.as_str()) {
         return Ok(());
     }
-    match headers.insert(name, text.clone()) {
-        Some(before) if before != text => Err(NotRepresentable),
-        _ => Ok(()),
+    let all = headers.entry(name).or_insert_with(|| text.clone());
+    if !format!(", {all}, ").contains(&format!(", {text}, ")) {
+        *all = format!("{all}, {text}");
     }
+    Ok(())
 }
 
 fn origin(value: &Value) -> Option<Origin> {
