@@ -1,0 +1,456 @@
+//! Reads what a new run needs of a recorded turn.
+
+use super::call::{Call, Caller, Kind};
+use super::version::Components;
+use crate::attempt_record::AttemptRecord;
+use crate::exchange::{ExchangeTracker, HttpExchange, NotRepresentable};
+use crate::query::{self, FlowRecord};
+use crate::turns::Turn;
+use manes_api::TurnOutcome;
+use manes_engine::abort::AbortReason;
+use manes_engine::content::pictures::Picture;
+use manes_engine::deploy::DeploymentBody;
+use manes_engine::interface::find_function;
+use manes_engine::provider::past::SETTINGS;
+use manes_engine::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
+use manes_engine::recorded::ends::was_over_budget;
+use manes_engine::shared::spending::CallCost;
+use manes_format::cbor::Item;
+use manes_format::ids::{EventKey, FlowId};
+use manes_format::record::{CallStatus, EndStatus};
+use manes_format::value::Value;
+use manes_ledger::Entry;
+use manes_ledger::records::Records;
+use manes_policy::classifier::{MODELS, REQUESTS, TOOLS};
+use manes_policy::cursor::{RecordedCall, RecordedOutcome};
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, HashSet};
+
+const ERASED: &str = "a part of its record was erased";
+
+/// A turn that can run again.
+#[derive(Debug, Default)]
+pub struct RecordedTurn {
+    /// Its records, with only the last attempt of each agent for each event. That attempt repeats what led to earlier writes.
+    pub(super) flow: FlowRecord,
+    /// The position and the time at which its first agent began.
+    pub(super) began: (u64, u64),
+    pub(super) calls: Vec<Taped>,
+    pub(super) files: Vec<Picture>,
+    pub(super) env: BTreeMap<String, String>,
+    /// The settings of the models that it has asked, and the versions of its providers, which are all that older records name.
+    pub(super) settings: HashSet<String>,
+}
+
+/// A recorded call.
+#[derive(Debug)]
+pub(super) struct Taped {
+    pub(super) call: Call,
+    /// The place of its attempt in the flow.
+    pub(super) attempt: usize,
+    pub(super) number: u64,
+    pub(super) position: u64,
+    pub(super) result: Recorded,
+    pub(super) notes: Option<Json>,
+    pub(super) cost: CallCost,
+    pub(super) took_ms: u64,
+}
+
+#[derive(Debug)]
+pub(super) enum Recorded {
+    Outcome(Result<Option<Value>, AbortReason>),
+    /// The record of people's decision, and whether the last attempt has asked them.
+    Answer(Entry, bool),
+    /// There is no result, for this reason.
+    Lacking(&'static str),
+}
+
+/// The name of the error in an outcome, such as `invalid`.
+pub(super) fn error_in(outcome: Option<&Value>) -> Option<&str> {
+    match outcome? {
+        Value::Result(Err(Some(error))) if let Value::Variant(name, _) = &**error => Some(name),
+        _ => None,
+    }
+}
+
+impl Taped {
+    pub(super) fn value(&self) -> Option<&Value> {
+        match &self.result {
+            Recorded::Outcome(Ok(value)) => value.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// True if a new run without this call acts differently.
+    pub(super) fn is_action(&self) -> bool {
+        match &self.result {
+            Recorded::Answer(_, is_of_last) => *is_of_last,
+            Recorded::Lacking(_) => false,
+            Recorded::Outcome(_) => {
+                matches!(self.call.kind, Kind::Write | Kind::Remember)
+                    && error_in(self.value()) != Some("invalid")
+            }
+        }
+    }
+}
+
+impl RecordedTurn {
+    /// The error says why the turn cannot run again.
+    pub(super) fn read(
+        records: &impl Records,
+        components: &Components,
+        mut flow: FlowRecord,
+    ) -> Result<Self, String> {
+        let root = flow.events.first().and_then(Turn::of).ok_or(ERASED)?;
+        let files = root
+            .files(|position| records.window(position, 1))
+            .map_err(|error| error.to_string())?;
+        if flow.open {
+            return Err("it has not ended".to_owned());
+        }
+        let all = std::mem::take(&mut flow.attempts);
+        let began = all
+            .first()
+            .map_or((root.position, root.event.time_ns), |first| {
+                (first.start.index, first.start.envelope.time_ns)
+            });
+        let mut turn = Self {
+            flow,
+            began,
+            files,
+            ..Self::default()
+        };
+        for (place, attempt) in all.iter().enumerate() {
+            let notes = attempt
+                .calls
+                .iter()
+                .filter(|call| call.envelope.target.is_some())
+                .filter_map(|call| CallBody::of(call)?.notes);
+            turn.settings
+                .extend(notes.filter_map(|notes| Some(notes.get(SETTINGS)?.as_text()?.to_owned())));
+            let is_same = |other: &&AttemptRecord| {
+                (other.agent(), other.start.envelope.event)
+                    == (attempt.agent(), attempt.start.envelope.event)
+            };
+            if all.iter().skip(place + 1).any(|later| is_same(&later)) {
+                continue;
+            }
+            check(attempt)?;
+            let deployment = attempt
+                .deployment
+                .as_ref()
+                .and_then(DeploymentBody::of)
+                .ok_or(ERASED)?;
+            turn.settings
+                .extend(deployment.providers.values().map(ToString::to_string));
+            let component = components.load(records, deployment.component)?;
+            let changed = turn.add_questions(all.iter().rev().filter(is_same))?;
+            turn.add_calls(
+                attempt,
+                Caller {
+                    component: &component,
+                    config: &deployment.config,
+                },
+                &changed,
+            )?;
+            turn.flow.attempts.push(attempt.clone());
+        }
+        for call in published(&turn.flow) {
+            turn.calls
+                .push(turn.taped(call, 0, Recorded::Outcome(Ok(None))));
+        }
+        turn.calls
+            .sort_by_key(|taped| (taped.attempt, taped.number));
+        let was_down = |taped: &Taped| {
+            taped.call.kind == Kind::Model
+                && matches!(error_in(taped.value()), Some("unavailable" | "invalid"))
+        };
+        match turn.flow.failed && turn.calls.iter().any(was_down) {
+            true => Err("it failed because its model did not answer".to_owned()),
+            false => Ok(turn),
+        }
+    }
+
+    /// What the turn has answered and cost.
+    #[must_use]
+    pub fn outcome(&self) -> TurnOutcome {
+        let models = self
+            .calls
+            .iter()
+            .filter(|taped| taped.call.kind == Kind::Model);
+        outcome(self.flow.clone(), models.map(|taped| taped.took_ms).sum())
+    }
+
+    /// The place of the attempt in which an agent has handled an event.
+    pub(super) fn attempt(&self, agent: &str, event: Option<EventKey>) -> Option<usize> {
+        self.flow
+            .attempts
+            .iter()
+            .position(|attempt| attempt.agent() == agent && attempt.start.envelope.event == event)
+    }
+
+    fn taped(&self, call: Call, number: u64, result: Recorded) -> Taped {
+        Taped {
+            call,
+            attempt: self.flow.attempts.len(),
+            number,
+            position: 0,
+            result,
+            notes: None,
+            cost: CallCost::NOTHING,
+            took_ms: 0,
+        }
+    }
+
+    /// Takes the attempts of one event, the last one first. Returns the arguments that people have set, by those of the agent.
+    fn add_questions<'a>(
+        &mut self,
+        attempts: impl Iterator<Item = &'a AttemptRecord>,
+    ) -> Result<BTreeMap<Vec<u8>, Json>, String> {
+        let mut changed = BTreeMap::new();
+        for (age, attempt) in attempts.enumerate() {
+            for (question, answer) in &attempt.decided {
+                let asked = QuestionBody::decode(&question.envelope, question.body.as_deref())
+                    .ok_or(ERASED)?;
+                if let Some(arguments) = AnswerBody::decode(answer.body.as_deref()).arguments {
+                    changed
+                        .entry(asked.args.clone())
+                        .or_insert(serde_json::from_str(&arguments).unwrap_or_default());
+                }
+                let number = question.envelope.call.unwrap_or_default();
+                self.calls.push(self.taped(
+                    Call::question(asked),
+                    number,
+                    Recorded::Answer(answer.clone(), age == 0),
+                ));
+            }
+        }
+        Ok(changed)
+    }
+
+    fn add_calls(
+        &mut self,
+        attempt: &AttemptRecord,
+        caller: Caller<'_>,
+        changed: &BTreeMap<Vec<u8>, Json>,
+    ) -> Result<(), String> {
+        let broken = |NotRepresentable| "one of its HTTP requests broke off";
+        let (mut exchanges, mut numbers) = (ExchangeTracker::default(), HashSet::new());
+        let entries: BTreeMap<_, _> = attempt
+            .calls
+            .iter()
+            .map(|entry| (entry.index, entry))
+            .collect();
+        let times: BTreeMap<_, _> = attempt
+            .calls
+            .iter()
+            .map(|entry| (Some(entry.leaf), entry.envelope.time_ns))
+            .collect();
+        for recorded in attempt.recorded_calls().map_err(|_| ERASED)? {
+            let function = find_function(&caller.component.imports, &recorded.function);
+            let Some((function, args)) = function
+                .as_ref()
+                .and_then(|function| Some((function, recorded.arguments(&function.signature)?)))
+            else {
+                continue;
+            };
+            let returned = recorded.returned(&function.signature);
+            exchanges
+                .take(&recorded, &args, returned.as_ref())
+                .map_err(broken)?;
+            if let ("get-environment", Some(variables)) = (function.id.name.as_str(), &returned) {
+                self.env.extend(
+                    serde_json::from_value::<Vec<(String, String)>>(variables.to_json())
+                        .unwrap_or_default(),
+                );
+            }
+            let mut has_handles = false;
+            args.iter().for_each(|arg| {
+                arg.handles(&mut |handle| has_handles |= numbers.contains(&handle.origin.call))
+            });
+            let request = args
+                .first()
+                .filter(|_| function.id.unversioned() == REQUESTS)
+                .and_then(request);
+            let mut call = request.unwrap_or_else(|| {
+                caller.describe(&function.id, recorded.effect, &args, has_handles)
+            });
+            let Some(entry) = entries
+                .get(&recorded.position)
+                .filter(|_| call.kind != Kind::Host)
+            else {
+                continue;
+            };
+            let Some(result) = result(&recorded, returned, entry) else {
+                continue;
+            };
+            call.args = changed.get(&recorded.args).cloned().unwrap_or(call.args);
+            numbers.insert(recorded.number);
+            let envelope = &entry.envelope;
+            self.calls.push(Taped {
+                position: entry.index,
+                notes: CallBody::of(entry).and_then(|body| Some(body.notes?.to_json())),
+                cost: CallCost {
+                    tokens: envelope.tokens.unwrap_or(0),
+                    money: envelope.cost.or(Some(0)),
+                },
+                took_ms: times.get(&envelope.cause).map_or(0, |since| {
+                    envelope.time_ns.saturating_sub(*since) / 1_000_000
+                }),
+                ..self.taped(call, recorded.number, result)
+            });
+        }
+        for (number, exchange) in exchanges.by_call().map_err(broken)? {
+            let call = Call::request(&exchange.method, &exchange.url, &exchange.body);
+            self.calls.push(self.taped(
+                call,
+                number,
+                Recorded::Outcome(Ok(Some(response(exchange)))),
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Refuses an attempt whose end had a cause that a new run does not meet. A workflow cancels its own tasks again.
+fn check(attempt: &AttemptRecord) -> Result<(), &'static str> {
+    let is_task = attempt
+        .event
+        .as_ref()
+        .is_some_and(|event| event.envelope.task.is_some());
+    match attempt.status() {
+        Some(EndStatus::Cancelled) if !is_task => Err("it was cancelled"),
+        Some(EndStatus::Interrupted | EndStatus::Deadline) | None => Err("its host interrupted it"),
+        Some(EndStatus::Unknown) => Err("the outcome of one of its writes is unknown"),
+        Some(_) => Ok(()),
+    }
+}
+
+/// `None` for a denied call, about which today's rules decide anew.
+fn result(call: &RecordedCall, returned: Option<Value>, entry: &Entry) -> Option<Recorded> {
+    Some(match &call.outcome {
+        _ if was_over_budget(entry) => Recorded::Lacking("a budget refused one of its calls"),
+        _ if is_denial(entry) => return None,
+        RecordedOutcome::Returned(_) => Recorded::Outcome(Ok(returned)),
+        RecordedOutcome::Ended(why) if !AbortReason::from_text(why).is_cancellation() => {
+            Recorded::Outcome(Err(AbortReason::from_text(why)))
+        }
+        // A model can be asked again.
+        _ if call.function.unversioned() == MODELS => return None,
+        _ => Recorded::Lacking("one of its calls ended without a result"),
+    })
+}
+
+fn is_denial(call: &Entry) -> bool {
+    call.envelope.decision == Some(1)
+        || call.envelope.status == Some(CallStatus::Denied.number())
+        || call.body.as_deref().is_some_and(CallBody::is_refusal)
+}
+
+/// The names of the denied tools and functions.
+fn denials(attempt: &AttemptRecord) -> Vec<String> {
+    let denied: HashSet<u64> = attempt
+        .calls
+        .iter()
+        .filter(|call| is_denial(call))
+        .map(|call| call.index)
+        .collect();
+    let calls = if denied.is_empty() {
+        Vec::new()
+    } else {
+        attempt.recorded_calls().unwrap_or_default()
+    };
+    let name = |call: &RecordedCall| match (call.function.unversioned(), Item::decode(&call.args)) {
+        (TOOLS, Ok(Item::Array(ref args))) if let Some(Item::Text(tool)) = args.first() => {
+            tool.clone()
+        }
+        (REQUESTS | "wasi:http/outgoing-handler", _) => "an HTTP request".to_owned(),
+        _ => call.function.to_string(),
+    };
+    calls
+        .iter()
+        .filter(|call| denied.contains(&call.position))
+        .map(name)
+        .collect()
+}
+
+fn request(value: &Value) -> Option<Call> {
+    let Value::Bytes(body) = value.field("body")? else {
+        return None;
+    };
+    Some(Call::request(
+        value.field("method")?.as_str()?,
+        value.field("url")?.as_str()?,
+        body,
+    ))
+}
+
+fn response(exchange: HttpExchange<Vec<u8>>) -> Value {
+    let headers = exchange
+        .headers
+        .into_iter()
+        .map(|(name, value)| Value::Tuple(vec![Value::String(name), Value::String(value)]));
+    Value::ok(Some(Value::Record(vec![
+        (
+            "status".to_owned(),
+            Value::U16(exchange.status.unwrap_or(200)),
+        ),
+        ("headers".to_owned(), Value::List(headers.collect())),
+        ("body".to_owned(), Value::Bytes(exchange.answer)),
+    ])))
+}
+
+/// The events that are no results, and that no agent has handled. They count as writes, because other programs may act on them.
+pub(super) fn published(flow: &FlowRecord) -> Vec<Call> {
+    let handled: HashSet<_> = flow
+        .attempts
+        .iter()
+        .filter_map(|attempt| attempt.start.envelope.cause)
+        .collect();
+    let left = flow.events.iter().skip(1).filter(|event| {
+        event.envelope.task.is_none()
+            && !handled.contains(&event.leaf)
+            && !flow.answers.contains(&event.leaf)
+    });
+    let write = |turn: Turn| {
+        Call::new(
+            Kind::Write,
+            format!("the topic {}", turn.event.topic),
+            serde_json::json!({ "message": turn.text() }),
+        )
+    };
+    left.filter_map(Turn::of).map(write).collect()
+}
+
+/// The end of a recorded flow or a new one.
+pub(super) fn outcome(mut flow: FlowRecord, model_ms: u64) -> TurnOutcome {
+    let [tokens, cost] = query::used(&flow);
+    let mut denials: Vec<String> = flow.attempts.iter().flat_map(denials).collect();
+    denials.sort();
+    // Agents that work at the same time end in any order.
+    if let Some(later) = flow.events.get_mut(1..) {
+        later.sort_by(|one, other| {
+            (&one.envelope.topic, one.envelope.event)
+                .cmp(&(&other.envelope.topic, other.envelope.event))
+        });
+    }
+    let end = query::end(FlowId::default(), flow, [0; 2]);
+    let others = || {
+        end.results
+            .iter()
+            .filter_map(|result| result.data.clone())
+            .collect()
+    };
+    TurnOutcome {
+        answer: if end.text.is_empty() {
+            others()
+        } else {
+            end.text
+        },
+        error: end.error,
+        denials,
+        tokens,
+        cost,
+        model_ms,
+    }
+}

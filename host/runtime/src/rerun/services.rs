@@ -1,0 +1,58 @@
+//! Lets the many hosts of one version share its models and servers.
+
+use crate::host::PreparedManifest;
+use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
+use manes_engine::provider::{BoxFuture, HostProviders, ProviderFactory};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::sync::OnceCell;
+
+type Created = Result<Vec<Arc<dyn ProviderFactory>>, String>;
+
+/// What the binary adds to each host.
+#[derive(Debug)]
+pub struct Services {
+    pub providers: Arc<HostProviders>,
+    pub native: Vec<Arc<dyn NativeCapabilities>>,
+    pub embedders: Arc<dyn EmbeddingModels>,
+}
+
+impl Services {
+    /// The same services for a single manifest.
+    pub(super) fn shared(&self) -> Self {
+        let once = |native: &Arc<dyn NativeCapabilities>| {
+            Arc::new(Once(native.clone(), OnceCell::new())) as _
+        };
+        Self {
+            providers: self.providers.clone(),
+            native: self.native.iter().map(once).collect(),
+            embedders: self.embedders.clone(),
+        }
+    }
+
+    pub(super) fn prepared(&self) -> PreparedManifest {
+        let prepared = PreparedManifest::default().with_embedders(self.embedders.clone());
+        self.native
+            .iter()
+            .cloned()
+            .fold(prepared, PreparedManifest::with_native)
+    }
+}
+
+#[derive(Debug)]
+struct Once(Arc<dyn NativeCapabilities>, OnceCell<Created>);
+
+impl NativeCapabilities for Once {
+    fn create<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        imports: &'a BTreeSet<String>,
+    ) -> BoxFuture<'a, Created> {
+        Box::pin(async move {
+            self.1
+                .get_or_init(|| self.0.create(manifest, imports))
+                .await
+                .clone()
+        })
+    }
+}
