@@ -8,6 +8,7 @@
 
 #![deny(missing_docs)]
 
+mod comparisons;
 mod deployments;
 mod error;
 mod events;
@@ -22,10 +23,15 @@ mod records;
 mod replay;
 mod runs;
 mod tokens;
+mod transcripts;
 mod usage;
 mod users;
 mod versions;
 
+pub use comparisons::{
+    ActionChange, ComparedAction, ComparedTurn, ComparisonSummary, ComparisonView, TurnOutcome,
+    TurnVerdict,
+};
 pub use deployments::{
     AgentView, AgentWithComponent, ApplyReply, BudgetView, CapabilityView, CapabilityWithComponent,
     DeploymentsView, DriftReply, LoadReply, LoadRequest, UnloadQuery, UnloadReply, WaitReason,
@@ -47,7 +53,7 @@ pub use letters::{
     QuestionView, RequeueRequest, WriteView,
 };
 pub use memory::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
-pub use quality::{BehaviorView, ScoreRequest, ScoreView, TraitView};
+pub use quality::{BehaviorView, CaseFile, ScoreRequest, ScoreView, TraitView};
 pub use records::{RecordPage, RecordView, RecordsQuery};
 pub use replay::{
     FuelComparison, PolicyDifference, PolicyReply, PolicyRequest, ReplayReply, ReplayReport,
@@ -55,6 +61,7 @@ pub use replay::{
 };
 pub use runs::{ModelList, ModelView, RunEnd, RunEvent, RunRequest, RunResult};
 pub use tokens::{ClientView, Scopes, TokenReply, TokenRequest, TokenView};
+pub use transcripts::{FlowWait, TranscriptQuery, TranscriptView, TurnView};
 pub use usage::{ThreadView, ThreadsQuery, Usage, UsageQuery, UsageSeries, UsageView};
 pub use users::{ForgetReply, ForgetRequest};
 pub use versions::{DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply};

@@ -12,7 +12,7 @@ import { clock, count, duration, many, money } from './words.js';
  * @import {Compared} from './findings.js'
  * @typedef {{id: string, time: string, about: string, spent: number}} Head
  * @typedef {ReturnType<typeof findings>[number]} Subject
- * @typedef {Head & {turns: Compared[], subjects: Subject[]}} View
+ * @typedef {Head & {untried: string[], turns: Compared[], subjects: Subject[]}} View
  */
 
 const TURNS_SHOWN = 20;
@@ -60,7 +60,7 @@ class Comparison extends Page {
   static properties = { ...Page.properties, filters: {} };
 
   async read() {
-    /** @type {Head & {turns: Compared[]}} */
+    /** @type {Head & {untried: string[], turns: Compared[]}} */
     const view = exactJson(await getText(`comparisons/${here().id}`));
     const turns = Object.keys(VERDICTS).flatMap((name) => view.turns.filter(({ verdict }) => verdict === name));
     return { ...view, turns, subjects: findings(turns) };
@@ -110,11 +110,12 @@ class Comparison extends Page {
 
   render() {
     if (!this.data || this.error) return html`<main class="page"><h1>Comparison</h1>${this.problem()}</main>`;
-    const { about, spent, subjects, time, turns } = this.data;
+    const { about, spent, subjects, time, turns, untried } = this.data;
     const verdicts = Object.entries(VERDICTS);
     const chance = verdicts.map(([name, text]) => `${count(turns.filter(({ again }) => again === name).length)} ${text}`);
     return html`<main class="page"><div class="comparison"><h1>${many(turns.length, 'turn')}, ${inert(about)}</h1>
       <p class="lead">This comparison began at ${clock(time)}, and spent ${money(spent)} on models.</p>
+      ${untried.map((code) => html`<p class="bad">Not tried: ${inert(code)} has changed, and its calls got their recorded results.</p>`)}
       <div class="verdicts">${verdicts.map(([name, text]) => this.choice(name, turns.filter(({ verdict }) => verdict === name).length, text))}</div>
       ${turns.some(({ again }) => again) ? html`<p class="lead">By chance, when the old version ran again, ${chance.join(', ')}.</p>` : ''}
       <div class="findings">${subjects.slice(0, MAIN_SUBJECTS).map((subject) => this.subject(subject))}${averages(turns)}

@@ -8,6 +8,8 @@
 //! Clients on the network reach the same routes through the [`FrontDoor`]. Authentication is not part of the routes: see
 //! [`Principal`].
 
+mod cases;
+mod comparisons;
 mod connection;
 mod dashboard;
 mod deployments;
@@ -53,6 +55,7 @@ mod webhooks;
 
 pub use axum::Router;
 pub use axum::body::Body;
+pub use cases::with_cases;
 pub use connection::{REQUEST_BYTES_MAX, call};
 pub use dashboard::Dashboard;
 pub use door::limits::check_shape;

@@ -189,7 +189,7 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
     vec![
         get("/v1/flows", Token, flows::list)
             .about("The newest flows, in the order of the ledger. Without `user` and `thread`, the host searches the newest 10,000 \
-                    flows before `before` and `until_ns`."),
+                    flows before `before` and `until_ns`. With `text`, `score` or `version`, it searches all flows for a client that may read them."),
         get("/v1/flows/stream", Token, flow_stream::follow).headers(&[LAST])
             .about("The new summaries of flows that change. An event with only an `id` follows them; \
                     it is the last record that they cover. The event `reset` says that the \
@@ -200,6 +200,8 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
             .about("Up to 1,000 threads, the most recent first. Without `user`, the host searches the newest 10,000 flows."),
         get("/v1/decisions", Token, letters::open_decisions)
             .about("The activations that wait for people. A token sees the questions of its groups, and those in the flows that it sees."),
+        get("/v1/comparisons", Read, crate::comparisons::list).about("The last 30 runs of `manes eval` on recorded turns on this machine, the newest first."),
+        get("/v1/comparisons/{id}", Read, crate::comparisons::show).about("One of these runs. A turn whose flow was erased keeps only its verdict."),
         get("/v1/dead-letters", Read, letters::dead).about("The dead letters."),
         get("/v1/records", Read, records::page)
             .about("A page of records. Without `from`, it has the newest ones. The host looks at 100,000 records for each request."),
@@ -238,6 +240,9 @@ fn work_routes() -> Vec<Route<HostState>> {
                     A flow that has ended gives `wrong-state`. The flows of other clients need `--operate`."),
         post("/v1/flows/{flow}/score", Token, quality::score)
             .about("Scores a flow. A new score replaces the earlier one of the same person. The flows of other clients need `--operate`."),
+        get("/v1/flows/{flow}/waits", Token, runs::thread::waits).about("What a flow waits for. The list is empty while it works, and after its end."),
+        get("/v1/transcript", Token, runs::thread::transcript).about("The turns of a thread, with their calls, approvals, costs, scores and waits. \
+                    It includes turns that were edited or erased, but no forks. An unknown thread has no turns."),
         get("/v1/flows/{flow}/text", Read, model_text::follow)
             .about("The text that models write in a flow, until the host stops. `GET /v1/runs/{flow}` also has the past and the end. \
                     A host without models answers `not-found`."),
@@ -247,6 +252,8 @@ fn work_routes() -> Vec<Route<HostState>> {
                     The error is `refused` if there are no such attempts, or the component cannot be read."),
         post("/v1/flows/{flow}/policy", Read, replay::policy).about("Checks the recorded calls of a flow against other grants. \
                     It executes nothing but a replay. An invalid manifest gives `refused`."),
+        post("/v1/flows/{flow}/case", Read, crate::cases::create).about("The file of a lasting test case, as `manes test --lasting --from` \
+                    writes it. The host neither stores nor runs it. The error is `refused` if the flow cannot become a case."),
         get("/v1/flows/{flow}/grants", Read, replay::suggest)
             .about("The smallest manifest under which the flow would have run in the same way."),
         post("/v1/dead-letters/{activation}/retry", Operate, letters::retry).about("Continues a dead letter from its records, without \

@@ -154,7 +154,7 @@ fn is_of_pages(path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     matches!(
         parts.as_slice(),
-        ["", "v1", "flows", _, "replay" | "policy"]
+        ["", "v1", "flows", _, "replay" | "policy" | "case" | "score"]
             | ["", "v1", "runs"]
             | ["", "v1", "dead-letters", _, "retry"]
             | ["", "v1", "decisions", _]
@@ -217,7 +217,7 @@ impl DashboardState {
             _ => false,
         };
         if !is_allowed {
-            let message = "the dashboard only reads, replays, retries, chats and answers questions; use the command line";
+            let message = "the dashboard only reads, replays, retries, chats, scores and answers questions; use the command line";
             return Err(RouteError::new(ErrorCode::Refused, message));
         }
         let mut response = call(&self.api, http::Request::from_parts(head, body)).await;

@@ -1,0 +1,269 @@
+//! Runs recorded turns again under another version of the project, without touching the world.
+//!
+//! A replay demands the recorded calls in their order, and a fork goes live after them. A rerun lies between the two. It uses the host
+//! of a test case, with the real router and call path, and the recorded calls take the place of the stubs.
+//!
+//! | module | job |
+//! |---|---|
+//! | `recorded`, `memory`, `version` | read a turn, the memory of its moment, and the project that runs it |
+//! | `call`, `tape` | describe calls, and pair new ones with recorded ones |
+//! | `world`, `purse`, `races` | answer each call from the record, make it within the budget, or stop the run |
+//! | `scratch`, `services` | the host of one run |
+
+mod call;
+mod memory;
+mod purse;
+mod races;
+mod recorded;
+mod scratch;
+mod services;
+mod tape;
+mod version;
+mod world;
+
+pub use purse::{Purse, Spent};
+pub use recorded::RecordedTurn;
+pub use services::Services;
+pub use version::Version;
+pub use world::Options;
+
+use crate::host::HostError;
+use crate::manifest::Manifest;
+use crate::query::FlowRecord;
+use crate::turns::Turn;
+use manes_api::{ActionChange, ComparedAction, TurnOutcome, TurnVerdict};
+use manes_engine::content::event::{Event, EventContent};
+use manes_engine::sandbox::engine::WasmEngine;
+use manes_format::ids::{Digest, EventKey};
+use manes_ledger::records::Records;
+use manes_ledger::{Entry, LedgerError, RecordQuery};
+use manes_system::System;
+use memory::MemoryHistory;
+use scratch::Scratch;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::SetOnce;
+use version::Components;
+use world::World;
+
+/// Runs the turns of one ledger.
+#[derive(Debug)]
+pub struct Rerunner<'a, R> {
+    records: &'a R,
+    components: Components,
+    options: Arc<Options>,
+    memory: MemoryHistory,
+    deployments: Vec<u64>,
+    old: Mutex<HashMap<u64, Result<Arc<Version>, String>>>,
+}
+
+/// The result of one run.
+#[derive(Debug)]
+pub struct Rerun {
+    pub outcome: TurnOutcome,
+    pub actions: Vec<ComparedAction>,
+    /// Why it did not reach its end.
+    pub stopped: Option<String>,
+}
+
+impl Rerun {
+    #[must_use]
+    pub fn verdict(&self, before: &TurnOutcome) -> TurnVerdict {
+        let after = &self.outcome;
+        if self
+            .actions
+            .iter()
+            .any(|action| !matches!(action.change, ActionChange::Same | ActionChange::Unreached))
+        {
+            TurnVerdict::Acted
+        } else if self.stopped.is_some() {
+            TurnVerdict::Unjudged
+        } else if (&before.answer, before.error.is_some()) == (&after.answer, after.error.is_some())
+        {
+            TurnVerdict::Same
+        } else {
+            TurnVerdict::Answered
+        }
+    }
+}
+
+impl<'a, R: Records> Rerunner<'a, R> {
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn new(
+        records: &'a R,
+        wasm: WasmEngine,
+        services: Services,
+        options: Arc<Options>,
+    ) -> Result<Self, LedgerError> {
+        Ok(Self {
+            memory: MemoryHistory::read(records)?,
+            deployments: records.positions(&RecordQuery::Deployments)?,
+            components: Components {
+                wasm,
+                services,
+                known: Mutex::default(),
+            },
+            old: Mutex::default(),
+            records,
+            options,
+        })
+    }
+
+    /// # Errors
+    /// A component of the manifest cannot be used.
+    pub fn version(&self, manifest: &Manifest) -> Result<Arc<Version>, HostError> {
+        Version::of_files(&self.components, manifest)
+    }
+
+    /// The position after the last deployment before `position`.
+    fn deployed_at(&self, position: u64) -> u64 {
+        self.deployments
+            .iter()
+            .rfind(|deployed| **deployed < position)
+            .map_or(0, |deployed| deployed + 1)
+    }
+
+    /// The version that has run a turn.
+    ///
+    /// # Errors
+    /// The ledger or this machine lacks a part of it.
+    pub fn version_of(
+        &self,
+        turn: &RecordedTurn,
+        files: &Manifest,
+    ) -> Result<Arc<Version>, String> {
+        let (position, mut old) = (
+            self.deployed_at(turn.began.0),
+            self.old.lock().unwrap_or_else(PoisonError::into_inner),
+        );
+        old.entry(position)
+            .or_insert_with(|| Version::recorded(&self.components, self.records, position, files))
+            .clone()
+    }
+
+    /// The code that has changed since the turns at these positions, and for which their records stand in.
+    ///
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn untried(
+        &self,
+        version: &Version,
+        turns: impl Iterator<Item = u64>,
+    ) -> Result<BTreeSet<String>, LedgerError> {
+        let mut untried = BTreeSet::new();
+        for position in turns
+            .map(|position| self.deployed_at(position))
+            .collect::<BTreeSet<_>>()
+        {
+            untried.extend(version.untried(&self.components, self.records, position)?);
+        }
+        Ok(untried)
+    }
+
+    /// # Errors
+    /// The reason why the flow cannot run again.
+    pub fn turn(&self, flow: FlowRecord) -> Result<Arc<RecordedTurn>, String> {
+        let delay = |event: &Entry| {
+            event
+                .envelope
+                .not_before_ns
+                .unwrap_or(0)
+                .saturating_sub(event.envelope.time_ns)
+        };
+        if flow
+            .events
+            .iter()
+            .any(|event| u128::from(delay(event)) > self.options.time_max.as_nanos())
+        {
+            return Err("it delays an event for longer than --timeout".to_owned());
+        }
+        RecordedTurn::read(self.records, &self.components, flow).map(Arc::new)
+    }
+
+    /// # Errors
+    /// No host can start with this version.
+    pub async fn run(
+        &self,
+        version: &Arc<Version>,
+        turn: &Arc<RecordedTurn>,
+    ) -> Result<Rerun, HostError> {
+        let root = turn.flow.events.first().ok_or(HostError::Stopped)?;
+        let moment = self.memory.before(
+            turn.began.0,
+            &Turn::of(root)
+                .map(|root| root.event.audience())
+                .unwrap_or_default(),
+        );
+        let mut memory = Vec::new();
+        self.records
+            .each_at(&moment.records, |entry| memory.push(entry))?;
+        let world = Arc::new(World {
+            turn: turn.clone(),
+            version: version.clone(),
+            options: self.options.clone(),
+            lost: moment.lost,
+            stopped: SetOnce::new(),
+            races: races::Races::default(),
+            state: Mutex::default(),
+        });
+        let scratch = Scratch::start(
+            world.clone(),
+            (self.records.id(), &memory),
+            &self.components.wasm,
+        )
+        .await?;
+        let flow = Box::pin(scratch.run(root)).await?;
+        let (stopped, model_ms) = (world.stopped.get().cloned(), world.state().model_ms);
+        let actions = world.actions(&recorded::published(&flow));
+        let mut outcome = recorded::outcome(flow, model_ms);
+        outcome.error.take_if(|_| stopped.is_some());
+        Ok(Rerun {
+            outcome,
+            actions,
+            stopped,
+        })
+    }
+
+    /// Runs a new event under the same protection and budget, for example the question to a judge.
+    ///
+    /// # Errors
+    /// No host can start with this version.
+    pub async fn ask(
+        &self,
+        version: &Arc<Version>,
+        topic: &str,
+        json: String,
+    ) -> Result<Rerun, HostError> {
+        let (key, time_ns) = (
+            EventKey(Digest::of(json.as_bytes()).0),
+            System::real().clock.now_ns(),
+        );
+        let event = Event {
+            key,
+            flow: key.flow(),
+            topic: topic.to_owned(),
+            source: scratch::PRINCIPAL.to_owned(),
+            cause: None,
+            hops: 0,
+            time_ns,
+            not_before_ns: None,
+            content: EventContent::json(json),
+            task: None,
+            user: None,
+            thread: None,
+            original: None,
+        };
+        let mut turn = RecordedTurn {
+            began: (0, time_ns),
+            ..RecordedTurn::default()
+        };
+        turn.flow.events.push(Entry {
+            index: 0,
+            envelope: Arc::new(event.envelope(None)),
+            leaf: Digest::default(),
+            body: Some(event.body().into()),
+        });
+        self.run(version, &Arc::new(turn)).await
+    }
+}

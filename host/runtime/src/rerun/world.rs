@@ -1,0 +1,546 @@
+//! Answers the calls of a new run. This is the only place from which they can reach a real provider.
+
+use super::call::{Call, Caller, Kind};
+use super::purse::{EMPTY, Purse};
+use super::races::Races;
+use super::recorded::{Recorded, RecordedTurn, Taped, error_in};
+use super::tape::{Attempt, Tape};
+use super::version::Version;
+use crate::unfinished;
+use manes_api::ComparedAction;
+use manes_engine::abort::AbortReason;
+use manes_engine::content::{own, tool_result, tool_schema};
+use manes_engine::journal::{AttemptContext, Journal};
+use manes_engine::provider::past::{Inputs, Past, RealProvider};
+use manes_engine::provider::{BoxFuture, ProviderAnswer, ProviderCall, ProviderFailure};
+use manes_engine::shared::spending::CostRange;
+use manes_format::ids::ActivationId;
+use manes_format::record::EndStatus;
+use manes_format::value::{Handle, Origin, Value};
+use manes_ledger::Entry;
+use manes_policy::classifier::{Effect, TOOLS, effect_at_provider};
+use manes_policy::function::FunctionId;
+use manes_policy::likeness::Likeness;
+use serde_json::Value as Json;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::SetOnce;
+use tokio::time::Instant;
+
+/// What the user has chosen for all runs.
+#[derive(Debug, Default)]
+pub struct Options {
+    /// True if a read without a record is made.
+    pub reads: bool,
+    pub likeness: Likeness,
+    pub purse: Purse,
+    /// The time limit of one run.
+    pub time_max: Duration,
+}
+
+/// The world as one turn has met it.
+#[derive(Debug)]
+pub(super) struct World {
+    pub(super) turn: Arc<RecordedTurn>,
+    pub(super) version: Arc<Version>,
+    pub(super) options: Arc<Options>,
+    /// The entries of the memory whose values of that time are erased.
+    pub(super) lost: Vec<String>,
+    /// Why the run cannot go on.
+    pub(super) stopped: SetOnce<String>,
+    pub(super) races: Races,
+    pub(super) state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    tape: Tape,
+    /// The number of the recorded call for each new call that it has answered. Handles are named by these numbers.
+    numbers: HashMap<(ActivationId, u64), u64>,
+    /// The last time that each agent has read from the record.
+    times: HashMap<ActivationId, (Duration, Instant)>,
+    pub(super) model_ms: u64,
+}
+
+/// Where the answer to a call comes from.
+enum Source<'a> {
+    Record(&'a Taped),
+    Real,
+    Nowhere(String),
+}
+
+impl World {
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn stop(&self, why: impl Into<String>) -> AbortReason {
+        let _had_stopped = self.stopped.set(why.into());
+        AbortReason::cancellation()
+    }
+
+    fn stopping(&self, why: impl Into<String>) -> ProviderAnswer {
+        Err(ProviderFailure::Ended(self.stop(why))).into()
+    }
+
+    /// Compares the actions at the end of a run that has `published` these events.
+    pub(super) fn actions(&self, published: &[Call]) -> Vec<ComparedAction> {
+        for event in published.iter().filter(|_| !self.stopped.initialized()) {
+            self.state()
+                .tape
+                .act(&self.turn.calls, None, event, &self.options.likeness);
+        }
+        self.state().tape.actions(
+            &self.turn.calls,
+            &self.options.likeness,
+            self.stopped.initialized(),
+        )
+    }
+
+    /// The record of what people have decided about such a question.
+    pub(super) fn decision(&self, asked: &Entry, question: &Call) -> Option<Entry> {
+        let attempt = self.turn.attempt(
+            asked.envelope.agent.as_deref().unwrap_or_default(),
+            asked.envelope.event,
+        );
+        match self
+            .state()
+            .tape
+            .act(&self.turn.calls, attempt, question, &self.options.likeness)?
+        {
+            (
+                Taped {
+                    result: Recorded::Answer(answer, _),
+                    ..
+                },
+                is_same,
+            ) if is_same || answer.envelope.arguments.is_none() => Some(answer.clone()),
+            _ => None,
+        }
+    }
+
+    fn attempt(&self, subject: &AttemptContext) -> Attempt {
+        self.turn.attempt(&subject.agent, Some(subject.event))
+    }
+
+    /// A write has no way to `Real`.
+    fn source<'a>(&'a self, subject: &AttemptContext, call: &'a Call) -> Source<'a> {
+        let (calls, attempt, target) = (&self.turn.calls[..], self.attempt(subject), &call.target);
+        let tape = &mut self.state().tape;
+        let is_lost = || {
+            subject
+                .full_memory_key(call.key())
+                .is_ok_and(|key| self.lost.iter().any(|lost| lost.starts_with(&key)))
+        };
+        let (found, otherwise) = match call.kind {
+            _ if self.stopped.initialized() => (None, Source::Nowhere(String::new())),
+            Kind::Host | Kind::Wait => (None, Source::Real),
+            Kind::Clock | Kind::Random => (tape.reading(calls, attempt, call), Source::Real),
+            Kind::Tools => (
+                tape.read(calls, attempt, call)
+                    .filter(|_| self.version.is_old),
+                Source::Real,
+            ),
+            Kind::Inner | Kind::Folders => (tape.read(calls, attempt, call), Source::Real),
+            Kind::Model => (tape.equal(calls, attempt, call, |_| true), Source::Real),
+            Kind::Recall if is_lost() => (
+                tape.recall(calls, attempt, call),
+                Source::Nowhere("it reads memory whose earlier value was erased".to_owned()),
+            ),
+            Kind::Recall => (tape.recall(calls, attempt, call), Source::Real),
+            Kind::Note | Kind::Remember => (tape.change(calls, attempt, call), Source::Real),
+            Kind::Read if self.options.reads => (tape.read(calls, attempt, call), Source::Real),
+            Kind::Read => (
+                tape.read(calls, attempt, call),
+                Source::Nowhere(format!(
+                    "it needs a new read of {target}, which --reads allows"
+                )),
+            ),
+            Kind::Sealed => (
+                tape.read(calls, attempt, call),
+                Source::Nowhere(format!("the record lacks its call of {target}")),
+            ),
+            Kind::Write | Kind::Question => {
+                let similar = tape.act(calls, attempt, call, &self.options.likeness);
+                (
+                    similar.map(|(taped, _)| taped),
+                    Source::Nowhere(format!(
+                        "the result of its new call of {target} is not known"
+                    )),
+                )
+            }
+        };
+        match found {
+            Some(Taped {
+                result: Recorded::Lacking(why),
+                ..
+            }) => Source::Nowhere((*why).to_owned()),
+            found => found.map_or(otherwise, Source::Record),
+        }
+    }
+
+    /// Describes a call with the handles of the record.
+    fn describe(&self, call: &ProviderCall<'_>, real: &RealProvider) -> Option<(Call, bool)> {
+        let (subject, state) = (real.guest.journal.subject(), self.state());
+        let number = |handle: &Handle| {
+            state
+                .numbers
+                .get(&(subject.activation, handle.origin.call))
+                .copied()
+        };
+        let mut has_handles = false;
+        call.args
+            .iter()
+            .for_each(|arg| arg.handles(&mut |handle| has_handles |= number(handle).is_some()));
+        let args = call.args.iter().map(|arg| {
+            arg.with_handles(&|handle| Some(of_call(handle, number(handle).unwrap_or(0))))
+        });
+        let caller = Caller {
+            component: self.version.components.get(&subject.agent)?,
+            config: &real.guest.environment.config,
+        };
+        Some((
+            caller.describe(
+                call.function,
+                call.effect,
+                &args.collect::<Option<Vec<_>>>()?,
+                has_handles,
+            ),
+            has_handles,
+        ))
+    }
+
+    async fn serve(&self, call: ProviderCall<'_>, real: &mut RealProvider) -> ProviderAnswer {
+        let journal = real.guest.journal.clone();
+        let subject = journal.subject();
+        let described = match self.describe(&call, real) {
+            // It drops a handle that only the record knows.
+            Some((
+                Call {
+                    kind: Kind::Host, ..
+                },
+                true,
+            )) => return Ok(None).into(),
+            Some((described, _)) => described,
+            None => {
+                return self.stopping(format!("its call of {} cannot be compared", call.function));
+            }
+        };
+        if described.kind == Kind::Wait {
+            let (calls, attempt) = (&self.turn.calls, self.attempt(subject));
+            let recorded = self.state().tape.peek(calls, attempt, &described);
+            let answer = self
+                .races
+                .wait(call, recorded.and_then(Taped::value), real)
+                .await;
+            // An attempt that has to wait makes this call again later.
+            self.state()
+                .tape
+                .equal(calls, attempt, &described, |_| answer.outcome.is_ok());
+            return answer;
+        }
+        self.hold_loser(&journal, &described).await;
+        if let Some(refusal) = self.refusal(&call, &described, real).await {
+            return refusal;
+        }
+        let source = match (described.kind, self.source(subject, &described)) {
+            (_, nowhere @ Source::Nowhere(_)) => nowhere,
+            (Kind::Model, source) => self.source_of_answer(source, &call, real),
+            (Kind::Folders, Source::Record(taped)) if !matches!(taped.value(), Some(Value::List(all)) if all.len() == real.guest.grants.directories.len()) => {
+                Source::Real
+            }
+            (_, source) => source,
+        };
+        match source {
+            Source::Record(taped) => self.play(taped, subject, call.number),
+            Source::Real
+                if described.kind == Kind::Clock
+                    && let Some(time) = self.later_time(subject) =>
+            {
+                Ok(Some(time)).into()
+            }
+            Source::Real => self.pay(call, real, described.kind == Kind::Model).await,
+            Source::Nowhere(why) => self.stopping(why),
+        }
+    }
+
+    /// A task that was cancelled then goes no further than its record, unless the new run needs it.
+    async fn hold_loser(&self, journal: &Journal, call: &Call) {
+        let attempt = self.attempt(journal.subject());
+        let cancelled = attempt
+            .and_then(|place| self.turn.flow.attempts.get(place))
+            .filter(|attempt| attempt.status() == Some(EndStatus::Cancelled));
+        if let Some(task) = cancelled.and_then(|attempt| attempt.event.as_ref()?.envelope.task)
+            && matches!(
+                call.kind,
+                Kind::Model | Kind::Read | Kind::Sealed | Kind::Write
+            )
+            && self
+                .state()
+                .tape
+                .peek(&self.turn.calls, attempt, call)
+                .is_none_or(|taped| taped.value().is_none() || Some(taped.attempt) != attempt)
+        {
+            journal.without_deadline(self.races.needed(task)).await;
+        }
+    }
+
+    /// A recorded answer counts only if it came from the model that the manifest names now.
+    fn source_of_answer<'a>(
+        &self,
+        source: Source<'a>,
+        call: &ProviderCall<'_>,
+        real: &RealProvider,
+    ) -> Source<'a> {
+        let marks = real.factory.iter().flat_map(|models| {
+            [
+                models.settings(&call.args),
+                Some(models.identity().version.to_string()),
+            ]
+        });
+        let is_same = marks
+            .flatten()
+            .any(|mark| self.turn.settings.contains(&mark));
+        match source {
+            Source::Record(_) if is_same && !self.version.is_old => source,
+            _ if self.version.is_old && !is_same => {
+                Source::Nowhere("the manifest no longer has the model that answered".to_owned())
+            }
+            _ => match call
+                .args
+                .first()
+                .and_then(|request| request.field("body")?.as_str())
+                .map(effect_at_provider)
+            {
+                Some(Effect::Write) => Source::Nowhere(
+                    "its request lets the model's provider change something".to_owned(),
+                ),
+                Some(Effect::Read) if !self.options.reads => Source::Nowhere(
+                    "its request lets the model's provider read, which --reads allows".to_owned(),
+                ),
+                _ => Source::Real,
+            },
+        }
+    }
+
+    /// The error with which today's list of tools answers a call, before any server would see it.
+    async fn refusal(
+        &self,
+        call: &ProviderCall<'_>,
+        tool: &Call,
+        real: &mut RealProvider,
+    ) -> Option<ProviderAnswer> {
+        let is_own = own::tool(&tool.target, &real.guest.environment.config).is_some();
+        if call.function.unversioned() != TOOLS
+            || !matches!(tool.kind, Kind::Read | Kind::Write)
+            || is_own
+        {
+            return None;
+        }
+        let function = FunctionId {
+            name: "available".to_owned(),
+            ..call.function.clone()
+        };
+        let recorded = self.turn.calls.iter().find(|taped| {
+            self.version.is_old
+                && taped.call.kind == Kind::Tools
+                && Some(taped.attempt) == self.attempt(real.guest.journal.subject())
+        });
+        let listed = match recorded {
+            Some(taped) => taped.value()?.clone(),
+            None => real
+                .call(ProviderCall {
+                    function: &function,
+                    pass: None,
+                    pieces: None,
+                    args: Vec::new(),
+                    ..*call
+                })
+                .await
+                .outcome
+                .ok()??,
+        };
+        let Value::List(listed) = listed else {
+            return None;
+        };
+        let (case, why) = match listed
+            .iter()
+            .find(|known| known.field("name").and_then(Value::as_str) == Some(&tool.target))
+        {
+            Some(known) => (
+                "invalid",
+                tool_schema::check(known.field("parameters")?.as_str()?, &tool.args).err()?,
+            ),
+            None => ("unavailable", format!("there is no tool {}", tool.target)),
+        };
+        let was_refused =
+            |taped: &Taped| taped.call == *tool && error_in(taped.value()) == Some(case);
+        (!self.turn.calls.iter().any(was_refused))
+            .then(|| Ok(Some(tool_result::error(case, why))).into())
+    }
+
+    fn play(&self, taped: &Taped, subject: &AttemptContext, number: u64) -> ProviderAnswer {
+        let mut state = self.state();
+        state
+            .numbers
+            .insert((subject.activation, number), taped.number);
+        match (taped.call.kind, taped.value().and_then(time_in)) {
+            (Kind::Model, _) => state.model_ms += taped.took_ms,
+            (Kind::Clock, Some(time)) => drop(
+                state
+                    .times
+                    .insert(subject.activation, (time, Instant::now())),
+            ),
+            _ => {}
+        }
+        let outcome = match &taped.result {
+            Recorded::Outcome(Err(reason)) => Err(ProviderFailure::Ended(reason.clone())),
+            _ => Ok(taped
+                .value()
+                .and_then(|value| value.with_handles(&|handle| Some(of_call(handle, number))))),
+        };
+        ProviderAnswer {
+            outcome,
+            notes: taped.notes.clone(),
+            cost: Some(taped.cost),
+        }
+    }
+
+    /// The clock goes on from its last recorded reading.
+    fn later_time(&self, subject: &AttemptContext) -> Option<Value> {
+        let now = self
+            .state()
+            .times
+            .get(&subject.activation)
+            .map(|(time, since)| *time + since.elapsed())?;
+        Some(Value::Record(vec![
+            ("seconds".to_owned(), Value::U64(now.as_secs())),
+            ("nanoseconds".to_owned(), Value::U32(now.subsec_nanos())),
+        ]))
+    }
+
+    /// Makes a call within the budget. What fails only because of today's servers says nothing about the change.
+    async fn pay(
+        &self,
+        mut call: ProviderCall<'_>,
+        real: &mut RealProvider,
+        is_model: bool,
+    ) -> ProviderAnswer {
+        let cost = real.factory.as_ref().map_or(CostRange::NOTHING, |factory| {
+            factory.cost_for(&real.guest, call.function, &call.args)
+        });
+        let mut hold = None;
+        if is_model || cost != CostRange::NOTHING {
+            match self.options.purse.hold(cost).await {
+                Ok(held) => hold = Some(held),
+                Err(why) => return self.stopping(why),
+            }
+        }
+        let short = hold
+            .as_ref()
+            .map(|hold| hold.amount)
+            .filter(|amount| Some(*amount) < cost.most.money);
+        call.allowance.money = call.allowance.money.into_iter().chain(short).min();
+        let (since, is_tool) = (Instant::now(), call.function.unversioned() == TOOLS);
+        let answer = real.call(call).await;
+        if let Some(hold) = &mut hold {
+            hold.cost = answer.cost.and_then(|cost| cost.money);
+        }
+        if is_model {
+            self.state().model_ms += u64::try_from(since.elapsed().as_millis()).unwrap_or(0);
+        }
+        let outcome = answer.outcome.as_ref().ok().and_then(Option::as_ref);
+        let is_cut = answer
+            .notes
+            .as_ref()
+            .and_then(|notes| notes.get("stop"))
+            .is_some_and(|stop| stop == "length");
+        match error_in(outcome) {
+            error if short.is_some() && (is_cut || error == Some("budget")) => self.stopping(EMPTY),
+            Some(case @ ("unavailable" | "invalid"))
+                if is_model || (is_tool && case == "unavailable") =>
+            {
+                let error = outcome.map(Value::to_json).unwrap_or_default();
+                self.stopping(
+                    error
+                        .pointer(&format!("/err/{case}"))
+                        .and_then(Json::as_str)
+                        .unwrap_or(case),
+                )
+            }
+            _ => answer,
+        }
+    }
+}
+
+fn of_call(handle: &Handle, call: u64) -> Handle {
+    Handle {
+        origin: Origin {
+            call,
+            ..handle.origin
+        },
+        ..handle.clone()
+    }
+}
+
+fn time_in(value: &Value) -> Option<Duration> {
+    match (value.field("seconds")?, value.field("nanoseconds")?) {
+        (Value::U64(seconds), Value::U32(nanoseconds)) => {
+            Some(Duration::new(*seconds, *nanoseconds))
+        }
+        _ => None,
+    }
+}
+
+impl Past for World {
+    fn inputs(&self, agent: &str, event: &Entry) -> Inputs {
+        let (flow, mut event) = (&self.turn.flow, event.clone());
+        if let Some(recorded) = flow
+            .events
+            .iter()
+            .find(|recorded| recorded.envelope.event == event.envelope.event)
+        {
+            Arc::make_mut(&mut event.envelope).time_ns = recorded.envelope.time_ns;
+        }
+        let attempt = self
+            .turn
+            .attempt(agent, event.envelope.event)
+            .and_then(|place| flow.attempts.get(place));
+        Inputs {
+            event,
+            unfinished: attempt.and_then(|attempt| unfinished::in_start(&attempt.start)),
+            files: self.turn.files.clone(),
+        }
+    }
+
+    fn answer<'a>(
+        &'a self,
+        call: ProviderCall<'a>,
+        real: &'a mut RealProvider,
+    ) -> BoxFuture<'a, ProviderAnswer> {
+        Box::pin(self.serve(call, real))
+    }
+
+    fn respond(
+        &self,
+        attempt: &AttemptContext,
+        method: &str,
+        url: &str,
+        body: &[u8],
+    ) -> Option<Result<Option<Value>, AbortReason>> {
+        match self.source(attempt, &Call::request(method, url, body)) {
+            Source::Record(Taped {
+                result: Recorded::Outcome(Err(reason)),
+                ..
+            }) => Some(Err(reason.clone())),
+            Source::Record(taped) => Some(Ok(taped.value().cloned())),
+            Source::Real => None,
+            Source::Nowhere(why) => Some(Err(self.stop(why))),
+        }
+    }
+
+    fn has_real_reads(&self) -> bool {
+        self.options.reads
+    }
+}
