@@ -342,15 +342,18 @@ pub(crate) enum CliCommand {
             manes test --from 4bf9"
     )]
     Test(TestArgs),
-    /// Run test cases with real models, score the results, and compare two versions
+    /// Try a change on recorded turns, or score test cases with real models
     #[command(
-        after_help = "A score is the share of the expected events that came, from 0 to 1. With --judge, an agent \
+        after_help = "With a filter such as --since, the current files run on recorded turns, and no write is made. \
+            The exit code is 4 if turns act differently, fail or are judged worse, and 6 if runs stop early.\n\
+            Otherwise the cases run. A score is the share of the expected events that came, from 0 to 1. With --judge, an agent \
             decides.\n\
             No case changes anything outside: writes need a [[call]] with their answer.\n\
-            Example: manes eval\n         \
+            Example: manes eval --since 7d --sample 200 --budget '$5'\n         \
+            manes eval\n         \
             manes eval --set 'role.writer.prompt = \"Write one sentence.\"'"
     )]
-    Eval(EvalArgs),
+    Eval(Box<EvalArgs>),
     /// Print the JSON schema of manes.toml, for editors
     #[command(after_help = "Example: manes schema > manes.schema.json")]
     Schema,

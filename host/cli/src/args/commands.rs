@@ -176,6 +176,9 @@ pub(crate) struct TestArgs {
     /// Create a case from a recorded flow
     #[arg(long, value_name = "FLOW", conflicts_with_all = ["cases", "update"])]
     pub(crate) from: Option<String>,
+    /// Let the new case survive a reworded prompt, and keep it from expecting an answer that was rated as bad
+    #[arg(long, requires = "from")]
+    pub(crate) lasting: bool,
     /// The file of the new case [default: cases/TOPIC-FLOW.toml]
     #[arg(long, value_name = "FILE", requires = "from")]
     pub(crate) to: Option<PathBuf>,
@@ -201,6 +204,43 @@ pub(crate) struct EvalArgs {
     /// Time limit of a run in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     pub(crate) timeout: u64,
+    #[command(flatten)]
+    pub(crate) traffic: TrafficArgs,
+}
+
+#[derive(Debug, Default, PartialEq, Args)]
+#[command(next_help_heading = "Recorded turns, instead of cases")]
+pub(crate) struct TrafficArgs {
+    #[command(flatten)]
+    pub(crate) flows: FlowsArgs,
+    /// Only N of these turns, chosen by their ids, so that each run takes the same ones
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) sample: Option<u32>,
+    /// The most that all requests to models may cost together, as in '$5'
+    #[arg(long, value_name = "DOLLARS", value_parser = dollars)]
+    pub(crate) budget: Option<u64>,
+    /// Really make the reads that the record does not contain
+    #[arg(long)]
+    pub(crate) reads: bool,
+    /// Also run the old version again, to show how much differs by chance
+    #[arg(long)]
+    pub(crate) again: bool,
+    /// An argument of writes that may differ, such as a random id
+    #[arg(long, value_name = "FIELD")]
+    pub(crate) free: Vec<String>,
+    /// An argument of writes that must be equal, although it looks like free text
+    #[arg(long, value_name = "FIELD")]
+    pub(crate) exact: Vec<String>,
+    /// The number of turns that may act differently, fail or stop early without failing the command [default: 0]
+    #[arg(long, value_name = "N")]
+    pub(crate) tolerate: Option<usize>,
+}
+
+/// An amount needs its sign, because a shell turns an unquoted `$15` into `5`.
+fn dollars(text: &str) -> Result<u64, &'static str> {
+    text.strip_prefix('$')
+        .and_then(manes_policy::budget::millionths)
+        .ok_or("write the amount with its sign and in single quotes, as in '$5' or '$0.50'")
 }
 
 #[derive(Debug, Args)]
@@ -259,8 +299,20 @@ pub(crate) struct ExportArgs {
     pub(crate) id: String,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, PartialEq, Args)]
 pub(crate) struct FlowsArgs {
+    /// Only flows whose id, topic, messages, answers or results of tools contain this text
+    #[arg(long)]
+    pub(crate) text: Option<String>,
+    /// Only flows that began on these topics, with NATS wildcards
+    #[arg(long, value_name = "PATTERN")]
+    pub(crate) topic: Option<String>,
+    /// Only flows with such a score. The lowest one counts, and is bad below 0.5
+    #[arg(long, value_parser = ["good", "bad", "any", "none"])]
+    pub(crate) score: Option<String>,
+    /// Only flows that began under this version of `manes deploy`
+    #[arg(id = "project_version", long = "version", value_name = "N")]
+    pub(crate) version: Option<u64>,
     /// Only the flows of this user
     #[arg(long, value_name = "NAME")]
     pub(crate) user: Option<String>,

@@ -37,6 +37,7 @@ pub(crate) mod run;
 pub(crate) mod test;
 pub(crate) mod token;
 pub(crate) mod tools;
+pub(crate) mod traffic;
 pub(crate) mod up;
 pub(crate) mod verify;
 pub(crate) mod wit;

@@ -1,0 +1,307 @@
+//! Sums up a comparison: actions first, then answers, denials, cost and time.
+
+use crate::commands::test::score::Comparison;
+use crate::exit::CommandExit;
+use crate::output::print_line;
+use crate::render::{self, Style};
+use manes_api::{
+    ActionChange, ComparedAction, ComparedTurn, ComparisonView, TurnOutcome, TurnVerdict,
+};
+use manes_format::ids::FlowId;
+use manes_policy::budget::dollars;
+use serde::Serialize;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most lines of one list.
+const LINES_MAX: usize = 10;
+/// The most flows that a line names.
+const EXAMPLES_MAX: usize = 3;
+
+pub(super) struct Tried {
+    pub(super) turn: ComparedTurn,
+    /// False if its record allows no new run.
+    pub(super) has_run: bool,
+    /// Why the old version did not reach its end.
+    pub(super) again_stopped: Option<String>,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Counts {
+    same: usize,
+    answered: usize,
+    acted: usize,
+    unjudged: usize,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    #[serde(flatten)]
+    counts: Counts,
+    again: Option<Counts>,
+    judge: Option<Comparison>,
+    /// The requests that models have really got.
+    pub(super) requests: u64,
+
+    #[serde(flatten)]
+    pub(super) view: ComparisonView,
+    #[serde(skip)]
+    unusable: usize,
+    #[serde(skip)]
+    again_stopped: BTreeMap<FlowId, String>,
+}
+
+impl Counts {
+    fn of(verdicts: impl Iterator<Item = TurnVerdict>) -> Option<Self> {
+        let mut all: Option<Self> = None;
+        for verdict in verdicts {
+            let counts = all.get_or_insert_default();
+            *match verdict {
+                TurnVerdict::Same => &mut counts.same,
+                TurnVerdict::Answered => &mut counts.answered,
+                TurnVerdict::Acted => &mut counts.acted,
+                TurnVerdict::Unjudged => &mut counts.unjudged,
+            } += 1;
+        }
+        all
+    }
+
+    fn print(&self) {
+        let Self {
+            same,
+            answered,
+            acted,
+            unjudged,
+        } = self;
+        let rest = if *unjudged > 0 {
+            format!("    {unjudged} could not be judged")
+        } else {
+            String::new()
+        };
+        print_line!(
+            "  {same} did the same    {answered} answered differently    {acted} acted differently{rest}"
+        );
+    }
+}
+
+impl Report {
+    pub(super) fn new(
+        mut view: ComparisonView,
+        tried: impl Iterator<Item = Tried>,
+
+        requests: u64,
+    ) -> Self {
+        let (mut unusable, mut again_stopped) = (0, BTreeMap::new());
+        for tried in tried {
+            unusable += usize::from(!tried.has_run);
+            again_stopped.extend(tried.again_stopped.map(|why| (tried.turn.flow, why)));
+            view.turns.push(tried.turn);
+        }
+        let judged = view.turns.iter().filter_map(|turn| turn.judged.as_deref());
+        let scores: Vec<_> = judged
+            .map(|judged| (f64::from(judged == "worse"), f64::from(judged == "better")))
+            .collect();
+        Self {
+            counts: Counts::of(view.turns.iter().map(|turn| turn.verdict)).unwrap_or_default(),
+            again: Counts::of(view.turns.iter().filter_map(|turn| turn.again)),
+            judge: (!scores.is_empty()).then(|| Comparison::new(&scores)),
+            requests,
+            view,
+            unusable,
+            again_stopped,
+        }
+    }
+
+    /// A turn whose record allows no new run says nothing about the change, unless all turns are like that.
+    pub(super) fn exit(&self, tolerated: usize) -> CommandExit {
+        let turns = || self.view.turns.iter();
+        let different = turns()
+            .filter(|turn| turn.verdict == TurnVerdict::Acted || new_error(turn).is_some())
+            .count();
+        let open = self.counts.unjudged - self.unusable
+            + self.again_stopped.len()
+            + turns().filter_map(no_verdict).count();
+        if different > tolerated
+            || self
+                .judge
+                .is_some_and(|judge| judge.is_significant() && judge.worse > judge.better)
+        {
+            CommandExit::Diverged
+        } else if different + open > tolerated || self.counts.unjudged == turns().len() {
+            CommandExit::Unfinished
+        } else {
+            CommandExit::Done
+        }
+    }
+
+    pub(super) fn print(&self) {
+        print_line!(
+            "{}, {}",
+            render::count(self.view.turns.len() as u64, "turn"),
+            render::plain(&self.view.about)
+        );
+        self.counts.print();
+        self.list("actions", |turn| {
+            turn.actions.iter().filter_map(action).collect()
+        });
+        self.list("free text, which does not count", |turn| {
+            let reworded = turn
+                .actions
+                .iter()
+                .filter(|action| !action.approval && !action.reworded.is_empty());
+            reworded
+                .map(|action| format!("reword {} of {}", action.reworded.join(", "), action.target))
+                .collect()
+        });
+        self.list("answers", answer);
+        if let Some(judge) = self.judge.filter(|judge| judge.better + judge.worse > 0) {
+            print_line!(
+                "      p = {:.3}{}",
+                judge.p,
+                if judge.is_significant() {
+                    ""
+                } else {
+                    ", so this can be chance"
+                }
+            );
+        }
+        self.list("denials", denials);
+        self.list("not judged", |turn| {
+            turn.stopped
+                .iter()
+                .filter(|_| turn.verdict == TurnVerdict::Unjudged)
+                .map(|why| format!("× {why}"))
+                .collect()
+        });
+        self.print_usage();
+        if let Some(again) = &self.again {
+            print_line!("by chance, when the old version runs again");
+            again.print();
+            self.list("not judged in the old version", |turn| {
+                self.again_stopped
+                    .get(&turn.flow)
+                    .map(|why| format!("× {why}"))
+                    .into_iter()
+                    .collect()
+            });
+        }
+        for code in &self.view.untried {
+            print_line!(
+                "{} {code} has changed, and its calls got their recorded results",
+                Style::stdout().bad("not tried:")
+            );
+        }
+        print_line!(
+            "this run sent {} to models, for {}",
+            render::count(self.requests, "request"),
+            dollars(self.view.spent)
+        );
+    }
+
+    /// Prints how many turns each finding has, the most frequent first.
+    fn list(&self, title: &str, findings: impl Fn(&ComparedTurn) -> BTreeSet<String>) {
+        let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for turn in &self.view.turns {
+            findings(turn)
+                .into_iter()
+                .for_each(|finding| found.entry(finding).or_default().push(turn.flow.short()));
+        }
+        let mut found = Vec::from_iter(found);
+        found.sort_by_key(|(_, flows)| Reverse(flows.len()));
+        if !found.is_empty() {
+            print_line!("{title}");
+        }
+        for (finding, flows) in found.iter().take(LINES_MAX) {
+            let examples = flows.get(..EXAMPLES_MAX).unwrap_or(flows).join(" ");
+            print_line!(
+                "{:>5} {}  {}",
+                flows.len(),
+                render::plain(finding),
+                Style::stdout().dim(&examples)
+            );
+        }
+        if found.len() > LINES_MAX {
+            print_line!("      and {} more, see --json", found.len() - LINES_MAX);
+        }
+    }
+
+    fn print_usage(&self) {
+        let ended: Vec<_> = self
+            .view
+            .turns
+            .iter()
+            .filter(|turn| turn.stopped.is_none())
+            .collect();
+        if ended.is_empty() {
+            return;
+        }
+        let change = |amount: fn(&TurnOutcome) -> u64, show: fn(u64) -> String| {
+            let sums = ended.iter().fold([0, 0], |[before, after], turn| {
+                [before + amount(&turn.before), after + amount(&turn.after)]
+            });
+            sums.map(|sum| show(sum / ended.len() as u64)).join(" → ")
+        };
+        print_line!(
+            "an average turn: {}, {} tokens, {} of models' time",
+            change(|outcome| outcome.cost, dollars),
+            change(|outcome| outcome.tokens, |tokens| tokens.to_string()),
+            change(|outcome| outcome.model_ms * 1_000_000, render::duration)
+        );
+    }
+}
+
+fn action(action: &ComparedAction) -> Option<String> {
+    let what = format!(
+        "{} {}",
+        if action.approval {
+            "ask people about"
+        } else {
+            "call"
+        },
+        action.target
+    );
+    match action.change {
+        ActionChange::Same | ActionChange::Unreached => None,
+        ActionChange::Changed => Some(format!("{what} with another {}", action.fields.join(", "))),
+        ActionChange::New => Some(format!("now {what}")),
+        ActionChange::Missing => Some(format!("no longer {what}")),
+    }
+}
+
+fn new_error(turn: &ComparedTurn) -> Option<&String> {
+    turn.after
+        .error
+        .as_ref()
+        .filter(|_| turn.before.error.is_none())
+}
+
+fn no_verdict(turn: &ComparedTurn) -> Option<&String> {
+    turn.reason.as_ref().filter(|_| turn.judged.is_none())
+}
+
+fn answer(turn: &ComparedTurn) -> BTreeSet<String> {
+    let is_cured =
+        turn.stopped.is_none() && turn.before.error.is_some() && turn.after.error.is_none();
+    let findings = [
+        new_error(turn).map(|error| format!("now fail: {}", render::excerpt(error))),
+        is_cured.then(|| "no longer fail".to_owned()),
+        turn.judged
+            .as_ref()
+            .map(|judged| format!("judged {judged}")),
+        no_verdict(turn).map(|why| format!("got no verdict: {why}")),
+    ];
+    findings.into_iter().flatten().collect()
+}
+
+fn denials(turn: &ComparedTurn) -> BTreeSet<String> {
+    let (before, after) = (&turn.before.denials, &turn.after.denials);
+    let new = after
+        .iter()
+        .filter(|target| !before.contains(target))
+        .map(|target| format!("now meet a denial of {target}"));
+    let gone = before
+        .iter()
+        .filter(|target| turn.stopped.is_none() && !after.contains(target));
+    new.chain(gone.map(|target| format!("no longer meet a denial of {target}")))
+        .collect()
+}
