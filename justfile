@@ -233,6 +233,13 @@ compare *ARGS: build fixtures
     MANES_HOME=target/languages target/release/manes setup python
     target/compare/bin/python tests/compare/compare.py "$@"
 
+# Record turns of a role and of a LangGraph program, and check that `manes eval` finds a planted change.
+traffic TURNS="1000": build
+    python3 -m venv target/compare
+    target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
+    MANES_HOME=target/languages target/release/manes setup python
+    for kind in role graph; do MANES_HOME="$PWD/target/languages" target/compare/bin/python tests/traffic/run.py target/release/manes $kind {{TURNS}}; done
+
 # The other frameworks are installed in target/compare-teams.
 # Run the example teams with other agent frameworks, and kill them during a refund: `./justw compare-teams --rounds 1`.
 [positional-arguments]

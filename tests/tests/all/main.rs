@@ -45,6 +45,7 @@ mod shared;
 mod tasks;
 mod telemetry;
 mod tools;
+mod traffic;
 mod upgrade;
 mod users;
 mod verifiers;

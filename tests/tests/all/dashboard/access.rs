@@ -114,6 +114,8 @@ fn every_route_needs_a_token_and_the_address_of_the_dashboard() {
         let (status, body) = send(&host, method, &path, &authorized(&host, &origin), "{}");
         let is_allowed = path.ends_with("/replay")
             || path.ends_with("/policy")
+            || path.ends_with("/case")
+            || path.ends_with("/score")
             || path.ends_with("/retry")
             || path == "/v1/runs"
             || path.starts_with("/v1/decisions/");
