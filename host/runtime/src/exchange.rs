@@ -332,7 +332,7 @@ impl ExchangeTracker {
                 Some(Value::Result(Err(Some(why)))) if word(why).as_deref() == Some("closed") => {}
                 _ => return Err(NotRepresentable),
             },
-            "subscribe" => {}
+            "subscribe" | "[resource-drop]input-stream" => {}
             _ => return Err(NotRepresentable),
         }
         Ok(())

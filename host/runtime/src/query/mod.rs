@@ -38,6 +38,7 @@ pub use progress::{Cursor, FlowProgress};
 pub use questions::obstacle_to_change;
 pub use scores::{score, scores};
 pub use search::FlowSearch;
+pub use search::GOOD_SCORE;
 pub use select::{FlowSelection, select, threads};
 pub use subscriptions::Subscriptions;
 pub use usage::{SLOT_MIN, UsageCounter, UsageSums};

@@ -383,7 +383,7 @@ fn the_same_voters_win_and_a_loser_is_asked_only_if_needed() {
         .map(role)
         .concat();
     let desk = Desk::new(&format!(
-        "{roles}[workflow.vote]\nsteps = [{{ do = [\"a\", \"b\", \"c\"], take = \"2 of ok = true\" }}]\n{}",
+        "{roles}[workflow.vote]\nsteps = [{{ name = \"all\", do = [\"a\", \"b\", \"c\"], take = \"2 of ok = true\" }}]\n{}",
         model.section("")
     ));
     manes(&desk, "run vote it").ok();

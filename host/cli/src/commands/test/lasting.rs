@@ -19,9 +19,6 @@ use manes_runtime::unfinished;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
-/// A lower score says that the answer was bad.
-const GOOD_MIN: f64 = 0.5;
-
 /// What came before a turn, and what people said about it.
 #[derive(Default)]
 pub(super) struct Surroundings {
@@ -63,7 +60,7 @@ impl Surroundings {
             .extend(failed.map(|turns| (UNFINISHED.to_owned(), turns)));
         let bad = query::scores(flow)
             .into_iter()
-            .filter(|rating| rating.score < GOOD_MIN);
+            .filter(|rating| rating.score < query::GOOD_SCORE);
         found.avoid = bad.map(|rating| (answer(flow), rating.reason)).collect();
         Ok(found)
     }

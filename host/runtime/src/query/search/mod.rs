@@ -22,7 +22,7 @@ use manes_ledger::{LedgerError, RecordRanges};
 use manes_policy::topic::{Pattern, Topic};
 
 /// The lowest score that is good.
-const GOOD: f64 = 0.5;
+pub const GOOD_SCORE: f64 = 0.5;
 
 /// The conditions of a query that depend on the content of a flow.
 #[derive(Debug)]
@@ -148,7 +148,7 @@ impl FlowSearch {
         };
         let has_score = |wanted| match flow.score {
             None => wanted == "none",
-            Some(score) if score < GOOD => matches!(wanted, "bad" | "any"),
+            Some(score) if score < GOOD_SCORE => matches!(wanted, "bad" | "any"),
             Some(_) => matches!(wanted, "good" | "any"),
         };
         self.topic.as_ref().is_none_or(on_topic)
