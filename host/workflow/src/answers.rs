@@ -1,6 +1,7 @@
 //! The answers so far, and the parts of the next step: what each target gets, and which agent does it.
 
 use crate::condition::Test;
+use crate::correction::{Correction, Origin};
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
 use crate::step::{EVENT, Names, Step, Workflow};
@@ -15,6 +16,7 @@ pub(crate) struct Part {
     /// The agent that was chosen for it.
     pub(crate) to: Option<String>,
     pub(crate) input: Json,
+    pub(crate) origins: Vec<Origin>,
     /// The number of its votes.
     pub(crate) weight: usize,
     pub(crate) task: Option<String>,
@@ -22,6 +24,18 @@ pub(crate) struct Part {
 }
 
 impl Part {
+    /// What people have changed in the input of this part.
+    pub(crate) fn correction(&self) -> Option<Correction> {
+        let Outcome::Done(answer) = &self.outcome else {
+            return None;
+        };
+        (self.target.starts_with(PEOPLE) && *answer != self.input).then(|| Correction {
+            shown: self.input.clone(),
+            changed: answer.clone(),
+            origins: self.origins.clone(),
+        })
+    }
+
     /// The outcome and its weight. The field `by` of an answer has the name of the agent, if the step has chosen it.
     pub(crate) fn signed(mut self) -> (Outcome, usize) {
         if let (Some(to), Outcome::Done(Json::Object(fields))) = (self.to, &mut self.outcome) {
@@ -102,13 +116,14 @@ impl Answers<'_> {
             choices.push((target, self.choice(step.to.as_ref(), target, performer)?));
         }
         let mut parts = Vec::new();
-        for input in self.inputs(step, place)? {
+        for (index, input) in self.inputs(step, place)?.into_iter().enumerate() {
             for (target, choice) in &mut choices {
                 let part = |to: Option<String>| Part {
                     target: target.clone(),
                     weight: step.weight(target, to.as_deref()),
                     to,
                     input: input.clone(),
+                    origins: self.origins(step, place, index),
                     task: None,
                     outcome: Outcome::Open,
                 };
@@ -187,60 +202,58 @@ impl Answers<'_> {
         Ok(items.iter().map(input).collect())
     }
 
-    /// The answers of the steps before this one. A skipped step passes on the answers before it.
+    /// Where the input with this index comes from. It mirrors [`Answers::inputs`].
+    fn origins(&self, step: &Step, place: usize, index: usize) -> Vec<Origin> {
+        let named = |path: &str| Origin::field(path.rsplit('.').next().unwrap_or(path), path);
+        let item = step.each.as_ref().map(|each| format!("{each}.{index}"));
+        let mut origins = match (&step.with, &item) {
+            (None, _) if step.input.is_some() => Vec::new(),
+            (None, Some(item)) => return vec![Origin::whole(item)],
+            (None, None) => match self.names_before(place).as_slice() {
+                [name] => vec![Origin::whole(name)],
+                names => names.iter().map(|name| named(name)).collect(),
+            },
+            (Some(Names::Many(paths)), _) => paths.iter().map(|path| named(path)).collect(),
+            (Some(Names::One(path)), None) => vec![Origin::whole(path)],
+            (Some(Names::One(path)), Some(_)) => match self.find(path) {
+                Some(Json::Object(fields)) => fields
+                    .keys()
+                    .map(|name| named(&format!("{path}.{name}")))
+                    .collect(),
+                _ => vec![Origin::field("with", path)],
+            },
+        };
+        if let Some(item) = item {
+            origins.retain(|origin| origin.field.as_deref() != Some("item"));
+            origins.push(Origin::field("item", &item));
+        }
+        origins
+    }
+
+    /// The answers of the steps before this one.
     fn before(&self, place: usize) -> Json {
-        let mut found = Map::new();
+        let answer = |name: &str| self.known.get(name).cloned().unwrap_or_default();
+        match self.names_before(place).as_slice() {
+            [name] => answer(name),
+            names => names.iter().map(|name| (*name, answer(name))).collect(),
+        }
+    }
+
+    /// The steps before this one, or else the event. A skipped step stands for the steps before it.
+    fn names_before(&self, place: usize) -> Vec<&str> {
+        let mut found = Vec::new();
         let mut places = self.workflow.before(place);
         while let Some(place) = places.pop() {
             let name = self.workflow.steps.get(place).map_or("", Step::name);
-            match self.known.get(name) {
-                Some(answer) => drop(found.insert(name.to_owned(), answer.clone())),
-                None => places.extend(self.workflow.before(place)),
+            if !self.known.contains_key(name) {
+                places.extend(self.workflow.before(place));
+            } else if !found.contains(&name) {
+                found.push(name);
             }
         }
-        let mut answers = found.values();
-        match (answers.next(), answers.next()) {
-            (Some(answer), None) => answer.clone(),
-            (Some(_), Some(_)) => Json::Object(found),
-            _ => self.known.get(EVENT).cloned().unwrap_or_default(),
+        if found.is_empty() {
+            found.push(EVENT);
         }
-    }
-
-    /// Uses the values that people have changed from now on.
-    pub(crate) fn correct(&mut self, step: &Step, answer: &Json) {
-        let mut targets = step.targets.iter();
-        if !targets.any(|target| target.starts_with(PEOPLE)) {
-            return;
-        }
-        let paths = match &step.with {
-            Some(Names::Many(paths)) => paths.as_slice(),
-            _ => return,
-        };
-        for path in paths {
-            let name = path.rsplit('.').next().unwrap_or(path);
-            let (first, rest) = path.split_once('.').unwrap_or((path, ""));
-            if let (Some(changed), Some(known)) = (answer.get(name), self.known.get_mut(first)) {
-                let pointer: String = rest
-                    .split('.')
-                    .filter(|name| !name.is_empty())
-                    .map(|name| format!("/{name}"))
-                    .collect();
-                if let Some(value) = known.pointer_mut(&pointer) {
-                    merge(value, changed);
-                }
-            }
-        }
-    }
-}
-
-/// Replaces the fields that have changed.
-fn merge(value: &mut Json, changed: &Json) {
-    match (value, changed) {
-        (Json::Object(fields), Json::Object(changed)) => {
-            for (name, changed) in changed {
-                merge(fields.entry(name.clone()).or_insert(Json::Null), changed);
-            }
-        }
-        (value, changed) => *value = changed.clone(),
+        found
     }
 }

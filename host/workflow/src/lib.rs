@@ -24,6 +24,7 @@ use as_text;
 
 mod answers;
 mod condition;
+mod correction;
 mod draw;
 mod performer;
 mod plan;

@@ -330,10 +330,24 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             .filter(is_done)
             .filter_map(|part| part.task.clone());
         let tasks: Vec<String> = done.collect();
+        let mut corrections: Vec<_> = parts.iter().filter_map(Part::correction).collect();
         let outcomes: Vec<_> = parts.into_iter().map(Part::signed).collect();
         let answer = self.take(by).answer(&outcomes).map(|answer| match answer {
             Json::Array(mut answers) if !step.has_several() => answers.pop().unwrap_or_default(),
             answer => answer,
+        });
+        let answer = answer.and_then(|answer| {
+            // If the step takes one of several answers, the changes in the others do not count.
+            if outcomes
+                .iter()
+                .any(|(outcome, _)| matches!(outcome, Outcome::Done(one) if *one == answer))
+            {
+                corrections.retain(|correction| correction.changed == answer);
+            }
+            for correction in &corrections {
+                correction.apply(&mut self.answers.known)?;
+            }
+            Ok(answer)
         });
         let answer = answer.and_then(|answer| match &step.plan {
             Some(allowed) => self.follow(&answer, allowed),
@@ -343,7 +357,6 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             Ok(answer) => answer,
             Err(why) => return self.fail(by, place, &why),
         };
-        self.answers.correct(step, &answer);
         let replaced = self.workflow.steps.get(place);
         let names = [replaced.unwrap_or(step).name(), step.name()];
         let work = Work { tasks, answer };

@@ -1,6 +1,7 @@
 //! Goal: the steps run in the declared order, and a failure undoes them. Method: performers that answer from a table.
 
 mod choices;
+mod corrections;
 mod votes;
 
 use crate::{Outcome, Peer, Performer, TaskEvent, Workflow, run};
