@@ -26,6 +26,18 @@ const GO_MIN: (u32, u32) = (1, 25);
 const ZIG_VERSION: (u32, u32) = (0, 17);
 /// The oldest version of Node.js that runs the tools for JavaScript.
 const NODE_MIN: (u32, u32) = (20, 0);
+/// The oldest version of Python that runs the build scripts of the SDK.
+const PYTHON_MIN: (u32, u32) = (3, 10);
+/// On macOS and on older distributions, `python3` is too old, and a newer Python carries its version in its name.
+const PYTHONS: [&str; 7] = [
+    "python3",
+    "python3.15",
+    "python3.14",
+    "python3.13",
+    "python3.12",
+    "python3.11",
+    "python3.10",
+];
 /// File that marks a complete installation.
 const COMPLETE: &str = "COMPLETE";
 
@@ -51,6 +63,8 @@ pub struct InstalledToolchain {
     pub version: String,
     /// The folder of a pinned version. `None` if the tools are in `PATH`.
     folder: Option<PathBuf>,
+    /// The program that runs the tools for Python.
+    python: &'static str,
 }
 
 /// Errors of finding and installing tools.
@@ -59,6 +73,11 @@ pub enum ToolchainError {
     /// The tools are not installed.
     #[error("{}", missing(*.0))]
     Missing(Toolchain),
+    /// No Python is new enough. The text says what `python3` is instead.
+    #[error(
+        "Manes needs Python 3.10 or newer, but `python3` is {0}; install a newer one from https://www.python.org/downloads, or activate an environment that contains one"
+    )]
+    OldPython(String),
     /// A program that is needed for the installation is missing.
     #[error("cannot install {0}: {1}")]
     Needs(&'static str, &'static str),
@@ -154,6 +173,7 @@ impl Toolchain {
     /// # Errors
     /// They are not installed, or the version is too old.
     pub async fn find(self, home: &Path) -> Result<InstalledToolchain, ToolchainError> {
+        let python = self.python().await?;
         let in_path = match self {
             Self::Rust => rust().await,
             Self::Python | Self::JavaScript => None,
@@ -169,6 +189,7 @@ impl Toolchain {
             return Ok(InstalledToolchain {
                 version,
                 folder: None,
+                python,
             });
         }
         let folder = self
@@ -179,7 +200,28 @@ impl Toolchain {
         Ok(InstalledToolchain {
             version: format!("{name} in {}", folder.display()),
             folder: Some(folder),
+            python,
         })
+    }
+
+    /// The Python that installs these tools. Any version can download Go and Zig.
+    pub(crate) async fn python(self) -> Result<&'static str, ToolchainError> {
+        if self != Self::Python {
+            return Ok("python3");
+        }
+        for name in PYTHONS {
+            if first_line(name, &["--version"])
+                .await
+                .and_then(|line| version(&line))
+                >= Some(PYTHON_MIN)
+            {
+                return Ok(name);
+            }
+        }
+        let found = first_line("python3", &["--version"]).await;
+        Err(ToolchainError::OldPython(
+            found.unwrap_or_else(|| "missing".to_owned()),
+        ))
     }
 
     /// False if another version of Manes has installed the tools, with other libraries for existing programs.
@@ -210,6 +252,7 @@ impl Toolchain {
             run(name, "rustup target add", command, needs).await?;
             return self.find(home).await;
         };
+        let python = self.python().await?;
         let failed = |error| ToolchainError::File(name, error);
         let tools = folder.parent().unwrap_or(home);
         let lock = lock(tools, |_| ()).await;
@@ -254,9 +297,9 @@ impl Toolchain {
             std::fs::write(&list, packages).map_err(failed)?;
             let needs = ToolchainError::Needs(
                 name,
-                "Python 3 with pip is missing; on Debian and Ubuntu run `sudo apt install python3-pip`",
+                "Python 3 with pip is missing; run `sudo apt install python3-pip` on Debian and Ubuntu, or `brew install python` on macOS",
             );
-            let mut command = Command::new("python3");
+            let mut command = Command::new(python);
             command
                 .args(["-m", "pip", "install", "--quiet", "--no-deps"])
                 .args(["--disable-pip-version-check", "--only-binary", ":all:"])
@@ -310,7 +353,7 @@ impl InstalledToolchain {
         };
         let mut command = match program {
             "python3" => {
-                let mut command = Command::new(program);
+                let mut command = Command::new(self.python);
                 command
                     .env("PYTHONPATH", folder)
                     .env("COMPONENTIZE_PY", folder.join("bin/componentize-py"));

@@ -6,7 +6,7 @@ use crate::{paths, render};
 use manes_build::builder;
 use manes_build::interpreters::Interpreter;
 use manes_build::sources::{self, BuildTarget, Sources};
-use manes_build::toolchain::{InstalledToolchain, LackingCompiler, Toolchain};
+use manes_build::toolchain::{InstalledToolchain, LackingCompiler, Toolchain, ToolchainError};
 use manes_runtime::manifest::{MCP_FUNCTION, Manifest};
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, IsTerminal as _};
@@ -96,8 +96,10 @@ async fn install_missing(
     let toolchains: BTreeSet<Toolchain> = languages.map(Toolchain::of).collect();
     let mut missing = Vec::new();
     for toolchain in toolchains {
-        if let Err(error) = toolchain.find(home).await {
-            missing.push((toolchain, error.to_string()));
+        match toolchain.find(home).await {
+            Ok(_) => {}
+            Err(error @ ToolchainError::Missing(_)) => missing.push((toolchain, error.to_string())),
+            Err(error) => return Err(coded(CommandExit::Failed, error.to_string())),
         }
     }
     if !missing.is_empty() && !can_ask() {

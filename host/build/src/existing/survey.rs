@@ -146,10 +146,11 @@ impl Surveyor {
                 ("node", command)
             }
             None => {
-                let mut command = Command::new("python3");
+                let python = Toolchain::Python.python().await?;
+                let mut command = Command::new(python);
                 let script = sdk.join("python/manes_build.py");
                 command.arg("-B").arg(script).arg(question).arg(project);
-                ("python3", command)
+                (python, command)
             }
         };
         command

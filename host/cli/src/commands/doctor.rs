@@ -7,7 +7,7 @@ use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::{context, paths, render};
 use manes_build::sources::{self, BuildTarget};
-use manes_build::toolchain::Toolchain;
+use manes_build::toolchain::{Toolchain, ToolchainError};
 use manes_ledger::{LedgerReader, OpenError};
 use std::time::Duration;
 
@@ -141,6 +141,14 @@ async fn tools(global: &Global) -> Vec<DoctorCheck> {
         checks.push(
             match (toolchain.find(&home).await, targets.iter().find(needs)) {
                 (Ok(tools), _) => DoctorCheck::good(what, tools.version),
+                (Err(ToolchainError::OldPython(found)), target) => {
+                    let found = format!("`python3` is {found}");
+                    let help = format!("install Python 3.10 or newer, then: {help}");
+                    match target {
+                        Some(_) => DoctorCheck::bad(what, found, help),
+                        None => DoctorCheck::open(what, found, help),
+                    }
+                }
                 (Err(_), Some(target)) => {
                     let found = format!("not installed, but {} needs it", target.name);
                     DoctorCheck::bad(what, found, help)
