@@ -1,8 +1,10 @@
-//! The process uses jemalloc as its allocator.
+//! On Linux, the process uses jemalloc as its allocator.
 //!
 //! jemalloc returns freed memory to the operating system. The allocator of the C library keeps it
 //! for each thread, so the host would stay as large as its busiest moment. It is also slower when
 //! many threads allocate.
+
+#![cfg(target_os = "linux")]
 
 use tikv_jemallocator::Jemalloc;
 

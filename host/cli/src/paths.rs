@@ -93,13 +93,9 @@ pub(crate) fn control_socket(ledger: &Path) -> anyhow::Result<Option<PathBuf>> {
     ))))
 }
 
-/// The running program, even if its file was replaced since it started.
+/// The running program.
 pub(crate) fn own_executable() -> anyhow::Result<PathBuf> {
-    let running = Path::new("/proc/self/exe");
-    if running.exists() {
-        return Ok(running.to_owned());
-    }
-    std::env::current_exe().context("cannot find the file of this program")
+    manes_system::os::own_executable().context("cannot find the file of this program")
 }
 
 /// The options with which another command uses the same ledger.

@@ -138,9 +138,8 @@ pub(crate) fn update_copy(global: &Global) -> anyhow::Result<Option<(LedgerId, u
 
 /// This host, as other hosts see it.
 pub(crate) fn this_host() -> HostInfo {
-    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname");
     HostInfo {
-        machine: machine.map_or_else(|_| "unknown".to_owned(), |name| name.trim().to_owned()),
+        machine: manes_system::os::machine_name().unwrap_or_else(|| "unknown".to_owned()),
         process: std::process::id(),
     }
 }

@@ -11,8 +11,8 @@ use manes_api::ApplyReply;
 use manes_build::sources::{self, Sources};
 use manes_runtime::host::Host;
 use manes_runtime::manifest::Manifest;
+use manes_system::os;
 use notify::{Config, Event, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher as _};
-use rustix::fs::FsWord;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,17 +29,6 @@ const PAUSES_MAX: u32 = 20;
 const REPEATS_MAX: u32 = 3;
 /// Time between two checks of the files, if the operating system does not report changes.
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-/// File systems whose files can change on another machine. The operating system does not report such
-/// changes. In this order: NFS, SMB (three versions), 9P, FUSE, VirtualBox.
-const SHARED_FILE_SYSTEMS: [FsWord; 7] = [
-    0x6969,
-    0x517b,
-    0xff53_4d42,
-    0xfe53_4d42,
-    0x0102_1997,
-    0x6573_5546,
-    0x786f_4256,
-];
 
 /// The components of a manifest, with their modification times.
 type ComponentTimes = BTreeMap<PathBuf, Option<SystemTime>>;
@@ -173,17 +162,13 @@ fn reason(error: &notify::Error) -> String {
             limit("too many watched folders", "max_user_watches=1048576")
         }
         notify::ErrorKind::Io(error)
-            if error.raw_os_error() == Some(rustix::io::Errno::MFILE.raw_os_error()) =>
+            if error.raw_os_error() == Some(rustix::io::Errno::MFILE.raw_os_error())
+                && os::is_linux() =>
         {
             limit("too many programs watch files", "max_user_instances=1024")
         }
         _ => error.to_string(),
     }
-}
-
-/// True if the folder is on a file system from [`SHARED_FILE_SYSTEMS`].
-fn is_shared(folder: &Path) -> bool {
-    rustix::fs::statfs(folder).is_ok_and(|found| SHARED_FILE_SYSTEMS.contains(&found.f_type))
 }
 
 /// Watches until it is dropped. After an error it prints the reason, and the active deployment
@@ -193,7 +178,7 @@ pub(crate) async fn watch(global: &Global, host: &Host, client: &HostClient) {
     let mut state = ProjectState::of(&manifest);
     let scan =
         |why: &str| print_note!("cannot watch files: {why}. The host checks them once per second");
-    let mut has_reports = !is_shared(&manifest.folder);
+    let mut has_reports = !os::is_shared_file_system(&manifest.folder);
     if !has_reports {
         scan("the project is on a shared file system, which does not report all changes");
     }

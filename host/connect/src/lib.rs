@@ -7,6 +7,8 @@
 //! The caller must keep the program from other processes (`ptrace`, `pidfd_getfd`, `/proc`) and
 //! from pairs of datagram sockets, and must not let it inherit a network socket.
 
+#![cfg(target_os = "linux")]
+
 mod address;
 mod broker;
 mod calls;

@@ -6,7 +6,6 @@ use rustix::fs::{Mode, OFlags};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use walkdir::{DirEntry, WalkDir};
@@ -179,10 +178,7 @@ impl Folder {
             rustix::fs::open(self.root.join(name), flags, Mode::empty())
                 .map_err(std::io::Error::from)?,
         );
-        self.check(&fs::read_link(format!(
-            "/proc/self/fd/{}",
-            file.as_raw_fd()
-        ))?)?;
+        self.check(&manes_system::os::path_of(&file)?)?;
         ensure!(file.metadata()?.is_file(), "it is not a regular file");
         Ok(file)
     }

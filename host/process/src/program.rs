@@ -1,8 +1,8 @@
 //! The program of a server that the host starts.
 
-use crate::confine::{Confined, Confinement};
+use crate::confine::{self, Confined, Confinement};
 use manes_manifest::SecretValue;
-use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process_group, prlimit};
+use rustix::process::{Pid, Signal, kill_process_group};
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -120,15 +120,7 @@ impl Program {
             .id()
             .and_then(|id| Pid::from_raw(id.cast_signed()))
             .ok_or(std::io::ErrorKind::NotFound)?;
-        prlimit(
-            Some(process),
-            Resource::Data,
-            Rlimit {
-                current: Some(bytes),
-                maximum: Some(bytes),
-            },
-        )?;
-        Ok(())
+        confine::limit_memory(process, bytes)
     }
 
     /// Adds the last lines of standard error to the reason of a failure. Programs say there why they cannot work.

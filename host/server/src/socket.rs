@@ -6,9 +6,9 @@
 use crate::connection;
 use crate::private::{self, PrivateError};
 use axum::Router;
-use std::fs::{self, File, Permissions};
+use manes_system::os::SocketPath;
+use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,8 +19,6 @@ use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::JoinSet;
 
-/// Longest path of a socket that works on every operating system.
-const PATH_BYTES_MAX: usize = 103;
 /// Clients that are sending their request at the same time. Further clients wait, at no cost.
 const ARRIVING_MAX: usize = 32;
 /// Clients at the same time, including clients that wait for the end of a flow or read a stream.
@@ -69,7 +67,7 @@ pub fn listen(socket: &Path) -> Result<UnixListener, SocketError> {
     private::create(folder(socket)).map_err(failed)?;
     let folder =
         private::open(folder(socket))?.ok_or_else(|| failed(ErrorKind::NotFound.into()))?;
-    let path = short_path(&folder, socket);
+    let path = SocketPath::new(folder, socket).map_err(failed)?;
     match fs::remove_file(&path) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed(error)),
         Ok(()) | Err(_) => {}
@@ -92,7 +90,8 @@ pub async fn connect(socket: &Path) -> Result<Option<UnixStream>, SocketError> {
     let Some(folder) = private::open(folder(socket))? else {
         return Ok(None);
     };
-    let stream = match UnixStream::connect(short_path(&folder, socket)).await {
+    let path = SocketPath::new(folder, socket).map_err(failed)?;
+    let stream = match UnixStream::connect(&path).await {
         // A killed host leaves its socket behind. The connection is reset if the host is killed just now.
         Err(error)
             if matches!(
@@ -114,16 +113,6 @@ pub async fn connect(socket: &Path) -> Result<Option<UnixStream>, SocketError> {
 
 fn folder(socket: &Path) -> &Path {
     socket.parent().unwrap_or(Path::new("."))
-}
-
-/// A path that is short enough for a socket. A longer path is replaced by one through the open
-/// folder.
-fn short_path(folder: &File, socket: &Path) -> PathBuf {
-    if socket.as_os_str().len() <= PATH_BYTES_MAX {
-        return socket.to_owned();
-    }
-    let folder = Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string());
-    folder.join(socket.file_name().unwrap_or_default())
 }
 
 fn is_trusted(stream: &UnixStream) -> io::Result<bool> {

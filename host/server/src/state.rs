@@ -164,8 +164,7 @@ impl ProofThread {
         let (done, result) = oneshot::channel();
         let proof = move || {
             let _turn = (turn, place);
-            // If this fails, the proof only competes with the host for the processor.
-            let _priority = rustix::process::setpriority_process(None, PROOF_NICE);
+            manes_system::os::lower_thread_priority(PROOF_NICE);
             // The client may have disconnected.
             let _result = done.send(work());
         };

@@ -2,13 +2,13 @@
 //!
 //! Architecture invariant: no other crate of the host asks the operating system for them. Each one is a
 //! trait with a real and a simulated implementation, so that a test can run a whole host on a
-//! simulated machine.
+//! simulated machine. [`os`] contains what differs between Linux and macOS.
 
 mod clock;
 pub mod disk;
 mod entropy;
-pub mod memory;
 mod network;
+pub mod os;
 mod project;
 mod simulated;
 

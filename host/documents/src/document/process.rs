@@ -3,26 +3,23 @@
 use super::Kind;
 use crate::outline::Document;
 use anyhow::{Context as _, Result, anyhow, ensure};
+use manes_system::os;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-const LIMITS: [(Resource, u64); 3] = [
-    (Resource::Cpu, 60),
-    (Resource::Data, 2 << 30),
-    (Resource::Core, 0),
-];
+const LIMITS: [(Resource, u64); 2] = [(Resource::Cpu, 60), (Resource::Core, 0)];
+const MEMORY_BYTES_MAX: u64 = 2 << 30;
 /// The most that the host takes from the process.
 const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
 /// `program` must call [`serve`] if its first argument is `read-document`.
 pub(super) fn read(program: &Path, ending: &str, file: File) -> Result<Document> {
-    let output = Command::new(program)
+    let output = os::helper_command(program)
         .args(["read-document", ending])
-        .env_clear()
         .stdin(file)
         .stderr(Stdio::null())
         .output()?;
@@ -46,6 +43,7 @@ pub(super) fn read(program: &Path, ending: &str, file: File) -> Result<Document>
 /// # Errors
 /// The limits cannot be set, or the output is closed.
 pub fn serve(ending: &str) -> io::Result<()> {
+    os::limit_own_memory(MEMORY_BYTES_MAX)?;
     for (resource, most) in LIMITS {
         // With a hard limit, too much processor time would look like a kill from outside.
         let maximum = getrlimit(resource).maximum;

@@ -5,12 +5,13 @@
 //! if it was renamed or replaced since.
 
 use manes_policy::grants::DirectoryGrant;
+use manes_system::os;
 use rustix::fs::{CWD, Mode, OFlags, openat, readlinkat};
 use rustix::io::Errno;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd as _};
+use std::os::fd::AsFd;
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -124,17 +125,18 @@ impl GrantedFolder {
         })
     }
 
-    /// A path that leads to this open folder, even if the folder was moved.
+    /// Another handle of this folder, even if the folder was moved.
     ///
     /// # Errors
     /// Fails if the folder was deleted.
-    pub fn path(&self) -> Result<PathBuf, String> {
+    pub fn handle(&self) -> Result<File, String> {
         let path = self.grant.host();
-        match self.open.metadata() {
-            Ok(found) if found.nlink() > 0 => Ok(PathBuf::from(format!(
-                "/proc/self/fd/{}",
-                self.open.as_raw_fd()
-            ))),
+        match self
+            .open
+            .try_clone()
+            .and_then(|copy| Ok((copy.metadata()?, copy)))
+        {
+            Ok((found, copy)) if found.nlink() > 0 => Ok(copy),
             Ok(_) => Err(format!(
                 "the granted folder {path} was deleted; to open a new folder at this path, run \
                  `manes swap NAME` or restart the host"
@@ -217,8 +219,7 @@ fn follow(path: &Path, links_until: usize, through: &mut Vec<FolderId>) -> Resul
         };
         let target = PathBuf::from(OsString::from_vec(target.into_bytes()));
         if !may_be_link {
-            let folder =
-                std::fs::read_link(format!("/proc/self/fd/{}", at.as_raw_fd())).unwrap_or_default();
+            let folder = os::path_of(&at).unwrap_or_default();
             return Err(PathError::Link {
                 link: folder.join(name),
                 target,
@@ -237,16 +238,17 @@ fn follow(path: &Path, links_until: usize, through: &mut Vec<FolderId>) -> Resul
     Ok(at)
 }
 
-/// Opens the folder `name` in the folder `at`. Fails if `name` is a symbolic link. This does not
-/// need the right to list the folder.
+/// Opens the folder `name` in the folder `at`. Fails if `name` is a symbolic link.
 fn enter(at: impl AsFd, name: &OsStr) -> Result<File, Errno> {
-    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let flags = os::FOLDER_ACCESS | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     openat(at, name, flags, Mode::empty()).map(File::from)
 }
 
 fn id(folder: &File) -> Result<FolderId, Errno> {
-    let found = rustix::fs::fstat(folder)?;
-    Ok((found.st_dev, found.st_ino))
+    let found = folder
+        .metadata()
+        .map_err(|error| Errno::from_io_error(&error).unwrap_or(Errno::IO))?;
+    Ok((found.dev(), found.ino()))
 }
 
 #[cfg(test)]

@@ -30,9 +30,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use thiserror::Error;
 use wasmtime::Store;
-use wasmtime::component::{Component, InstancePre, Linker, ResourceTable};
+use wasmtime::component::{Component, HasSelf, InstancePre, Linker, Resource, ResourceTable};
+use wasmtime_wasi::filesystem::{Descriptor, Dir};
+use wasmtime_wasi::p2::bindings::filesystem::preopens;
 use wasmtime_wasi::{
-    FsPerms, HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxBuilder, WasiCtxView, WasiView,
+    FsPerms, HostMonotonicClock, HostWallClock, OpenMode, WasiCtx, WasiCtxBuilder, WasiCtxView,
+    WasiView,
 };
 use wasmtime_wasi_http::{WasiHttpCtx, WasiHttpCtxView, WasiHttpView};
 
@@ -47,6 +50,8 @@ pub struct WasiError(pub String);
 /// The data in the store of the WASI bridge.
 struct WasiState {
     ctx: WasiCtx,
+    /// The granted folders, each with its path in the guest.
+    preopens: Vec<(Dir, String)>,
     http: WasiHttpCtx,
     table: ResourceTable,
     dialler: Dialler,
@@ -54,6 +59,17 @@ struct WasiState {
     files: HashMap<Origin, QuotaShare>,
     /// The file descriptors of the granted directories.
     _directories: Option<QuotaShare>,
+}
+
+/// wasmtime would open each granted folder by its path, which may lead to another folder by now.
+impl preopens::Host for WasiState {
+    fn get_directories(&mut self) -> wasmtime::Result<Vec<(Resource<Descriptor>, String)>> {
+        self.preopens
+            .iter()
+            .cloned()
+            .map(|(folder, path)| Ok((self.table.push(Descriptor::Dir(folder))?, path)))
+            .collect()
+    }
 }
 
 impl WasiView for WasiState {
@@ -137,6 +153,8 @@ impl WasiBridge {
         let mut linker = Linker::new(engine);
         wasmtime_wasi::p2::add_to_linker_async(&mut linker).map_err(error)?;
         wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker).map_err(error)?;
+        linker.allow_shadowing(true);
+        preopens::add_to_linker::<_, HasSelf<_>>(&mut linker, |state| state).map_err(error)?;
         let pre = linker.instantiate_pre(&component).map_err(error)?;
         Ok(CompiledBridge {
             pre,
@@ -349,30 +367,27 @@ impl WasiState {
             .allow_udp(false)
             .allow_ip_name_lookup(false)
             .max_random_size(RANDOM_BYTES_MAX);
+        let mut preopens = Vec::new();
         for grant in &grants.directories {
             // If a grant was revoked after the attempt began, its folder is not open. Calls to it
             // are denied.
             let Some(folder) = folders.get(grant.guest()) else {
                 continue;
             };
-            let permissions = match grant.access() {
-                DirectoryAccess::Read => FsPerms::ReadOnly,
-                DirectoryAccess::ReadWrite => FsPerms::ReadWrite,
+            let (permissions, mode) = match grant.access() {
+                DirectoryAccess::Read => (FsPerms::ReadOnly, OpenMode::READ),
+                DirectoryAccess::ReadWrite => {
+                    (FsPerms::ReadWrite, OpenMode::READ | OpenMode::WRITE)
+                }
             };
-            let path = folder.path().map_err(fault)?;
-            builder
-                .preopened_dir(path, grant.guest(), permissions)
-                .map_err(|error| {
-                    fault(format!(
-                        "cannot open the granted folder {}: {error:#}",
-                        grant.host()
-                    ))
-                })?;
+            let folder = Dir::new(folder.handle().map_err(fault)?, permissions, mode, false);
+            preopens.push((folder, grant.guest().to_owned()));
         }
         let mut http = WasiHttpCtx::new();
         http.set_field_size_limit(HTTP_FIELDS_BYTES_MAX);
         Ok(Self {
             ctx: builder.build(),
+            preopens,
             http,
             table: ResourceTable::new(),
             dialler: Dialler::new(guest, None),

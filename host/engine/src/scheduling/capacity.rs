@@ -4,7 +4,7 @@
 //! attempt, and it continues from its records under the same deployment. The ledger has no record of this.
 //! Attempts that already wait keep their instances, so the cache does not churn.
 
-use manes_system::memory;
+use manes_system::os;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -43,9 +43,9 @@ pub struct Capacity {
 impl Capacity {
     /// The capacity of this process, whose pool has `pool` instances. It may use half of the memory of its machine.
     pub(crate) fn of_process(pool: u32) -> Self {
-        let mapped = memory::mappings_max().map(|max| max / INSTANCE_MAPPINGS);
+        let mapped = os::mappings_max().map(|max| max / INSTANCE_MAPPINGS);
         let mapped = mapped.and_then(|mapped| u32::try_from(mapped).ok());
-        let full_bytes = memory::available_bytes().map_or(u64::MAX, |bytes| bytes / 2);
+        let full_bytes = os::available_bytes().map_or(u64::MAX, |bytes| bytes / 2);
         Self {
             instances: pool
                 .min(mapped.unwrap_or(pool))
@@ -75,7 +75,7 @@ impl Capacity {
     pub(crate) fn memory_use(&self) -> MemoryUse {
         let mut measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
         measured.take_if(|(at, _)| at.elapsed() > MEASUREMENT_AGE_MAX);
-        let measure = || (Instant::now(), memory::private_bytes().unwrap_or_default());
+        let measure = || (Instant::now(), os::private_bytes().unwrap_or_default());
         match measured.get_or_insert_with(measure).1 {
             bytes if bytes >= self.full_bytes => MemoryUse::Full,
             bytes if bytes >= self.high_bytes => MemoryUse::High,

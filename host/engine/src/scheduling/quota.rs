@@ -8,6 +8,7 @@
 use crate::abort::AbortReason;
 use crate::scheduling::capacity::Capacity;
 use crate::scheduling::threads::ComputeTurns;
+use manes_system::os::raise_descriptor_limit;
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -88,26 +89,6 @@ impl Quotas {
         bytes: usize,
     ) -> Result<Option<QuotaShare>, AbortReason> {
         self.take_copies(agent, bytes / COPIES)
-    }
-}
-
-/// Raises the soft limit of open files to the hard limit. Returns the limit that applies
-/// afterwards.
-fn raise_descriptor_limit() -> Option<u64> {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current == maximum {
-        return current;
-    }
-    match setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: maximum,
-            maximum,
-        },
-    ) {
-        Ok(()) => maximum,
-        Err(_) => current,
     }
 }
 

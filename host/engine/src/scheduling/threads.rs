@@ -13,7 +13,7 @@
 //! take turns, and so do all attempts of agents that compute much. Together they use at most one
 //! thread for each core. So a short attempt finds a free thread in either group.
 
-use rustix::process::{getpriority_process, setpriority_process};
+use manes_system::os::lower_thread_priority;
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::future::poll_fn;
@@ -132,7 +132,7 @@ impl ThreadGroup {
             .worker_threads(2 * cores())
             .event_interval(TASKS_BETWEEN_TIMERS)
             .global_queue_interval(TASKS_BETWEEN_NEW_ONES)
-            .on_thread_start(move || lower_priority(nice))
+            .on_thread_start(move || lower_thread_priority(nice))
             .enable_all()
             .build()?;
         Ok(Self {
@@ -146,7 +146,7 @@ impl ThreadGroup {
 static STREAMS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_multi_thread()
         .thread_name("manes-streams")
-        .on_thread_start(|| lower_priority(NICE_LIGHT))
+        .on_thread_start(|| lower_thread_priority(NICE_LIGHT))
         .enable_all()
         .build()
 });
@@ -171,17 +171,10 @@ pub async fn beside_guests<T: Send + 'static>(work: impl Future<Output = T> + Se
     }
 }
 
-/// Gives the calling thread the low priority of heavy agents. Its new threads inherit this priority.
+/// Gives the calling thread the low priority of heavy agents.
 /// Long work in the background uses this, so that it does not displace agents.
 pub fn use_agent_priority() {
-    lower_priority(NICE);
-}
-
-fn lower_priority(nice: i32) {
-    // A priority that is lower already must not be raised. After an error, the priority is unchanged.
-    if getpriority_process(None).is_ok_and(|current| current < nice) {
-        let _lowered = setpriority_process(None, nice);
-    }
+    lower_thread_priority(NICE);
 }
 
 /// The computing time of this thread, at most [`CPU_TIME_ERROR_MAX`] before `now`.
@@ -432,6 +425,11 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn light_agents_have_a_higher_priority_than_heavy_ones() {
+        use rustix::process::getpriority_process;
+        // Only Linux keeps this number for each thread.
+        if !manes_system::os::is_linux() {
+            return;
+        }
         const { assert!(NICE_LIGHT < NICE) };
         let threads = AgentThreads::new().unwrap();
         let own = getpriority_process(None).unwrap();

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 /// From now on, Ctrl-C prints the text that the result holds at that moment.
 pub(super) fn with_last_words() -> std::io::Result<watch::Sender<Option<String>>> {
     let (sender, words) = watch::channel(None);
-    if is_ignored() {
+    if manes_system::os::is_signal_ignored(SIGINT) {
         return Ok(sender);
     }
     let mut interrupts = signal(SignalKind::interrupt())?;
@@ -20,13 +20,4 @@ pub(super) fn with_last_words() -> std::io::Result<watch::Sender<Option<String>>
         signal_hook::low_level::emulate_default_handler(SIGINT).ok()
     });
     Ok(sender)
-}
-
-/// True if the caller has shielded this process from Ctrl-C, as a shell does for a job in the background.
-fn is_ignored() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status
-        .lines()
-        .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    mask.is_some_and(|mask| mask & (1 << (SIGINT - 1)) != 0)
 }

@@ -247,7 +247,7 @@ fn pool(instances: u32) -> PoolingAllocationConfig {
     // Pages that stay in memory save page faults for the next instance. With this system call, wasmtime clears only
     // the pages that were changed. Without the call, clearing takes longer than the page faults. A page that the call
     // misses would show the data of one instance to the next, so run `just test-fresh-memory` after an update.
-    if PoolingAllocationConfig::is_pagemap_scan_available() {
+    if manes_system::os::is_linux() && PoolingAllocationConfig::is_pagemap_scan_available() {
         pool.pagemap_scan(Enabled::Yes);
         pool.linear_memory_keep_resident(KEPT_MEMORY_BYTES);
     }

@@ -9,11 +9,12 @@ use super::{CompileLimits, CompilerProcess};
 use crate::sandbox::engine::LoadError;
 use crate::sandbox::engine::WasmEngine;
 use crate::scheduling::threads::use_agent_priority;
+use manes_system::os;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use std::io::{self, Read, Write as _};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use wasmtime::CacheStore;
@@ -32,13 +33,13 @@ impl CompilerProcess {
     /// Compiles `bytes` in a new process and waits for it.
     pub(super) fn run(&self, bytes: &[u8]) -> Result<(), LoadError> {
         let cost = CompileLimits::of(bytes.len());
-        let mut command = Command::new(&self.program);
+        let mut command = os::helper_command(&self.program);
         command
             .arg0("manes")
             .arg("compile")
             .arg(&self.cache)
             .arg(bytes.len().to_string());
-        command.env_clear().current_dir("/");
+        command.current_dir("/");
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
@@ -169,15 +170,9 @@ fn limit(cost: CompileLimits) -> io::Result<()> {
             },
         )
     };
-    let memory = cost.memory_mib * 1024 * 1024;
-    // This limit counts memory that is written to, not memory that is only reserved, because an
-    // allocator reserves much memory for each thread.
-    set(Resource::Data, memory, memory)?;
+    os::limit_own_memory(cost.memory_mib << 20)?;
     set(Resource::Cpu, cost.seconds, cost.seconds + 1)?;
     set(Resource::Core, 0, 0)?;
     use_agent_priority();
-    // If the machine runs out of memory, the system should end this process and not the host. This
-    // file exists only on Linux.
-    let _set = std::fs::write("/proc/self/oom_score_adj", "1000");
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! The files that a confined program may read in order to start: the system's libraries, its interpreter and its own code.
 
+use crate::path::executable;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -62,19 +63,6 @@ pub(super) fn to_start(command: &[String], folder: &Path, writable: &[PathBuf]) 
         .filter(is_trusted)
         .filter_map(|path| path.canonicalize().ok())
         .collect()
-}
-
-/// The file of the program with this name, for a command that runs in `folder`.
-#[must_use]
-pub fn executable(name: &str, folder: &Path) -> Option<PathBuf> {
-    let search = if name.contains('/') {
-        ".".into()
-    } else {
-        std::env::var_os("PATH")?
-    };
-    std::env::split_paths(&search)
-        .map(|place| folder.join(place).join(name))
-        .find(|file| file.is_file())
 }
 
 /// The program after `#!` in the first line of a script.

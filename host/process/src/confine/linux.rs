@@ -2,15 +2,16 @@
 //!
 //! Both apply to a thread and to everything that it starts. So a thread of its own restricts itself, starts the program, and ends.
 
-use super::needs;
+use super::{Failure, Network, UNAVAILABLE, needs};
 use landlock::{
-    ABI, Access as _, AccessFs, CompatLevel, Compatible as _, PathBeneath, PathFd, Ruleset,
+    ABI, Access as _, AccessFs, CompatLevel, Compatible as _, PathBeneath, Ruleset,
     RulesetAttr as _, RulesetCreated, RulesetCreatedAttr as _, Scope, path_beneath_rules,
 };
 use manes_connect::{Address, Broker};
 use manes_engine::provider::GrantedFolder;
 use manes_manifest::Manifest;
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
     SeccompRule,
@@ -19,8 +20,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
-
-type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// The first version of Landlock that controls all ways to change the content of a file. Linux 6.2 has it.
 const NEEDED: ABI = ABI::V3;
@@ -55,14 +54,6 @@ const X32: i64 = 0x4000_0000;
 /// The numbers that only this second set has.
 const ONLY_X32: std::ops::Range<i64> = 512..548;
 
-/// The connections that a confined program may open.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Network {
-    All,
-    /// TCP to these addresses, each as `HOST:PORT`.
-    Only(Vec<String>),
-}
-
 /// What a confined program may use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Confinement {
@@ -75,7 +66,7 @@ pub struct Confinement {
 
 /// What a confined program needs while it runs.
 #[derive(Debug)]
-pub(super) struct Confined {
+pub(crate) struct Confined {
     /// Its home and its temporary files.
     _scratch: TempDir,
     broker: Option<Broker>,
@@ -83,7 +74,7 @@ pub(super) struct Confined {
 
 impl Confined {
     /// What the program may lack, for the message about a failure.
-    pub(super) fn advice(&self) -> String {
+    pub(crate) fn advice(&self) -> String {
         self.broker.as_ref().and_then(Broker::last_refused).map_or_else(
 || "it is confined, so it may lack a folder in `directories`, or an address in `connect`".to_owned(),
 |address| format!("it has tried to reach {address}, which is not in `connect`"))
@@ -103,6 +94,9 @@ impl Confinement {
         network: Network,
         home: Option<&Path>,
     ) -> Result<Self, String> {
+        if !manes_system::os::is_linux() {
+            return Err(UNAVAILABLE.to_owned());
+        }
         let mut needed = needs::to_start(command, folder, &manifest.writable_directories());
         needed.extend(libraries.iter().filter_map(|path| path.canonicalize().ok()));
         let ledger = manifest
@@ -145,7 +139,7 @@ impl Confinement {
     }
 
     /// Starts the program `name`. `project` is the manifest's folder.
-    pub(super) fn spawn(
+    pub(crate) fn spawn(
         &self,
         name: &str,
         command: &mut Command,
@@ -208,7 +202,7 @@ impl Confinement {
                 read
             };
             let folder = GrantedFolder::open(grant.clone(), project)?;
-            rules = rules.add_rule(PathBeneath::new(PathFd::new(folder.path()?)?, access))?;
+            rules = rules.add_rule(PathBeneath::new(folder.handle()?, access))?;
         }
         Ok(rules)
     }
@@ -273,6 +267,16 @@ impl Confinement {
         )?
         .try_into()?)
     }
+}
+
+/// Limits the memory of a process, and of each process that it starts from now on.
+pub(crate) fn limit_memory(process: Pid, bytes: u64) -> std::io::Result<()> {
+    let limit = Rlimit {
+        current: Some(bytes),
+        maximum: Some(bytes),
+    };
+    prlimit(Some(process), Resource::Data, limit)?;
+    Ok(())
 }
 
 fn unenforced(error: impl std::fmt::Display) -> String {

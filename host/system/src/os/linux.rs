@@ -1,8 +1,51 @@
-//! The memory of this process, and how much of it the machine allows. Each function returns `None` if the operating
-//! system does not tell.
+//! Linux. A function returns `None` if the kernel does not tell.
 
-use std::fs::read_to_string;
-use std::path::Path;
+use rustix::fs::{FsWord, OFlags};
+use rustix::process::{getpriority_process, setpriority_process};
+use std::fs::{File, read_to_string};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
+
+/// Opens a folder without the right to list it.
+pub const FOLDER_ACCESS: OFlags = OFlags::PATH;
+/// NFS, SMB (three versions), 9P, FUSE and VirtualBox.
+const SHARED_FILE_SYSTEMS: [FsWord; 7] = [
+    0x6969,
+    0x517b,
+    0xff53_4d42,
+    0xfe53_4d42,
+    0x0102_1997,
+    0x6573_5546,
+    0x786f_4256,
+];
+
+/// True if the files in a folder can change on another machine. The kernel does not report such changes.
+#[must_use]
+pub fn is_shared_file_system(folder: &Path) -> bool {
+    rustix::fs::statfs(folder).is_ok_and(|found| SHARED_FILE_SYSTEMS.contains(&found.f_type))
+}
+
+/// The current path of an open file, without links.
+///
+/// # Errors
+/// `/proc` is not mounted.
+pub fn path_of(file: &File) -> io::Result<PathBuf> {
+    std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))
+}
+
+/// The hard limit of a process is the only bound for its open files.
+pub(super) const fn descriptors_max() -> Option<u64> {
+    None
+}
+
+/// Lowers the priority of this thread and of the threads that it starts, unless it is lower already.
+pub fn lower_thread_priority(nice: i32) {
+    if getpriority_process(None).is_ok_and(|current| current < nice) {
+        // After an error, the thread only competes with the host for the processor.
+        let _lowered = setpriority_process(None, nice);
+    }
+}
 
 /// The pages in memory, and the part of them that files back, in bytes.
 fn pages() -> Option<(u64, u64)> {

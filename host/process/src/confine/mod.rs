@@ -1,0 +1,22 @@
+//! Confines a program to its granted folders and addresses. Where the kernel cannot do that, the program is refused.
+
+#[cfg_attr(target_os = "linux", path = "linux.rs")]
+#[cfg_attr(not(target_os = "linux"), path = "refused.rs")]
+mod native;
+#[cfg(target_os = "linux")]
+mod needs;
+
+pub use native::Confinement;
+pub(crate) use native::{Confined, limit_memory};
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+const UNAVAILABLE: &str = "only Linux can confine a program to its folders and addresses, so it was not started; run this project on Linux or in a Linux container";
+
+/// The connections that a confined program may open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Network {
+    All,
+    /// TCP to these addresses, each as `HOST:PORT`.
+    Only(Vec<String>),
+}

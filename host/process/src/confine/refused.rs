@@ -1,0 +1,53 @@
+//! Systems other than Linux. The types have no values, so no program can run as if it were confined.
+
+use super::{Failure, Network, UNAVAILABLE};
+use manes_manifest::Manifest;
+use rustix::process::Pid;
+use std::path::{Path, PathBuf};
+use tokio::process::{Child, Command};
+
+/// What a confined program may use.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Confinement {}
+
+#[derive(Debug)]
+pub(crate) enum Confined {}
+
+impl Confined {
+    pub(crate) fn advice(&self) -> String {
+        match *self {}
+    }
+}
+
+impl Confinement {
+    /// # Errors
+    /// Always.
+    pub fn new(
+        _: &Manifest,
+        _: &str,
+        _: (&[String], &Path),
+        _: &[PathBuf],
+        _: Network,
+        _: Option<&Path>,
+    ) -> Result<Self, String> {
+        Err(UNAVAILABLE.to_owned())
+    }
+
+    #[must_use]
+    pub fn reading(self, _: &Path) -> Self {
+        self
+    }
+
+    pub(crate) fn spawn(
+        &self,
+        _: &str,
+        _: &mut Command,
+        _: &Path,
+    ) -> Result<(Child, Confined), Failure> {
+        match *self {}
+    }
+}
+
+pub(crate) fn limit_memory(_: Pid, _: u64) -> std::io::Result<()> {
+    Err(std::io::Error::other(UNAVAILABLE))
+}
