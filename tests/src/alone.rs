@@ -19,7 +19,7 @@ pub fn run_in_own_process(test: &str, variables: &[(&str, &str)]) -> Result<bool
         return Ok(true);
     }
     // Not started by its path: a build may have replaced the binary there since.
-    let mut command = Command::new("/proc/self/exe");
+    let mut command = Command::new(manes_system::os::own_executable()?);
     command
         .args(["--exact", test, "--nocapture"])
         .env(ALONE, "1")

@@ -57,7 +57,9 @@ fn program() -> Option<PathBuf> {
 
 /// Chromium does not isolate its processes if it runs as root.
 fn is_root() -> bool {
-    std::fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
+    tempfile::tempfile()
+        .and_then(|file| file.metadata())
+        .is_ok_and(|own| own.uid() == 0)
 }
 
 impl Browser {

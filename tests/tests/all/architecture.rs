@@ -82,6 +82,41 @@ fn circular_uses_are_found() {
 }
 
 #[test]
+fn only_the_owners_of_the_operating_system_know_which_one_runs() {
+    let owners = [
+        "system/src/os",
+        "process/src/confine",
+        "connect",
+        "cli/src/memory.rs",
+    ];
+    let host = repository().join("host");
+    let mut paths = vec![host.clone()];
+    while let Some(path) = paths.pop() {
+        if owners.iter().any(|owner| path == host.join(owner)) {
+            continue;
+        }
+        if path.is_dir() {
+            paths.extend(
+                fs::read_dir(path)
+                    .unwrap()
+                    .map(|entry| entry.unwrap().path()),
+            );
+        } else if path.extension().is_some_and(|ending| ending == "rs") {
+            let source = fs::read_to_string(&path).unwrap();
+            for word in [
+                "\"/proc",
+                "\"/sys/",
+                "target_os",
+                "libc::",
+                "Resource::Data",
+            ] {
+                assert!(!source.contains(word), "{word} in {}", path.display());
+            }
+        }
+    }
+}
+
+#[test]
 fn all_paths_in_the_architecture_exist() {
     let text = fs::read_to_string(repository().join("ARCHITECTURE.md")).unwrap();
     let quoted = text.split('`').skip(1).step_by(2);

@@ -19,6 +19,7 @@ mod dashboard;
 mod divergence;
 mod docs;
 mod files;
+#[cfg(target_os = "linux")]
 mod fresh_memory;
 mod front_door;
 mod fuzz;

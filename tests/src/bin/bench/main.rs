@@ -34,6 +34,7 @@ use serde::Serialize;
 use std::path::PathBuf;
 
 /// The allocator of `manes`.
+#[cfg(target_os = "linux")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

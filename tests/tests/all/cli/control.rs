@@ -277,6 +277,7 @@ fn a_stream_of_records_continues_after_a_lost_connection() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn hundreds_of_callers_that_say_nothing_do_not_stop_the_host() {
     let desk = Desk::csv();
     // The host can open fewer files than there are callers.

@@ -32,6 +32,7 @@ mod replay;
 mod run;
 mod show;
 mod steer;
+pub(crate) mod system;
 mod tampered;
 mod terminal;
 mod up;

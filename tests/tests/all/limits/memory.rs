@@ -10,9 +10,8 @@ const GROWTH_BYTES_MAX: usize = 64 << 20;
 
 /// Resident bytes of this process.
 fn resident() -> Result<usize> {
-    let pages = std::fs::read_to_string("/proc/self/statm")?;
-    let pages: usize = pages.split(' ').nth(1).context("resident pages")?.parse()?;
-    Ok(pages * 4096)
+    let bytes = manes_system::os::resident_bytes().context("resident memory")?;
+    Ok(usize::try_from(bytes)?)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

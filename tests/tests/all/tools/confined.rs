@@ -1,6 +1,7 @@
 use super::{call, caller, replay_without};
 use crate::cli::cmd::Cmd;
 use crate::cli::desk::Desk;
+use crate::cli::system::can_confine;
 use crate::models::mock::{Mock, ask, clerk};
 use crate::users::manes;
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
@@ -40,6 +41,9 @@ fn desk(model: &Mock, keys: &str) -> Desk {
 
 #[test]
 fn a_program_reaches_only_what_its_section_names() {
+    if !can_confine() {
+        return;
+    }
     let (model, own) = (caller(), TcpListener::bind("127.0.0.1:0").unwrap());
     for (keys, worked) in [
         (
@@ -88,6 +92,9 @@ fn a_program_reaches_only_what_its_section_names() {
 
 #[test]
 fn a_program_does_not_start_with_the_hosts_own_folders_or_without_landlock() {
+    if !can_confine() {
+        return;
+    }
     let model = caller();
     let greedy = desk(
         &model,

@@ -4,6 +4,7 @@
 //! the calls that a test chooses, against servers and files of the test.
 
 mod code;
+#[cfg(target_os = "linux")]
 mod confined;
 pub(crate) mod documents;
 pub(crate) mod functions;
