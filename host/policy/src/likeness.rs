@@ -189,7 +189,8 @@ fn last_word(path: &str) -> String {
 }
 
 /// Chinese and Japanese need no spaces, and about two characters for a word.
-fn word_count(text: &str) -> usize {
+#[must_use]
+pub fn word_count(text: &str) -> usize {
     let dense = text
         .chars()
         .filter(|c| ('\u{3040}'..='\u{9fff}').contains(c))

@@ -60,6 +60,28 @@ impl CallApproval {
     }
 }
 
+/// Puts the `arguments` that a person has set into the `args` of a tool or a capability.
+///
+/// # Errors
+/// They do not fit the parameters of the capability's function.
+pub fn change_arguments(
+    function: &InterfaceFunction,
+    is_tool: bool,
+    arguments: &Json,
+    args: &mut Vec<Value>,
+) -> Result<(), String> {
+    if !is_tool {
+        let value = |(name, shape): &(String, _)| {
+            Value::from_json(shape, arguments.get(name).unwrap_or(&Json::Null))
+        };
+        let changed: Result<_, _> = function.signature.params.iter().map(value).collect();
+        *args = changed.map_err(|error| error.to_string())?;
+    } else if let Some(last) = args.last_mut() {
+        *last = Value::String(arguments.to_string());
+    }
+    Ok(())
+}
+
 /// The arguments with their names.
 pub(super) fn named(function: &InterfaceFunction, args: &[Value]) -> Json {
     let params = function.signature.params.iter().zip(args);
@@ -137,23 +159,16 @@ impl CallPath {
         args: &mut Vec<Value>,
     ) -> Result<(), String> {
         let invalid = |why: String| format!("the changed arguments of {facts} are invalid: {why}");
-        match facts {
-            CallFacts::Tool { .. } => {
-                if let Some(last) = args.last_mut() {
-                    *last = Value::String(arguments.to_string());
-                }
-            }
-            CallFacts::Capability { .. } => {
-                let params = function.signature.params.iter();
-                let value = |(name, shape): &(String, _)| {
-                    let json = arguments.get(name).unwrap_or(&Json::Null);
-                    Value::from_json(shape, json)
-                };
-                let changed: Result<Vec<Value>, _> = params.map(value).collect();
-                *args = changed.map_err(|error| invalid(error.to_string()))?;
-            }
-            _ => return Err(invalid("only tools and capabilities have some".to_owned())),
+        if !matches!(facts, CallFacts::Tool { .. } | CallFacts::Capability { .. }) {
+            return Err(invalid("only tools and capabilities have some".to_owned()));
         }
+        change_arguments(
+            function,
+            matches!(facts, CallFacts::Tool { .. }),
+            arguments,
+            args,
+        )
+        .map_err(invalid)?;
         let decision = self.decide(&self.classify(function, args));
         match &decision {
             Decision::Allow { approvers, .. } => match approvers {

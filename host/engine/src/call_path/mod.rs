@@ -41,6 +41,7 @@ mod started;
 mod users;
 mod wait;
 
+pub use approval::change_arguments;
 pub use call::CallPath;
 pub use handles::HandleTable;
 pub use meter::Meter;

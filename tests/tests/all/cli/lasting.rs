@@ -133,9 +133,53 @@ fn an_exact_case_holds_its_prompt_and_can_be_evaluated() {
     support.edit("manes.toml", "Help.", "Assist.");
     support.exits("test", 1);
     support.scores("eval --judge judge", 1.0);
+    let said = manes(&support.desk, "eval").ok().stdout;
+    assert!(said.contains("other words in body.note"), "{said}");
     let file = support.desk.folder().join("cases/exact.toml");
     fs::write(file, format!("exact = [\"note\"]\n{}", support.case())).unwrap();
     support.scores("eval --judge judge", 0.5);
+}
+
+#[test]
+fn a_case_holds_the_call_as_a_person_has_changed_it() {
+    let support = Support::new(&ROLE.replace("refund", "refund ask"));
+    support.exits("run clerk order", 6);
+    let question = listed(&support.desk, "answer", "id").pop().unwrap();
+    support.exits(
+        &format!(r#"answer {question} yes --change {{"body":{{"note":"less","amount":7}}}}"#),
+        0,
+    );
+    support.exits(
+        &format!(
+            "test --lasting --from {}",
+            listed(&support.desk, "flows", "flow")[0]
+        ),
+        0,
+    );
+    support.exits("test", 0);
+    support.scores("eval", 1.0);
+    support.edit("manes.toml", "refund ask", "refund");
+    support.scores("eval", 0.0);
+}
+
+#[test]
+fn a_pattern_for_the_answer_holds_in_a_test_and_survives_an_update() {
+    let support = Support::new(ROLE);
+    support.exits(&format!("test --lasting --from {}", support.converse()), 0);
+    let file = fs::read_dir(support.desk.folder().join("cases"))
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
+    let file = file.to_str().unwrap();
+    support.edit(file, "\nlike = ", "\ndata = \"Dear*\"\n# ");
+    support.exits("test", 0);
+    fs::write(file, support.case() + "\n[[expect]]\ntopic = \"gone\"\n").unwrap();
+    support.exits("test --update", 0);
+    support.exits("test", 0);
+    support.edit(file, "Dear*", "Hello*");
+    support.exits("test", 1);
 }
 
 #[test]

@@ -206,6 +206,7 @@ impl Evaluator {
             Some(judge) => self.judge(judge, case, &views).await?,
         };
         notes.extend(why);
+        notes.extend(run.reworded);
         if self.judge.is_none() && !case.avoid.is_empty() && score > 0.0 {
             notes.push(
                 "only --judge can tell whether this answer is better than the bad one".to_owned(),

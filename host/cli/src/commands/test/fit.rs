@@ -11,6 +11,7 @@ use manes_policy::classifier::{Effect, MEMORY, MODELS, REQUESTS, TOOLS};
 use manes_policy::likeness::{self, Likeness};
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The tolerance of one run. A case that is not lasting has none in `manes test`.
 #[derive(Debug)]
@@ -19,7 +20,7 @@ pub(super) struct Fit {
     is_evaluation: bool,
     /// False if a capability is not built, so that only a stub knows its tools.
     has_all_tools: bool,
-    likeness: Likeness,
+    rewording: Rewording,
     /// The names of the parameters of each function.
     parameters: HashMap<String, Vec<String>>,
 }
@@ -27,6 +28,7 @@ pub(super) struct Fit {
 impl Fit {
     pub(super) fn new<'a>(
         case: &TestCase,
+        rewording: Rewording,
         is_evaluation: bool,
         has_all_tools: bool,
         functions: impl Iterator<Item = &'a InterfaceFunction>,
@@ -43,7 +45,7 @@ impl Fit {
             is_lasting: case.lasting,
             is_evaluation,
             has_all_tools,
-            likeness: case.likeness(),
+            rewording,
             parameters: functions.map(names).collect(),
         }
     }
@@ -89,21 +91,17 @@ impl Tolerance for Fit {
             }
             _ if !self.is_evaluation => None,
             (REQUESTS, _) => {
-                Request::of(recorded.first()?)?.distance(&Request::of(first)?, &self.likeness)
+                Request::of(recorded.first()?)?.distance(&Request::of(first)?, &self.rewording)
             }
             // A read with other words is another read.
             _ if call.effect != Effect::Write => None,
             (TOOLS, _) if !is_same_target => None,
-            (TOOLS, _) => reworded(
-                &self.likeness,
-                &recorded.get(1)?.to_json(),
-                &args.get(1)?.to_json(),
-            ),
-            _ => reworded(
-                &self.likeness,
-                &self.named(stub, recorded)?,
-                &self.named(stub, args)?,
-            ),
+            (TOOLS, _) => self
+                .rewording
+                .distance(&recorded.get(1)?.to_json(), &args.get(1)?.to_json()),
+            _ => self
+                .rewording
+                .distance(&self.named(stub, recorded)?, &self.named(stub, args)?),
         }
     }
 }
@@ -124,10 +122,38 @@ pub(super) fn stays_inside(tool: &str, result: &Value) -> bool {
     }
 }
 
-/// The number of free texts that differ. `None` if a value differs.
-fn reworded(likeness: &Likeness, recorded: &Json, new: &Json) -> Option<usize> {
-    let found = likeness.compare(recorded, new);
-    found.values.is_empty().then_some(found.words.len())
+/// Compares writes, and remembers the arguments in which it has accepted other words. Its clones share them.
+#[derive(Debug, Clone)]
+pub(super) struct Rewording {
+    likeness: Likeness,
+    accepted: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl Rewording {
+    pub(super) fn new(case: &TestCase) -> Self {
+        Self {
+            likeness: case.likeness(),
+            accepted: Arc::default(),
+        }
+    }
+
+    /// The number of free texts that differ. `None` if a value differs.
+    fn distance(&self, recorded: &Json, new: &Json) -> Option<usize> {
+        let found = self.likeness.compare(recorded, new);
+        let distance = found.values.is_empty().then_some(found.words.len())?;
+        self.accepted
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extend(found.words);
+        Some(distance)
+    }
+
+    /// Tells the user what the score does not cover.
+    pub(super) fn note(&self) -> Option<String> {
+        let accepted = self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        let names = Vec::from_iter(accepted.iter().cloned()).join(", ");
+        (!accepted.is_empty()).then(|| format!("a write was accepted with other words in {names}; `exact` in the case compares them"))
+    }
 }
 
 /// All texts in a request to a model. They tell apart the requests of branches that run at the same time.
@@ -169,7 +195,7 @@ impl<'a> Request<'a> {
     }
 
     /// The number of free texts in which a new write differs from this one. `None` for another request.
-    pub(super) fn distance(&self, new: &Self, likeness: &Likeness) -> Option<usize> {
+    pub(super) fn distance(&self, new: &Self, rewording: &Rewording) -> Option<usize> {
         let [before, after] = [self, new].map(|request| {
             let (address, query) = request.url.split_once('?').unwrap_or((request.url, ""));
             (
@@ -177,7 +203,11 @@ impl<'a> Request<'a> {
                 json!([likeness::form(query), likeness::body(request.body)]),
             )
         });
-        reworded(likeness, &before.1, &after.1)
-            .filter(|words| before.0 == after.0 && (*words == 0 || !is_safe(self.method)))
+        if before.0 != after.0 {
+            return None;
+        }
+        rewording
+            .distance(&before.1, &after.1)
+            .filter(|words| *words == 0 || !is_safe(self.method))
     }
 }

@@ -3,6 +3,7 @@
 
 mod case;
 pub(crate) mod eval;
+mod expected;
 mod fit;
 mod lasting;
 mod people;

@@ -5,10 +5,15 @@ use super::secrets::RecordedEnvironment;
 use super::write::exact;
 use crate::commands::answer::changed;
 use manes_api::{DeadLetter, QuestionView};
+use manes_engine::call_path::change_arguments;
+use manes_engine::interface::InterfaceFunction;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::AnswerStatus;
+use manes_format::value::Value;
 use manes_ledger::Entry;
+use manes_policy::classifier::TOOLS;
+use manes_policy::cursor::RecordedCall;
 use manes_runtime::host::{ApprovalAnswer, Host};
 use manes_runtime::query;
 use serde::Deserialize;
@@ -160,4 +165,23 @@ pub(super) fn table(
         table.insert("change", value(exact(&environment.data(&arguments))));
     }
     table
+}
+
+/// Puts a person's change into the arguments of a recorded call, because its stub gets the changed call.
+pub(super) fn change(
+    decided: &[(Entry, Entry)],
+    call: &RecordedCall,
+    function: &InterfaceFunction,
+    args: &mut Vec<Value>,
+) -> anyhow::Result<()> {
+    for (question, answer) in decided {
+        if question.envelope.call == Some(call.number)
+            && let Some(arguments) = AnswerBody::decode(answer.body.as_deref()).arguments
+        {
+            let is_tool = call.function.unversioned() == TOOLS;
+            change_arguments(function, is_tool, &serde_json::from_str(&arguments)?, args)
+                .map_err(anyhow::Error::msg)?;
+        }
+    }
+    Ok(())
 }

@@ -2,7 +2,7 @@
 //! stands still while there is work to do. Stubs replace everything outside the host.
 
 use super::case::{self, CallStub, SubmittedEvent, TestCase};
-use super::fit::Fit;
+use super::fit::{Fit, Rewording};
 use super::people::People;
 use super::stand_in::StandIn;
 use super::stub_network::StubNetwork;
@@ -46,6 +46,7 @@ pub(super) struct CaseRunner {
 struct CaseHost {
     host: Host,
     script: Arc<StubScript>,
+    rewording: Rewording,
 }
 
 /// Result of a case with real models.
@@ -55,6 +56,8 @@ pub(super) struct CaseEvaluation {
     pub(super) unfinished: Option<&'static str>,
     /// The actions of the case that did not happen, and the writes that it does not have.
     pub(super) other_actions: Vec<String>,
+    /// Names the free texts in which writes differ from their stubs.
+    pub(super) reworded: Option<String>,
 }
 
 /// Result of running a case.
@@ -112,7 +115,8 @@ impl CaseRunner {
             entropy: Arc::new(SeededEntropy::new(1)),
             network: Arc::new(wire.clone()),
         };
-        let CaseHost { host, script } = Box::pin(self.start(case, manifest, system, None)).await?;
+        let CaseHost { host, script, .. } =
+            Box::pin(self.start(case, manifest, system, None)).await?;
         let mut people = People::of(case);
         let played = submit(&host, case, &mut people).await;
         host.stop().await?;
@@ -145,7 +149,11 @@ impl CaseRunner {
             TempDir::new().context("failed to create a folder for the agents' directories")?;
         let manifest = self.staged(case, scratch.path())?;
         let started = self.start(case, manifest, System::real(), Some(&wire));
-        let CaseHost { host, script } = Box::pin(started).await?;
+        let CaseHost {
+            host,
+            script,
+            rewording,
+        } = Box::pin(started).await?;
         let evaluated = evaluate_events(&host, case, time_max).await;
         match &evaluated {
             Ok(CaseEvaluation {
@@ -155,6 +163,7 @@ impl CaseRunner {
         }
         Ok(CaseEvaluation {
             other_actions: other_actions(case, &script, &wire),
+            reworded: rewording.note(),
             ..evaluated?
         })
     }
@@ -214,6 +223,7 @@ impl CaseRunner {
             .chain(has_snippets.then(|| snippet::SERVER.to_owned()))
             .collect();
         let stubs = lines(case, &manifest, &prepared)?;
+        let rewording = Rewording::new(case);
         let mut script = StubScript::new(stubs, case.env.clone(), live);
         if reads_are_real || case.lasting {
             let agents = manifest.agent.values();
@@ -223,8 +233,13 @@ impl CaseRunner {
                     .collect::<Vec<_>>()
             });
             let has_all_tools = manifest.capability.values().all(|section| section.load);
-            script =
-                script.with_tolerance(Fit::new(case, reads_are_real, has_all_tools, functions));
+            script = script.with_tolerance(Fit::new(
+                case,
+                rewording.clone(),
+                reads_are_real,
+                has_all_tools,
+                functions,
+            ));
         }
         let mut prepared = prepared.with_native(context::services().documents.clone());
         if reads_are_real || has_scripts {
@@ -243,7 +258,7 @@ impl CaseRunner {
             Arc::make_mut(&mut providers).past = Some(Arc::new(StandIn {
                 script: script.clone(),
                 network: network.clone(),
-                likeness: case.likeness(),
+                rewording: rewording.clone(),
                 files: case
                     .event
                     .iter()
@@ -279,7 +294,11 @@ impl CaseRunner {
             written.map_err(|error| case.error_at(value, error))?;
         }
         host.begin().await?;
-        Ok(CaseHost { host, script })
+        Ok(CaseHost {
+            host,
+            script,
+            rewording,
+        })
     }
 
     /// The manifest for this case. Directories are copies.
@@ -542,6 +561,7 @@ async fn evaluate_events(
         flows,
         unfinished,
         other_actions: Vec::new(),
+        reworded: None,
     })
 }
 

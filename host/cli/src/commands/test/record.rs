@@ -417,13 +417,14 @@ impl CaseRecorder<'_> {
                 })
             };
             // A handle without a stub belongs to a real provider, which also answers this call.
-            let Some(args) = args
+            let Some(mut args) = args
                 .iter()
                 .map(|arg| arg.with_handles(&renumbered))
                 .collect::<Option<Vec<_>>>()
             else {
                 continue;
             };
+            people::change(&attempt.decided, call, function, &mut args)?;
             let number = self
                 .numbers
                 .get(attempt.agent())
@@ -433,13 +434,6 @@ impl CaseRecorder<'_> {
             let Some(mut line) = self.line(attempt.agent(), call, function, &args, number) else {
                 continue;
             };
-            // The stub gets the arguments that a person has changed.
-            let is_changed = |(question, answer): &(Entry, Entry)| {
-                question.envelope.call == Some(call.number) && answer.envelope.arguments.is_some()
-            };
-            if attempt.decided.iter().any(is_changed) {
-                line.remove("args");
-            }
             if self.demands_actions
                 && !line.contains_key("fails")
                 && lasting::is_action(call, &args, result.as_ref())

@@ -1,6 +1,6 @@
 //! Answers the HTTP requests of an evaluation, whose network is real. Of the requests of agents, only reads get past it.
 
-use super::fit::Request;
+use super::fit::{Request, Rewording};
 use super::stub_network::StubNetwork;
 use manes_engine::abort::AbortReason;
 use manes_engine::content::event::{Event, UNFINISHED};
@@ -13,14 +13,13 @@ use manes_engine::recorded::ends::is_safe;
 use manes_format::value::Value;
 use manes_ledger::Entry;
 use manes_policy::classifier::REQUESTS;
-use manes_policy::likeness::Likeness;
 use std::sync::Arc;
 
 #[derive(Debug)]
 pub(super) struct StandIn {
     pub(super) script: Arc<StubScript>,
     pub(super) network: StubNetwork,
-    pub(super) likeness: Likeness,
+    pub(super) rewording: Rewording,
     /// The attachments of the conversation.
     pub(super) files: Vec<Picture>,
 }
@@ -72,7 +71,7 @@ impl Past for StandIn {
     ) -> Option<Result<Option<Value>, AbortReason>> {
         match self
             .network
-            .answer_alike(&Request { method, url, body }, &self.likeness)
+            .answer_alike(&Request { method, url, body }, &self.rewording)
         {
             Some(response) => Some(Ok(Some(response))),
             None if is_safe(method) => None,

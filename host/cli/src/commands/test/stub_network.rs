@@ -1,14 +1,13 @@
 //! A network that answers the requests of a case, and nothing else.
 
 use super::case::{TestCase, canonical, text};
-use super::fit::Request;
+use super::fit::{Request, Rewording};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use manes_format::value::Value;
-use manes_policy::likeness::Likeness;
 use manes_system::{Network, NetworkFuture, Stream};
 use std::convert::Infallible;
 use std::io;
@@ -128,7 +127,11 @@ impl StubNetwork {
     }
 
     /// Answers a request of an evaluation, in which free text may differ. The value is a result of `http-calls`.
-    pub(super) fn answer_alike(&self, request: &Request<'_>, likeness: &Likeness) -> Option<Value> {
+    pub(super) fn answer_alike(
+        &self,
+        request: &Request<'_>,
+        rewording: &Rewording,
+    ) -> Option<Value> {
         let line = line_of(request.method, &request.url.parse().ok()?, None)?;
         let request = Request {
             url: line.split_once(' ')?.1,
@@ -140,7 +143,7 @@ impl StubNetwork {
             let (method, url) = stub.line.split_once(' ')?;
             let body = stub.body.as_ref().map_or(request.body, String::as_bytes);
             Some((
-                Request { method, url, body }.distance(&request, likeness)?,
+                Request { method, url, body }.distance(&request, rewording)?,
                 stub,
             ))
         });

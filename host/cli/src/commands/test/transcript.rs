@@ -2,6 +2,7 @@
 //! passes if the texts are equal. Otherwise the user sees the lines that differ.
 
 use super::case::{ExpectedEvent, TestCase, canonical, text};
+use super::expected::fits_pattern;
 use super::play::CaseRun;
 use crate::render::{self, Style};
 use manes_engine::content::event::Event;
@@ -208,7 +209,13 @@ impl CaseDiff {
                 .iter()
                 .filter(|emitted| emitted.topic == event.topic)
                 .nth(nth);
-            block(&mut expected, &wanted(event, emitted));
+            let mut wanted = wanted(event, emitted);
+            if let Some(emitted) =
+                emitted.filter(|emitted| fits_pattern(case, event, &emitted.data))
+            {
+                wanted.data.clone_from(&emitted.data);
+            }
+            block(&mut expected, &wanted);
         }
         for (place, wanted) in case.fail.iter().enumerate() {
             let same = |agent: &str, status: &str| {

@@ -1,6 +1,7 @@
 //! `manes test --update`: writes the actual results into an existing case.
 
 use super::case::TestCase;
+use super::expected::fits_pattern;
 use super::play::CaseRun;
 use super::transcript::{ActualEvent, CaseOutcome, JSON};
 use anyhow::Context as _;
@@ -33,7 +34,26 @@ pub(super) fn update(
         .map(|(call, _)| call.agent.get_ref().clone())
         .collect();
     renumber(&mut document, &agents, &numbers(case, &played.used));
+    let before = document.get("expect").cloned().unwrap_or_default();
     put(&mut document, outcome);
+    // A pattern that somebody has written stays as long as it fits.
+    let tables = document
+        .get_mut("expect")
+        .and_then(Item::as_array_of_tables_mut);
+    for (table, event) in tables
+        .into_iter()
+        .flat_map(ArrayOfTables::iter_mut)
+        .zip(&outcome.events)
+    {
+        let place = case
+            .expect
+            .iter()
+            .position(|old| old.topic == event.topic && fits_pattern(case, old, &event.data));
+        if let Some(pattern) = place.and_then(|place| before.get(place)?.get("data")) {
+            table.remove("like");
+            table.insert("data", pattern.clone());
+        }
+    }
     std::fs::write(&case.path, document.to_string())
         .with_context(|| format!("failed to write {file}"))
 }
