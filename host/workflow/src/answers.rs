@@ -1,7 +1,7 @@
 //! The answers so far, and the parts of the next step: what each target gets, and which agent does it.
 
 use crate::condition::Test;
-use crate::correction::{Correction, Origin};
+use crate::correction::{Approvals, Correction, Origin};
 use crate::performer::Performer;
 use crate::recipient::{Peer, Recipient, chosen, take_best};
 use crate::step::{EVENT, Names, Step, Workflow};
@@ -24,12 +24,12 @@ pub(crate) struct Part {
 }
 
 impl Part {
-    /// What people have changed in the input of this part.
+    /// What people have approved, if this part has asked them.
     pub(crate) fn correction(&self) -> Option<Correction> {
         let Outcome::Done(answer) = &self.outcome else {
             return None;
         };
-        (self.target.starts_with(PEOPLE) && *answer != self.input).then(|| Correction {
+        self.target.starts_with(PEOPLE).then(|| Correction {
             shown: self.input.clone(),
             changed: answer.clone(),
             origins: self.origins.clone(),
@@ -72,6 +72,7 @@ pub(crate) struct Answers<'a> {
     pub(crate) known: Map<String, Json>,
     /// The work behind the answers, by the names of the steps.
     pub(crate) work: BTreeMap<String, Work>,
+    pub(crate) approvals: Approvals,
 }
 
 impl Answers<'_> {

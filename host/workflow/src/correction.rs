@@ -49,7 +49,7 @@ pub(crate) struct Correction {
 
 impl Correction {
     /// Writes the changed values to their origins. Fails if other people have changed one of them to something else.
-    pub(crate) fn apply(&self, answers: &mut Map<String, Json>) -> Result<(), String> {
+    fn apply(&self, answers: &mut Map<String, Json>) -> Result<(), String> {
         for origin in &self.origins {
             if let (Some(value), Some(shown), Some(changed)) = (
                 origin.among(answers),
@@ -63,6 +63,70 @@ impl Correction {
     }
 }
 
+/// The answers of people so far, each with its origins. Such an answer is a copy, which further people can change.
+#[derive(Default)]
+pub(crate) struct Approvals(Vec<(Origin, Vec<Origin>)>);
+
+impl Approvals {
+    /// Applies the corrections of a step, whose answer will be known under `names`.
+    pub(crate) fn add(
+        &mut self,
+        names: [&str; 2],
+        answer: &Json,
+        corrections: &[Correction],
+        answers: &mut Map<String, Json>,
+    ) -> Result<(), String> {
+        // A loop replaces the earlier answer of this step.
+        self.0.retain(|(copy, _)| {
+            !copy
+                .path
+                .split('.')
+                .next()
+                .is_some_and(|name| names.contains(&name))
+        });
+        if corrections.is_empty() {
+            return Ok(());
+        }
+        // If the step takes one of several answers, the changes in the others do not count.
+        let taken = corrections.iter().find(|one| one.changed == *answer);
+        let corrections = taken.map_or(corrections, std::slice::from_ref);
+        let mut corrected = answers.clone();
+        corrections
+            .iter()
+            .try_for_each(|correction| correction.apply(&mut corrected))?;
+        for (copy, origins) in self.0.iter().rev() {
+            if let (Some(shown), Some(changed)) = (
+                copy.among(answers).cloned(),
+                copy.among(&mut corrected).cloned(),
+            ) {
+                Correction {
+                    shown,
+                    changed,
+                    origins: origins.clone(),
+                }
+                .apply(&mut corrected)?;
+            }
+        }
+        *answers = corrected;
+        let mut items = answer.as_array().into_iter().flatten().enumerate();
+        for correction in corrections {
+            let place = match taken {
+                Some(_) => Some(String::new()),
+                None => items
+                    .find(|(_, item)| **item == correction.changed)
+                    .map(|(index, _)| index.to_string()),
+            };
+            let copies = place
+                .iter()
+                .flat_map(|place| names.map(|name| Origin::whole(&format!("{name}.{place}"))));
+            self.0
+                .extend(copies.map(|copy| (copy, correction.origins.clone())));
+        }
+        Ok(())
+    }
+}
+
+/// Replaces the fields that have changed. A field that people have left out keeps its value.
 fn merge(value: &mut Json, shown: &Json, changed: &Json, path: &str) -> Result<(), String> {
     match (value, changed) {
         _ if shown == changed => {}

@@ -3,6 +3,7 @@
 //! The order of all calls depends only on the event and the outcomes, so a replay makes the same calls.
 
 use crate::answers::{Answers, Part, Work};
+use crate::correction::Approvals;
 use crate::performer::{Performer, TaskEvent};
 use crate::step::{EVENT, Names, Step, TIMES, Target, Workflow};
 use crate::stop::Stopping;
@@ -73,6 +74,7 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
                 workflow,
                 known: Map::from_iter([(EVENT.to_owned(), event)]),
                 work: BTreeMap::new(),
+                approvals: Approvals::default(),
             },
             phases: vec![Phase::Waiting; steps],
             times: vec![0; steps],
@@ -330,23 +332,19 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             .filter(is_done)
             .filter_map(|part| part.task.clone());
         let tasks: Vec<String> = done.collect();
-        let mut corrections: Vec<_> = parts.iter().filter_map(Part::correction).collect();
+        let replaced = self.workflow.steps.get(place);
+        let names = [replaced.unwrap_or(step).name(), step.name()];
+        let corrections: Vec<_> = parts.iter().filter_map(Part::correction).collect();
         let outcomes: Vec<_> = parts.into_iter().map(Part::signed).collect();
         let answer = self.take(by).answer(&outcomes).map(|answer| match answer {
             Json::Array(mut answers) if !step.has_several() => answers.pop().unwrap_or_default(),
             answer => answer,
         });
         let answer = answer.and_then(|answer| {
-            // If the step takes one of several answers, the changes in the others do not count.
-            if outcomes
-                .iter()
-                .any(|(outcome, _)| matches!(outcome, Outcome::Done(one) if *one == answer))
-            {
-                corrections.retain(|correction| correction.changed == answer);
-            }
-            for correction in &corrections {
-                correction.apply(&mut self.answers.known)?;
-            }
+            let Answers {
+                approvals, known, ..
+            } = &mut self.answers;
+            approvals.add(names, &answer, &corrections, known)?;
             Ok(answer)
         });
         let answer = answer.and_then(|answer| match &step.plan {
@@ -357,8 +355,6 @@ impl<'a, 'p, P: Performer> Run<'a, 'p, P> {
             Ok(answer) => answer,
             Err(why) => return self.fail(by, place, &why),
         };
-        let replaced = self.workflow.steps.get(place);
-        let names = [replaced.unwrap_or(step).name(), step.name()];
         let work = Work { tasks, answer };
         self.answers.add(names, &work);
         let answer = work.answer;

@@ -4,8 +4,8 @@ use super::{Table, workflow};
 use crate::{Outcome, run};
 use serde_json::{Value as Json, json};
 
-/// Runs a step that asks people, and returns the payment that follows it.
-fn payment_after(asking: &Json) -> Result<String, String> {
+/// Runs steps that ask people, and returns the payment that follows them.
+fn payment_after(asking: &[&Json]) -> Result<String, String> {
     let approves = |amount: &'static str| {
         move |input: &Json| {
             Outcome::Done(input.to_string().replace("1200", amount).parse().unwrap())
@@ -15,7 +15,8 @@ fn payment_after(asking: &Json) -> Result<String, String> {
         .with("people/finance", approves("900"))
         .with("people/legal", approves("1200"))
         .with("people/sales", approves("1000"));
-    let steps = workflow(&json!([asking, { "do": "shop/pay", "with": "event" }]));
+    let paying = json!({ "do": "shop/pay", "with": "event" });
+    let steps = workflow(&json!([asking, &[&paying]].concat()));
     run(
         &steps,
         json!({ "amounts": [5, 1200], "order": "A8" }),
@@ -44,7 +45,7 @@ fn a_later_step_uses_the_change_however_the_input_was_given() {
             asking["name"] = json!("ask");
             asking["do"] = groups;
             assert_eq!(
-                payment_after(&asking).unwrap(),
+                payment_after(&[&asking]).unwrap(),
                 r#"shop/pay {"amounts":[5,900],"order":"A8"}"#,
                 "{asking}"
             );
@@ -55,9 +56,26 @@ fn a_later_step_uses_the_change_however_the_input_was_given() {
 #[test]
 fn changes_that_contradict_each_other_fail_the_step() {
     let asking = json!({ "name": "ask", "do": ["people/finance", "people/sales"], "with": "event.amounts.1" });
-    let why = payment_after(&asking).unwrap_err();
+    let why = payment_after(&[&asking]).unwrap_err();
     assert!(
         why.contains("event.amounts.1 both to 900 and to 1000"),
         "{why}"
     );
+}
+
+#[test]
+fn a_change_reaches_its_origin_through_earlier_approvals() {
+    let (again, last) = (
+        json!({ "name": "again", "do": "people/legal" }),
+        json!({ "do": "people/finance" }),
+    );
+    for mut first in [
+        json!({}),
+        json!({ "with": ["event.amounts"] }),
+        json!({ "each": "event.amounts" }),
+    ] {
+        first["do"] = json!("people/legal");
+        let paid = payment_after(&[&first, &again, &last]).unwrap();
+        assert!(paid.contains("[5,900]"), "{first}: {paid}");
+    }
 }
