@@ -21,7 +21,7 @@ pub(super) fn of(flow: &FlowView) -> HashMap<u64, RunEvent> {
             let error = error.or_else(|| part(call.outcome.as_ref(), "/err"));
             let status = match call.status.as_str() {
                 "open" => "running",
-                "returned" if error.is_none() => "done",
+                "returned" if error.is_none() && !is_refused(call) => "done",
                 _ => "failed",
             };
             let unknown = (call.status == "unknown").then(|| "its outcome is unknown".to_owned());
@@ -37,6 +37,15 @@ pub(super) fn of(flow: &FlowView) -> HashMap<u64, RunEvent> {
         }
     }
     events
+}
+
+/// True if a server has answered a request with an error.
+fn is_refused(call: &CallView) -> bool {
+    let status = call
+        .outcome
+        .as_ref()
+        .and_then(|outcome| outcome.pointer("/ok/status")?.as_u64());
+    call.function.starts_with(REQUESTS) && status >= Some(400)
 }
 
 fn part(value: Option<&Value>, pointer: &str) -> Option<String> {
@@ -95,7 +104,11 @@ fn describe<'a>(
             let url = ["authority", "path-with-query"]
                 .map(|name| request.remove(name).unwrap_or_default());
             let name = format!("{} {}", method.to_uppercase(), url.concat());
-            Some((name, String::new(), Some("sent".to_owned())))
+            Some((
+                name,
+                String::new(),
+                Some("started; its outcome is among the calls of the flow".to_owned()),
+            ))
         }
         other => {
             let is_of_host = [
