@@ -162,8 +162,7 @@ fn reason(error: &notify::Error) -> String {
             limit("too many watched folders", "max_user_watches=1048576")
         }
         notify::ErrorKind::Io(error)
-            if error.raw_os_error() == Some(rustix::io::Errno::MFILE.raw_os_error())
-                && os::is_linux() =>
+            if error.raw_os_error() == Some(rustix::io::Errno::MFILE.raw_os_error()) =>
         {
             limit("too many programs watch files", "max_user_instances=1024")
         }
@@ -178,8 +177,10 @@ pub(crate) async fn watch(global: &Global, host: &Host, client: &HostClient) {
     let mut state = ProjectState::of(&manifest);
     let scan =
         |why: &str| print_note!("cannot watch files: {why}. The host checks them once per second");
-    let mut has_reports = !os::is_shared_file_system(&manifest.folder);
-    if !has_reports {
+    let is_shared = os::is_shared_file_system(&manifest.folder);
+    // On macOS, a watched folder does not report a file that is saved in place.
+    let mut has_reports = os::is_linux() && !is_shared;
+    if is_shared {
         scan("the project is on a shared file system, which does not report all changes");
     }
     // True if the last reload failed.

@@ -134,9 +134,9 @@ impl GrantedFolder {
         match self
             .open
             .try_clone()
-            .and_then(|copy| Ok((copy.metadata()?, copy)))
+            .and_then(|copy| Ok((os::is_deleted(&copy)?, copy)))
         {
-            Ok((found, copy)) if found.nlink() > 0 => Ok(copy),
+            Ok((false, copy)) => Ok(copy),
             Ok(_) => Err(format!(
                 "the granted folder {path} was deleted; to open a new folder at this path, run \
                  `manes swap NAME` or restart the host"

@@ -326,7 +326,10 @@ impl DiskFile for File {
         match self.allocate(length) {
             // The file system has no preallocation. Only set the length: a full disk then fails at
             // the write.
-            Err(error) if error.kind() == io::ErrorKind::Unsupported => {
+            Err(error)
+                if error.kind() == io::ErrorKind::Unsupported
+                    || error.raw_os_error() == Some(rustix::io::Errno::NOTSUP.raw_os_error()) =>
+            {
                 self.set_len(length.max(DiskFile::length(self)?))
             }
             done => done,

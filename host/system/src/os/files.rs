@@ -5,7 +5,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs::{File, Permissions};
 use std::io;
 use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
@@ -25,6 +25,22 @@ pub fn raise_descriptor_limit() -> Option<u64> {
         },
     )
     .map_or(current, |()| raised)
+}
+
+/// True if an open folder was deleted.
+///
+/// # Errors
+/// The folder cannot be examined.
+pub fn is_deleted(folder: &File) -> io::Result<bool> {
+    let open = folder.metadata()?;
+    if is_linux() {
+        return Ok(open.nlink() == 0);
+    }
+    // APFS does not lower the number of links to a deleted folder.
+    match native::path_of(folder).and_then(std::fs::metadata) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
+        named => named.map(|named| (named.dev(), named.ino()) != (open.dev(), open.ino())),
+    }
 }
 
 /// A path to a local socket that is short enough to bind or connect.

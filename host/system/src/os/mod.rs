@@ -9,7 +9,7 @@ mod files;
 mod native;
 mod process;
 
-pub use files::{SocketPath, raise_descriptor_limit};
+pub use files::{SocketPath, is_deleted, raise_descriptor_limit};
 pub use native::{
     FOLDER_ACCESS, available_bytes, is_shared_file_system, lower_thread_priority, mappings_max,
     path_of, private_bytes, resident_bytes,
