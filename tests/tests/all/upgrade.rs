@@ -7,7 +7,7 @@
 mod programs;
 mod waiting;
 
-use crate::cli::cmd::{Cmd, until};
+use crate::cli::cmd::{Cmd, binary, until};
 use crate::cli::desk::{Desk, copy, repository};
 use crate::shared::server::NatsServer;
 use crate::verifiers::check::{Verdict, python, rust};
@@ -170,6 +170,16 @@ fn a_ledger_of_0_3_continues_with_its_users() {
         assert!(release.finish("ada").to_string().contains("Hello, ada"));
         assert!(!release.flow("bob").to_string().contains("Hello, bob"));
     });
+}
+
+#[test]
+fn commands_and_routes_answer_as_in_0_3() {
+    Cmd::program("python3")
+        .arg(golden("behaviour.py"))
+        .arg("check")
+        .arg(binary("manes"))
+        .arg("0.3.0")
+        .ok();
 }
 
 #[test]
