@@ -7,6 +7,8 @@ workspace := "--workspace --locked"
 programs := "--bin manes --bin manes-verify"
 # The linters check only files that this commit does not have.
 lint_since := "c28574e"
+# The commit of the last release, from which `soak` upgrades.
+released := "e17d043a"
 wasm := "wasm32-wasip2"
 
 # List the tasks.
@@ -34,6 +36,11 @@ test: test-guests test-verifier t
 t *FILTERS: build-tests
     python3 tests/run.py "$@"
 
+# Run the tests on Linux with the fallbacks that macOS uses.
+[positional-arguments]
+test-portable *FILTERS: build-tests
+    MANES_TEST_PORTABLE=1 python3 tests/run.py "$@"
+
 # Build the host, its tests and their components, without running them.
 build-tests: fixtures
     cargo build {{workspace}} {{programs}} --tests
@@ -50,7 +57,7 @@ nats:
 nats-cluster:
     python3 tests/nats/server.py --nodes 3
 
-# Write the packages of a release into target/packages: `./justw dist`, or `./justw dist x86_64`.
+# Write the packages of a release into target/packages: `./justw dist`, or `./justw dist x86_64 macos`.
 [positional-arguments]
 dist *ARGS: build
     python3 host/cli/packages/build.py "$@"
@@ -197,6 +204,11 @@ lint-new: setup-lint dev
     PATH="$PWD/target/lint/bin:$PATH" python3 .ci/test_lint.py --quiet
     PATH="$PWD/target/lint/bin:$PATH" python3 .ci/lint.py {{lint_since}}
 
+# Look up the locked crates in the RustSec database of advisories. This needs access to GitHub.
+advisories:
+    [ -x target/tools/bin/cargo-audit ] || cargo install cargo-audit --version 0.23.0 --locked --debug --quiet --root target/tools
+    for lock in Cargo.lock guests/Cargo.lock; do target/tools/bin/cargo-audit audit --file $lock; done
+
 # Measure a host with hostile guests: `./justw hostile`, or `./justw hostile --alone NAME…`.
 [positional-arguments]
 hostile *ARGS: build fixtures
@@ -250,12 +262,19 @@ compare-teams *ARGS: build guests
     done
     python3 tests/compare/teams/run.py "$@"
 
-# Run the long tests: a 100 MB file, more seeds, more killed hosts, bad weeks.
-soak: build fixtures setup-languages setup-clients
+# Build the last release from the history of this repository, in target/releases.
+build-released:
+    mkdir -p target/releases/{{released}}
+    git archive {{released}} | tar --extract --directory target/releases/{{released}}
+    cd target/releases/{{released}} && CARGO_INCREMENTAL=0 cargo build --locked --package manes
+
+# Run the long tests: a 100 MB file, more seeds, more killed hosts, a rolling upgrade, bad weeks.
+soak: build build-released fixtures setup-languages setup-clients
     MANES_SOAK=1 cargo test --release {{workspace}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
     MANES_SOAK=1 cargo test --release {{workspace}} --test sim
     python3 tests/languages/load.py --home target/languages
     python3 tests/cluster/chaos.py target/release/manes
+    python3 tests/cluster/upgrade.py target/release/manes target/releases/{{released}}
     for hosts in 1 3; do for rule in "" --rule; do \
         target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --hosts $hosts $rule || exit 1; \
     done; done

@@ -14,7 +14,7 @@ import random
 import signal
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -79,7 +79,7 @@ async def disturb(cluster: Cluster, dice: random.Random, seconds: float) -> None
             await node.ready()
 
 
-async def serve(cluster: Cluster, customers: Customers, seed: int, seconds: float) -> None:
+async def serve(cluster: Cluster, customers: Customers, trouble: Callable[[], Awaitable[None]]) -> None:
     """Lets customers come until the faults are over, and waits for their last answers."""
     numbers = itertools.count()
 
@@ -88,7 +88,7 @@ async def serve(cluster: Cluster, customers: Customers, seed: int, seconds: floa
             return {call.host for call in customers.mock.calls}
 
         await until("model calls of all hosts", lambda: asyncio.sleep(0, len(callers()) == len(cluster.hosts)))
-        await asyncio.gather(disturb(cluster, random.Random(seed), seconds), customers.visit(FORGOTTEN, text=CANARY))
+        await asyncio.gather(trouble(), customers.visit(FORGOTTEN, text=CANARY))
         note("the faults are over")
 
     async def visits() -> None:
@@ -161,7 +161,7 @@ async def main(options: argparse.Namespace) -> None:
         await cluster.start_servers(3)
         for _ in range(3):
             await cluster.add_host()
-        await serve(cluster, customers, options.seed, options.seconds)
+        await serve(cluster, customers, lambda: disturb(cluster, random.Random(options.seed), options.seconds))
         summarise(customers)
         problems = list(customers.check())
         try:

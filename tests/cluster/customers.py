@@ -11,6 +11,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
@@ -28,9 +29,9 @@ SNIPPET = 'tools["carrier/getRate"](service="standard")["dollars"] + 2'
 WISHES = {"order": "a kettle", "return": "7", "refund": "paid back", "fraud": "not this one"}
 
 
-def manifest(url: str) -> str:
+def manifest(url: str, example: Path = EXAMPLE) -> str:
     """The example's manifest with the mocks. The folder of its own shop would keep the agent on the leader."""
-    text = (EXAMPLE / "manes.toml").read_text()
+    text = (example / "manes.toml").read_text()
     for pattern, replacement in [
         (r"\[capability\.shop\]\n(.+\n)+", ""),
         (r"\[model\.default\]\n(.+\n)+", ""),
