@@ -1,6 +1,7 @@
 //! Runs Python under a broker, against listeners on loopback.
 
-#![cfg(all(test, target_os = "linux"))]
+#![cfg(test)]
+#![cfg(target_os = "linux")]
 
 use manes_connect::{Address, Broker, Resolver};
 use std::io::{self, Read as _, Write as _};

@@ -29,7 +29,8 @@ ASK = '"messages":[{"role":"user","content":"Where is my lamp?"}]'
 STEPS = {
     "": (
         [
-            *("flows", "flows --user ada --thread chat", "flow <done>", "flow <workflow>", "flow <bob>", "flow ffffffff"),
+            *("flows", "flows --user ada --thread chat", "flow <done>", "flow <workflow>", "flow <bob>"),
+            "flow ffffffff",
             *("dead", "replay <done>", "verify", "checkpoint", "grants suggest <done>", "flows --no-such-option"),
             "cancel <interrupted>",
         ],
@@ -89,7 +90,8 @@ class Project:
             response = connection.getresponse()
             text = response.read().decode()
         # Streams can split their text anywhere, so only the last event counts.
-        return {"status": response.status, "body": json.loads(f"\n{text}".rpartition("\ndata:")[2].strip().splitlines()[0])}
+        body = f"\n{text}".rpartition("\ndata:")[2].strip().splitlines()[0]
+        return {"status": response.status, "body": json.loads(body)}
 
 
 def observe(manes: Path, version: str) -> dict[str, Any]:
