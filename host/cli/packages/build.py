@@ -1,10 +1,10 @@
 """Writes the packages of a release into target/packages: archives, wheels, npm packages, Debian packages, images.
 
-    python3 host/cli/packages/build.py [x86_64 | aarch64]...
+    python3 host/cli/packages/build.py [x86_64 | aarch64 | macos]...
     python3 host/cli/packages/build.py extensions      # only the wheel with Python extensions
 
-All packages of a processor have the same two programs. They are linked statically, so they run on every
-Linux distribution. The same programs give the same packages, byte for byte: owners, times and the order
+All packages of a processor have the same two programs. Those for Linux are linked statically, so they run on every
+distribution. The same programs give the same packages, byte for byte: owners, times and the order
 of files are fixed. `tests/packages/run.py` installs and tests the packages.
 """
 
@@ -25,6 +25,7 @@ from functools import cache
 from pathlib import Path
 
 import extensions
+import macos
 from notices import notices
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -42,22 +43,46 @@ TIME = int(subprocess.check_output(["git", "log", "-1", "--format=%ct"], cwd=ROO
 
 @dataclass(frozen=True)
 class Processor:
-    """A processor, and its name in each kind of package."""
+    """A processor with its operating system, and their names in each kind of package."""
 
     rust: str
     debian: str
     npm: str
+    system: str = "linux"
+
+    @property
+    def name(self) -> str:
+        """The argument that selects it."""
+        return self.rust if self.system == "linux" else self.system
+
+    @property
+    def npm_system(self) -> str:
+        return "linux" if self.system == "linux" else "darwin"
+
+    @property
+    def npm_package(self) -> str:
+        return f"manes-cli-{self.npm_system}-{self.npm}"
+
+    @property
+    def wheel_tags(self) -> list[str]:
+        if self.system == "macos":
+            return [macos.WHEEL_TAG]
+        return [f"{kind}_{self.rust}" for kind in ("manylinux_2_17", "manylinux2014", "musllinux_1_1")]
 
     @property
     def target(self):
-        return f"{self.rust}-unknown-linux-musl"
+        return f"{self.rust}-unknown-linux-musl" if self.system == "linux" else macos.TARGET
 
     @property
     def image(self):
         return self.debian
 
 
-PROCESSORS = [Processor("x86_64", "amd64", "x64"), Processor("aarch64", "arm64", "arm64")]
+PROCESSORS = [
+    Processor("x86_64", "amd64", "x64"),
+    Processor("aarch64", "arm64", "arm64"),
+    Processor("aarch64", "arm64", "arm64", "macos"),
+]
 
 
 @dataclass(frozen=True)
@@ -96,6 +121,9 @@ def compile_programs(processor):
         # Some arm64 systems have pages of 64 KiB.
         "JEMALLOC_SYS_WITH_LG_PAGE": "16" if processor.rust == "aarch64" else "12",
     }
+    if processor.system == "macos":
+        environment["RUSTFLAGS"] += f" -L framework={macos.write_frameworks(ROOT, TOOLS / 'frameworks')}"
+        environment["MACOSX_DEPLOYMENT_TARGET"] = macos.VERSION_MIN
     command = ["cargo", "zigbuild", "--locked", "--profile", "dist", "--target", processor.target]
     packages = [argument for program in PROGRAMS for argument in ("--package", program)]
     subprocess.run([*command, *packages], cwd=ROOT, env=environment, check=True)
@@ -132,7 +160,7 @@ def licences(folder):
     [zig] = TOOLS.glob("lib/*/site-packages/ziglang")
     return (
         File(f"{folder}LICENSE", (ROOT / "LICENSE").read_bytes()),
-        File(f"{folder}THIRD-PARTY-LICENSES", notices(ROOT, PROGRAMS, zig).encode()),
+        File(f"{folder}THIRD-PARTY-LICENSES", notices(ROOT, PROGRAMS, [each.target for each in PROCESSORS], zig).encode()),
     )
 
 
@@ -151,7 +179,7 @@ def completions(manes):
 
 def archive(processor, programs, shared):
     """An archive that a user unpacks anywhere."""
-    folder = f"manes-{VERSION}-linux-{processor.rust}"
+    folder = f"manes-{VERSION}-{processor.system}-{processor.rust}"
     documents = [File(f"share/doc/manes/{name}", (ROOT / name).read_bytes()) for name in ("README.md", "CHANGELOG.md")]
     documents += licences("share/doc/manes/")
     files = [File(f"bin/{name}", content, 0o755) for name, content in programs.items()]
@@ -162,7 +190,7 @@ def archive(processor, programs, shared):
 def wheel(processor, programs):
     """A wheel for pip. It has no Python code, and puts the programs into the environment's `bin`."""
     name = f"manes_cli-{VERSION}"
-    tags = [f"manylinux_2_17_{processor.rust}", f"manylinux2014_{processor.rust}", f"musllinux_1_1_{processor.rust}"]
+    tags = processor.wheel_tags
     metadata = [
         "Metadata-Version: 2.4",
         "Name: manes-cli",
@@ -228,12 +256,12 @@ def npm_package(name, fields, files):
 def npm(processor, programs):
     """An npm package with the programs for one processor."""
     files = [File(f"bin/{name}", content, 0o755) for name, content in programs.items()]
-    npm_package(f"manes-cli-linux-{processor.npm}", {"os": ["linux"], "cpu": [processor.npm]}, files)
+    npm_package(processor.npm_package, {"os": [processor.npm_system], "cpu": [processor.npm]}, files)
 
 
 def npm_launcher():
     """The npm package that users install. npm adds the package for their processor."""
-    packages = {f"manes-cli-linux-{processor.npm}": VERSION for processor in PROCESSORS}
+    packages = {processor.npm_package: VERSION for processor in PROCESSORS}
     fields = {
         "bin": {program: f"bin/{program}" for program in PROGRAMS},
         "engines": {"node": ">=18"},
@@ -359,10 +387,10 @@ def write(name, content):
 
 
 def main(names):
-    unknown = set(names) - {processor.rust for processor in PROCESSORS} - {"extensions"}
+    unknown = set(names) - {processor.name for processor in PROCESSORS} - {"extensions"}
     if unknown:
-        sys.exit(f"unknown processor {', '.join(sorted(unknown))}: use x86_64, aarch64 or extensions")
-    chosen = [processor for processor in PROCESSORS if not names or processor.rust in names]
+        sys.exit(f"unknown processor {', '.join(sorted(unknown))}: use x86_64, aarch64, macos or extensions")
+    chosen = [processor for processor in PROCESSORS if not names or processor.name in names]
     install_tools()
     compiled = {processor: compile_programs(processor) for processor in chosen}
     libraries = compile_extensions()
@@ -375,8 +403,9 @@ def main(names):
             archive(processor, programs, shared)
             wheel(processor, programs)
             npm(processor, programs)
-            debian(processor, programs, shared)
-            image(processor, programs)
+            if processor.system == "linux":
+                debian(processor, programs, shared)
+                image(processor, programs)
         npm_launcher()
     write_wheel(extensions.wheel_name(VERSION), ["any"], libraries)
     packages = sorted(set(DIST.iterdir()) - {DIST / "SHA256SUMS"})

@@ -7,11 +7,11 @@ const name = `manes-cli-${process.platform}-${process.arch}`;
 try {
   console.log(require.resolve(`${name}/bin/${program}`));
 } catch {
-  const supported = process.platform === "linux" && ["x64", "arm64"].includes(process.arch);
+  const supported = ["linux-x64", "linux-arm64", "darwin-arm64"].includes(`${process.platform}-${process.arch}`);
   console.error(
     supported
       ? `${program}: the package ${name} is missing. Install manes-cli again, without --omit=optional.`
-      : `${program}: Manes runs on Linux with x64 or arm64, not on ${process.platform} with ${process.arch}.`,
+      : `${program}: Manes runs on Linux with x64 or arm64 and on macOS with arm64, not on ${process.platform} with ${process.arch}.`,
   );
   process.exit(1);
 }

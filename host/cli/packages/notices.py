@@ -9,19 +9,20 @@ from pathlib import Path
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice)", re.IGNORECASE)
 
 
-def crates(root, programs):
+def crates(root, programs, targets):
     """The metadata of the crates from a registry that the programs use."""
     cargo = lambda *arguments: subprocess.check_output(["cargo", *arguments, "--locked"], cwd=root, text=True)
-    tree = cargo("tree", "--edges=normal,no-proc-macro", "--prefix=none", *(f"--package={name}" for name in programs))
+    chosen = [f"--package={name}" for name in programs] + [f"--target={target}" for target in targets]
+    tree = cargo("tree", "--edges=normal,no-proc-macro", "--prefix=none", *chosen)
     used = {tuple(line.split()[:2]) for line in tree.splitlines()}
     packages = json.loads(cargo("metadata", "--format-version=1"))["packages"]
     return [crate for crate in packages if crate["source"] and (crate["name"], f"v{crate['version']}") in used]
 
 
-def notices(root, programs, zig):
+def notices(root, programs, targets, zig):
     """One text with each licence and the libraries that have it. `zig` is the folder of the linker."""
     users = defaultdict(list)
-    for crate in crates(root, programs):
+    for crate in crates(root, programs, targets):
         folder = Path(crate["manifest_path"]).parent
         # Bundled C libraries have their licence one folder deeper.
         files = sorted([*folder.glob("*"), *folder.glob("*/*")])
