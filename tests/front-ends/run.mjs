@@ -38,13 +38,16 @@ for (const [name, begin] of Object.entries({ ...clients, ...pages })) {
     saw(await chat.send('#look', { picture: true }), `${first} three look picture`);
 
     const order = `refund-${name}`;
+    const sending = chat.send(`#${order}`);
     const approving = question(name).then(async (asked) => {
       assert.ok(!refunds.includes(order));
       await chat.page?.getByText(WAITING).waitFor();
       await chat.shoot?.('waiting');
+      // This client compares its stream with the thread's state, which the approval changes.
+      if (name === 'langgraph-sdk') await sending;
       await approve(asked);
     });
-    const [answer] = await Promise.all([chat.send(`#${order}`), approving]);
+    const [answer] = await Promise.all([sending, approving]);
     assert.match(answer, chat.page ? /paid\.$/ : /paid\.$|waits for a person/);
     await idle(name);
     const last = await chat.send('#thanks');
