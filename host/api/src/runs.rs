@@ -105,7 +105,7 @@ pub enum RunEvent {
 }
 
 /// The end of a run.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RunEnd {
     /// Why the flow failed. `None` if it is done.
     pub error: Option<String>,

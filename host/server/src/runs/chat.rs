@@ -32,6 +32,8 @@ pub(super) fn malformed(why: &str) -> RouteError {
 pub(super) struct Replies {
     /// The messages of which the client has text.
     shown: HashSet<u64>,
+    /// The last of them, with its text.
+    last: (u64, String),
 }
 
 impl Replies {
@@ -50,9 +52,19 @@ impl Replies {
         let mut kept = Vec::new();
         for (place, (_, mut event)) in events.into_iter().enumerate() {
             let is_kept = match &mut event {
-                RunEvent::Text { message, reply, .. } => {
+                RunEvent::Text {
+                    message,
+                    reply,
+                    text,
+                    ..
+                } => {
                     let is_kept = *reply && withdrawn_at.get(message) < Some(&place);
-                    self.shown.extend(is_kept.then_some(*message));
+                    if is_kept {
+                        if self.shown.insert(*message) {
+                            self.last = (*message, String::new());
+                        }
+                        self.last.1.push_str(text);
+                    }
                     is_kept
                 }
                 RunEvent::Message { message } => self.shown.contains(message),
@@ -61,10 +73,13 @@ impl Replies {
                     !messages.is_empty()
                 }
                 RunEvent::End(end) => {
-                    kept.extend(result(
-                        reply.filter(|(message, _)| self.shown.contains(message)),
-                        end,
-                    ));
+                    // An agent may end with a message that also calls a tool, such as one named `done`.
+                    let (id, text) = &self.last;
+                    let last = (text.trim() == end.text.trim()).then_some((*id, text.as_str()));
+                    let reply = reply
+                        .or(last)
+                        .filter(|(message, _)| self.shown.contains(message));
+                    kept.extend(result(reply, end));
                     true
                 }
                 _ => true,
@@ -110,4 +125,36 @@ fn has_field(json: &str, text: &str) -> bool {
     fields
         .values()
         .any(|field| field.as_str().map(str::trim) == Some(text.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_result_is_not_shown_twice_if_its_message_also_calls_a_tool() {
+        for (result, expected) in [
+            ("It is booked.", "It is booked."),
+            ("Bye.", "It is booked.Bye."),
+        ] {
+            let piece = |text: &str| RunEvent::Text {
+                message: 7,
+                agent: "clerk".to_owned(),
+                reply: true,
+                text: text.to_owned(),
+            };
+            let end = RunEvent::End(RunEnd {
+                text: result.to_owned(),
+                ..RunEnd::default()
+            });
+            let events =
+                [piece("It is "), piece("booked."), end].map(|event| (Cursor::default(), event));
+            let shown = Replies::default().of(None, events.into());
+            let texts = shown.into_iter().filter_map(|event| match event {
+                RunEvent::Text { text, .. } => Some(text),
+                _ => None,
+            });
+            assert_eq!(texts.collect::<String>(), expected);
+        }
+    }
 }
