@@ -13,9 +13,8 @@ use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use manes_api::{ApiError, ErrorCode, ModelList, ModelView, RunEnd, RunEvent};
-use manes_format::ids::FlowId;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -154,7 +153,8 @@ pub(crate) async fn complete(
     let cancels = client.sight.is_customer() && !retries::has_key(&headers);
     let run = message.send(state.clone(), client, &headers).await?;
     let completion = Completion {
-        flow: run.flow(),
+        id: format!("chatcmpl-{}", run.flow()),
+        flow: run.flow().to_string(),
         model: request.model,
         created: state.host.now_ns() / 1_000_000_000,
         has_usage: request
@@ -194,7 +194,7 @@ async fn whole_answer(mut run: Run, completion: &Completion, may_retry: bool) ->
             return ([("x-should-retry", may_retry.to_string())], error).into_response();
         }
     };
-    Json(answer).into_response()
+    ([(http::header::CONTENT_TYPE, "application/json")], answer).into_response()
 }
 
 /// An error with the keys that OpenAI's clients read, beside those of this API.
@@ -219,7 +219,8 @@ pub(crate) fn with_error_body(response: Response) -> Response {
 
 /// The answer to one request.
 struct Completion {
-    flow: FlowId,
+    id: String,
+    flow: String,
     model: String,
     created: u64,
     has_usage: bool,
@@ -233,15 +234,55 @@ fn usage(end: &RunEnd) -> Value {
     json!({ "prompt_tokens": end.input_tokens, "completion_tokens": end.output_tokens, "total_tokens": total })
 }
 
+/// A completion or one of its chunks. A stream writes one for each piece of text, so it is not built as a [`Value`].
+#[derive(Serialize)]
+struct Object<'a, Choice> {
+    id: &'a str,
+    object: &'a str,
+    created: u64,
+    model: &'a str,
+    choices: &'a [Choice],
+    usage: Option<Value>,
+    manes: FlowStatus<'a>,
+}
+
+#[derive(Serialize)]
+struct FlowStatus<'a> {
+    flow: &'a str,
+    status: &'a str,
+}
+
+#[derive(Serialize)]
+struct ChunkChoice<'a> {
+    index: u8,
+    delta: &'a Value,
+    finish_reason: Option<&'a str>,
+}
+
 impl Completion {
-    fn object(&self, kind: &str, choices: &[Value], status: &str, end: Option<&RunEnd>) -> Value {
-        json!({
-            "id": format!("chatcmpl-{}", self.flow), "object": kind, "created": self.created, "model": self.model,
-            "choices": choices, "usage": end.map(usage), "manes": { "flow": self.flow, "status": status },
-        })
+    fn object(
+        &self,
+        kind: &str,
+        choices: &[impl Serialize],
+        status: &str,
+        end: Option<&RunEnd>,
+    ) -> String {
+        let object = Object {
+            id: &self.id,
+            object: kind,
+            created: self.created,
+            model: &self.model,
+            choices,
+            usage: end.map(usage),
+            manes: FlowStatus {
+                flow: &self.flow,
+                status,
+            },
+        };
+        serde_json::to_string(&object).unwrap_or_default()
     }
 
-    fn whole(&self, text: &str, status: &str, end: Option<&RunEnd>) -> Value {
+    fn whole(&self, text: &str, status: &str, end: Option<&RunEnd>) -> String {
         let message = json!({ "role": "assistant", "content": text, "refusal": null });
         let choice =
             json!({ "index": 0, "message": message, "logprobs": null, "finish_reason": "stop" });
@@ -255,18 +296,17 @@ impl Completion {
         )
     }
 
-    fn chunk(&self, delta: &Value, status: &str) -> Value {
-        let reason = matches!(status, "done" | "waiting").then_some("stop");
-        self.object(
-            "chat.completion.chunk",
-            &[json!({ "index": 0, "delta": delta, "finish_reason": reason })],
-            status,
-            None,
-        )
+    fn chunk(&self, delta: &Value, status: &str) -> String {
+        let choice = ChunkChoice {
+            index: 0,
+            delta,
+            finish_reason: matches!(status, "done" | "waiting").then_some("stop"),
+        };
+        self.object("chat.completion.chunk", &[choice], status, None)
     }
 
     /// A chunk with text. Each message begins a paragraph.
-    fn text(&mut self, message: Option<u64>, text: &str, status: &str) -> Value {
+    fn text(&mut self, message: Option<u64>, text: &str, status: &str) -> String {
         let is_new = self
             .last
             .replace(message)
@@ -277,7 +317,7 @@ impl Completion {
         )
     }
 
-    fn chunks(&mut self, event: RunEvent) -> Vec<Value> {
+    fn chunks(&mut self, event: RunEvent) -> Vec<String> {
         match event {
             RunEvent::Start { .. } => {
                 vec![self.chunk(&json!({ "role": "assistant", "content": "" }), "open")]
@@ -288,11 +328,11 @@ impl Completion {
                 error: Some(why),
                 code,
                 ..
-            }) => vec![error_body(&self.failure(code, &why))],
+            }) => vec![error_body(&self.failure(code, &why)).to_string()],
             RunEvent::End(end) => {
                 let usage = self
                     .has_usage
-                    .then(|| self.object("chat.completion.chunk", &[], "done", Some(&end)));
+                    .then(|| self.object("chat.completion.chunk", &[(); 0], "done", Some(&end)));
                 [self.chunk(&json!({}), "done")]
                     .into_iter()
                     .chain(usage)
@@ -324,11 +364,10 @@ impl Protocol for Completion {
                 ],
                 true,
             ),
-            Err(RouteError(error)) => (vec![error_body(&error)], true),
+            Err(RouteError(error)) => (vec![error_body(&error).to_string()], true),
         };
         let data = chunks
-            .iter()
-            .map(Value::to_string)
+            .into_iter()
             .chain(is_last.then(|| "[DONE]".to_owned()));
         frames(data)
     }
