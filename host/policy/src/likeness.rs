@@ -139,7 +139,9 @@ fn is_same_number(one: &serde_json::Number, other: &serde_json::Number) -> bool 
     one.to_string().trim_end_matches(".0") == other.to_string().trim_end_matches(".0")
 }
 
-fn nested(text: &str) -> Option<Json> {
+/// The JSON object or list that a text holds.
+#[must_use]
+pub fn nested(text: &str) -> Option<Json> {
     serde_json::from_str(text)
         .ok()
         .filter(|json: &Json| json.is_object() || json.is_array())
@@ -168,7 +170,7 @@ fn is_reworded(path: &str, before: Option<&Json>, after: Option<&Json>) -> bool 
         () if is_in(&TEXTS) => {
             one.max(other) > 1
                 && one.min(other) > 0
-                && !(lacks_amount(before, after) && lacks_amount(after, before))
+                && !(lacks_number(before, after) && lacks_number(after, before))
         }
         () => one.min(other) >= SENTENCE_WORDS && numbers(before) == numbers(after),
     }
@@ -208,12 +210,10 @@ fn numbers(text: &str) -> Vec<&str> {
         .collect()
 }
 
-/// True if `other` names a plain number that `text` does not.
-fn lacks_amount(text: &str, other: &str) -> bool {
+/// True if `other` names an amount or an id that `text` does not.
+fn lacks_number(text: &str, other: &str) -> bool {
     let own = numbers(text);
-    numbers(other)
-        .iter()
-        .any(|number| !number.contains(char::is_alphabetic) && !own.contains(number))
+    numbers(other).iter().any(|number| !own.contains(number))
 }
 
 /// The fields of a query or a form.
@@ -271,6 +271,8 @@ mod tests {
                 false,
             ),
             ("body", "We refund 40 EUR", "We refund 400 EUR", true),
+            ("body", "We refund 40EUR", "We refund 400EUR", true),
+            ("message", "refund A7", "refund B9", true),
             ("body", "We refund it", "", true),
             (
                 "plan",

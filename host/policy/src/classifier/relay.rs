@@ -7,6 +7,7 @@ mod further;
 
 pub use further::{FurtherFormat, camel_case};
 
+use super::Effect;
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeSet;
 
@@ -92,25 +93,38 @@ pub(crate) fn extras<'a>(model: &'a str, arguments: &'a Json) -> impl Iterator<I
     extras.filter_map(move |extra| Some(format!("{model}/{}", extra.as_str()?)))
 }
 
-/// What a request lets the provider do beside answering. MCP servers may write, and a stored conversation grows.
+/// The extras that only choose a server, or shape the answer.
+const LOCAL_EXTRAS: &str = "chat_template_kwargs generationConfig keep_alive options provider safetySettings serviceTier service_tier \
+    stored think transforms usage";
+/// The tools of a provider that change nothing which outlasts the request.
+const READING_TOOLS: &str = "codeExecution code_execution code_interpreter fileSearch file_search googleMaps googleSearch \
+    googleSearchRetrieval image_generation urlContext urls web_fetch web_search web_search_preview";
+/// The fields with which a request changes something at the provider, or calls other servers.
+const WRITING_FIELDS: &str = "background container conversation mcp_servers";
+
+/// What a request lets the provider do beside answering. An unknown tool may write, and an unknown field may read.
 #[must_use]
-pub fn effect_at_provider(body: &str) -> super::Effect {
+pub fn effect_at_provider(body: &str) -> Effect {
     let arguments = arguments("", "", body);
-    let extras = extras("", &arguments).collect::<String>().to_lowercase();
-    if extras.contains("mcp")
-        || arguments
-            .get("conversation")
-            .is_some_and(|id| !id.is_null())
-    {
-        super::Effect::Write
-    } else if ["search", "fetch", "url", "maps", "code", "shell", "plugins"]
-        .iter()
-        .any(|word| extras.contains(word))
-    {
-        super::Effect::Read
-    } else {
-        super::Effect::Local
+    let is_set = |field: &str| {
+        let value = arguments.get(field);
+        value.is_some_and(|value| !value.is_null() && *value != false)
+    };
+    let mut tools = arguments
+        .get("tools")
+        .and_then(Json::as_array)
+        .into_iter()
+        .flatten();
+    let has_container = tools.any(|tool| tool.get("container").is_some_and(Json::is_string));
+    if has_container || WRITING_FIELDS.split(' ').any(is_set) {
+        return Effect::Write;
     }
+    let effects = extras("", &arguments).map(|extra| match extra.trim_start_matches('/') {
+        extra if is_in(LOCAL_EXTRAS, extra) => Effect::Local,
+        extra if is_in(READING_TOOLS, extra) || arguments.get(extra).is_some() => Effect::Read,
+        _ => Effect::Write,
+    });
+    effects.max().unwrap_or(Effect::Local)
 }
 
 fn add_tools(tools: &Json, extras: &mut BTreeSet<String>) {
@@ -178,10 +192,24 @@ mod tests {
         use crate::classifier::Effect::{Local, Read, Write};
         let effect = |kind| effect_at_provider(&json!({ "tools": [{ "type": kind }] }).to_string());
         assert_eq!(
-            ["function", "web_search_20250305", "mcp"].map(effect),
-            [Local, Read, Write]
+            ["function", "web_search_20250305", "mcp", "send_mail"].map(effect),
+            [Local, Read, Write, Write]
         );
-        assert_eq!(effect_at_provider(r#"{"conversation": "c1"}"#), Write);
+        for (body, effect) in [
+            (
+                r#"{"provider": {"sort": "price"}, "background": false}"#,
+                Local,
+            ),
+            (r#"{"plugins": [{"id": "web"}]}"#, Read),
+            (r#"{"conversation": "c1"}"#, Write),
+            (r#"{"background": true}"#, Write),
+            (
+                r#"{"tools": [{"type": "code_interpreter", "container": "c1"}]}"#,
+                Write,
+            ),
+        ] {
+            assert_eq!(effect_at_provider(body), effect, "{body}");
+        }
     }
 
     #[test]
