@@ -104,8 +104,14 @@ pub fn load(records: &impl Records, id: &str) -> io::Result<Option<ComparisonVie
     else {
         return Ok(None);
     };
+    let erased = records.erased_since(0).map_err(io::Error::other)?;
     let turns = turns.into_iter().map(|turn| {
-        let whole = read(&turn_file(&excerpts, &group, turn.root))?;
+        let file = turn_file(&excerpts, &group, turn.root);
+        // A host of version 0.3, or one with another home, has left the file.
+        if erased.contains(turn.root) && file.exists() {
+            fs::remove_file(&file)?;
+        }
+        let whole = read(&file)?;
         Ok(whole.unwrap_or_else(|| ComparedTurn {
             flow: turn.flow,
             message: ERASED.to_owned(),
