@@ -4,8 +4,10 @@
 use crate::activation::HostContext;
 use crate::memory_writer::MemoryWriter;
 use manes_engine::journal::MemoryChange;
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_engine::shared::arbiter::{OnceClaim, OnceError, OnceStep};
 use manes_format::ids::{Digest, FlowId, hash};
+use manes_ledger::Entry;
 use manes_memory::{MemoryError, ONCE};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,6 +17,13 @@ use std::collections::BTreeMap;
 struct FirstCall {
     flow: FlowId,
     call: Digest,
+}
+
+/// The flow that has used a value, if this record notes that.
+pub(crate) fn taker(record: &Entry) -> Option<FlowId> {
+    let body = MemoryBody::decode(record.body.as_deref()?)?;
+    let value = body.value.filter(|_| body.key.starts_with(ONCE))?;
+    Some(serde_json::from_str::<FirstCall>(&value).ok()?.flow)
 }
 
 /// Takes a step for a call in `flow`. The caller must not give up this future.

@@ -18,7 +18,8 @@ pub(crate) fn tool(name: &str, description: &str, parameters: &Json) -> Value {
 }
 
 /// The result of a call that has succeeded.
-pub(crate) fn output(text: String, data: Option<String>) -> Value {
+#[must_use]
+pub fn output(text: String, data: Option<String>) -> Value {
     let data = Value::Option(data.map(|data| Box::new(Value::String(data))));
     Value::ok(Some(Value::Record(vec![
         ("text".to_owned(), Value::String(text)),

@@ -101,6 +101,19 @@ fn is_visible(rules: &[Rule], server: &dyn ProviderFactory) -> bool {
     !(server as &dyn Any).is::<FunctionToolbox>() || names_server(rules, server.name())
 }
 
+fn version(
+    servers: &BTreeMap<String, Arc<dyn ProviderFactory>>,
+    deployments: &BTreeMap<String, Digest>,
+) -> Digest {
+    let lines = servers.iter().map(|(name, server)| {
+        let own = server.identity();
+        let deployed = own.component.and(deployments.get(name));
+        format!("{name} {}", deployed.unwrap_or(&own.version))
+    });
+    let lines = Vec::from_iter(lines).join("\n");
+    Digest(hash("tools", &[lines.as_bytes()]))
+}
+
 impl ToolCapability {
     /// The servers that an agent with these rules can reach.
     pub fn servers_for(&self, rules: &[Rule]) -> impl Iterator<Item = &Arc<dyn ProviderFactory>> {
@@ -131,11 +144,9 @@ impl ToolCapability {
             .map(|server| (server.name().to_owned(), server))
             .collect();
         let mut effects = EffectClaims::default();
-        let mut versions = Vec::new();
         for (name, server) in &servers {
             let toolbox = unversioned(TOOLBOX);
             effects = effects.and(server.effects().of_server(TOOLS, name, toolbox));
-            versions.push(format!("{name} {}", server.identity().version));
         }
         let components = servers
             .iter()
@@ -145,9 +156,15 @@ impl ToolCapability {
             fixed_lists: Arc::new(fixed_lists.collect()),
             interfaces,
             effects,
-            version: Digest(hash("tools", &[versions.join("\n").as_bytes()])),
+            version: version(&servers, &BTreeMap::new()),
             servers: Arc::new(servers),
         })
+    }
+
+    /// The version of these tools on a ledger whose capabilities have the deployment records with these leaf hashes.
+    #[must_use]
+    pub fn version_with(&self, deployments: &BTreeMap<String, Digest>) -> Digest {
+        version(&self.servers, deployments)
     }
 
     /// The server of the tool that the arguments of a call name.

@@ -32,6 +32,8 @@ pub(super) enum Kind {
     /// A read that only the record can answer.
     Sealed,
     Write,
+    /// A tool of the program that a rule names. Its code runs in the sandbox, where each of its requests is another call.
+    Own,
     Recall,
     /// A change of the memory that outlasts the conversation, or of a schedule.
     Remember,
@@ -163,7 +165,7 @@ impl Caller<'_> {
         match own::tool(tool, self.config) {
             Some(name) if name.ends_with(own::RESULT) => Kind::Host,
             Some(_) if own::is_step(tool) => Kind::Sealed,
-            Some(name) if !is_outside(name) => Kind::Host,
+            Some(name) if !is_outside(name) => Kind::Own,
             // A snippet continues from its transcript, and each of its requests is a call of the agent.
             None if snippet::is_snippet(tool, self.config) => {
                 if tool == snippet::CONTINUE {

@@ -51,7 +51,8 @@ impl MemoryHistory {
         Ok(history)
     }
 
-    pub(super) fn before(&self, position: u64, audience: &Audience) -> Moment {
+    /// The entries before `position`, and the values that rules with `once` have used before `once`.
+    pub(super) fn before(&self, position: u64, once: u64, audience: &Audience) -> Moment {
         let own = ["user/", "thread/"].into_iter().filter_map(|scope| {
             memory_keys::of_audience(scope, audience.user_name(), audience.thread_name())?.ok()
         });
@@ -60,6 +61,7 @@ impl MemoryHistory {
             .records
             .extend(audience.user_id().and_then(|user| self.users.get(&user)));
         for prefix in own.chain(["agents/", "shared/", ONCE, SCHEDULES].map(str::to_owned)) {
+            let position = if prefix == ONCE { once } else { position };
             for (key, changes) in self
                 .changes
                 .range(prefix.clone()..)

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `recorded`, `memory`, `version` | read a turn, the memory of its moment, and the project that runs it |
 //! | `call`, `tape` | describe calls, and pair new ones with recorded ones |
+//! | `tools` | compare today's tools with those of the turn |
 //! | `world`, `purse`, `races` | answer each call from the record, make it within the budget, or stop the run |
 //! | `scratch`, `services` | the host of one run |
 
@@ -18,6 +19,7 @@ mod recorded;
 mod scratch;
 mod services;
 mod tape;
+mod tools;
 mod version;
 mod world;
 
@@ -29,6 +31,7 @@ pub use world::Options;
 
 use crate::host::HostError;
 use crate::manifest::Manifest;
+use crate::once;
 use crate::query::FlowRecord;
 use crate::turns::Turn;
 use manes_api::{ActionChange, ComparedAction, TurnOutcome, TurnVerdict};
@@ -53,7 +56,8 @@ pub struct Rerunner<'a, R> {
     components: Components,
     options: Arc<Options>,
     memory: MemoryHistory,
-    deployments: Vec<u64>,
+    /// The position, the name and the leaf hash of each deployment record.
+    deployments: Vec<(u64, String, Digest)>,
     old: Mutex<HashMap<u64, Result<Arc<Version>, String>>>,
 }
 
@@ -64,6 +68,8 @@ pub struct Rerun {
     pub actions: Vec<ComparedAction>,
     /// Why it did not reach its end.
     pub stopped: Option<String>,
+    /// True if the record has answered calls although a web API, an MCP server or a folder of documents has changed.
+    pub has_other_servers: bool,
 }
 
 impl Rerun {
@@ -96,9 +102,14 @@ impl<'a, R: Records> Rerunner<'a, R> {
         services: Services,
         options: Arc<Options>,
     ) -> Result<Self, LedgerError> {
+        let mut deployments = Vec::new();
+        records.each_at(&records.positions(&RecordQuery::Deployments)?, |entry| {
+            let name = entry.envelope.agent.clone().unwrap_or_default();
+            deployments.push((entry.index, name, entry.leaf));
+        })?;
         Ok(Self {
             memory: MemoryHistory::read(records)?,
-            deployments: records.positions(&RecordQuery::Deployments)?,
+            deployments,
             components: Components {
                 wasm,
                 services,
@@ -120,8 +131,8 @@ impl<'a, R: Records> Rerunner<'a, R> {
     fn deployed_at(&self, position: u64) -> u64 {
         self.deployments
             .iter()
-            .rfind(|deployed| **deployed < position)
-            .map_or(0, |deployed| deployed + 1)
+            .rfind(|(deployed, ..)| *deployed < position)
+            .map_or(0, |(deployed, ..)| deployed + 1)
     }
 
     /// The version that has run a turn.
@@ -191,6 +202,8 @@ impl<'a, R: Records> Rerunner<'a, R> {
         let root = turn.flow.events.first().ok_or(HostError::Stopped)?;
         let moment = self.memory.before(
             turn.began.0,
+            // Another flow may have taken a value while this one ran.
+            turn.last_denial().unwrap_or(turn.began.0),
             &Turn::of(root)
                 .map(|root| root.event.audience())
                 .unwrap_or_default(),
@@ -198,7 +211,15 @@ impl<'a, R: Records> Rerunner<'a, R> {
         let mut memory = Vec::new();
         self.records
             .each_at(&moment.records, |entry| memory.push(entry))?;
+        memory.retain(|entry| once::taker(entry) != root.envelope.flow);
+        let deployments = self
+            .deployments
+            .iter()
+            .filter(|(position, ..)| *position < turn.began.0);
         let world = Arc::new(World {
+            deployments: deployments
+                .map(|(_, name, leaf)| (name.clone(), *leaf))
+                .collect(),
             turn: turn.clone(),
             version: version.clone(),
             options: self.options.clone(),
@@ -218,7 +239,9 @@ impl<'a, R: Records> Rerunner<'a, R> {
         let actions = world.actions(&recorded::published(&flow));
         let mut outcome = recorded::outcome(flow, model_ms);
         outcome.error.take_if(|_| stopped.is_some());
+        let has_other_servers = world.state().has_other_servers;
         Ok(Rerun {
+            has_other_servers,
             outcome,
             actions,
             stopped,

@@ -23,8 +23,9 @@ use manes_ledger::Entry;
 use manes_ledger::records::Records;
 use manes_policy::classifier::{MODELS, REQUESTS, TOOLS};
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
+use manes_policy::likeness;
 use serde_json::Value as Json;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 const ERASED: &str = "a part of its record was erased";
 
@@ -40,6 +41,10 @@ pub struct RecordedTurn {
     pub(super) env: BTreeMap<String, String>,
     /// The settings of the models that it has asked, and the versions of its providers, which are all that older records name.
     pub(super) settings: HashSet<String>,
+    /// The names in the rules for the own tools of its programs.
+    pub(super) own_rules: BTreeSet<String>,
+    /// The settings of its agents.
+    pub(super) configs: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 /// A recorded call.
@@ -49,6 +54,7 @@ pub(super) struct Taped {
     /// The place of its attempt in the flow.
     pub(super) attempt: usize,
     pub(super) number: u64,
+    /// The position of its record, or of its attempt's start if it has no single record.
     pub(super) position: u64,
     pub(super) result: Recorded,
     pub(super) notes: Option<Json>,
@@ -87,7 +93,7 @@ impl Taped {
             Recorded::Answer(_, is_of_last) => *is_of_last,
             Recorded::Lacking(_) => false,
             Recorded::Outcome(_) => {
-                matches!(self.call.kind, Kind::Write | Kind::Remember)
+                matches!(self.call.kind, Kind::Write | Kind::Own | Kind::Remember)
                     && error_in(self.value()) != Some("invalid")
             }
         }
@@ -154,10 +160,17 @@ impl RecordedTurn {
                 &changed,
             )?;
             turn.flow.attempts.push(attempt.clone());
+            let own = component
+                .own_tools()
+                .map(|tools| tools.wanted.rules.clone());
+            turn.own_rules.extend(own.into_iter().flatten());
+            turn.configs.insert(deployment.name, deployment.config);
         }
         for call in published(&turn.flow) {
-            turn.calls
-                .push(turn.taped(call, 0, Recorded::Outcome(Ok(None))));
+            turn.calls.push(Taped {
+                position: u64::MAX,
+                ..turn.taped(call, 0, Recorded::Outcome(Ok(None)))
+            });
         }
         turn.calls
             .sort_by_key(|taped| (taped.attempt, taped.number));
@@ -179,6 +192,15 @@ impl RecordedTurn {
             .iter()
             .filter(|taped| taped.call.kind == Kind::Model);
         outcome(self.flow.clone(), models.map(|taped| taped.took_ms).sum())
+    }
+
+    /// The position of its last denied call.
+    pub(super) fn last_denial(&self) -> Option<u64> {
+        let calls = self.flow.attempts.iter().flat_map(|attempt| &attempt.calls);
+        calls
+            .filter(|call| is_denial(call))
+            .map(|call| call.index)
+            .max()
     }
 
     /// The place of the attempt in which an agent has handled an event.
@@ -302,11 +324,11 @@ impl RecordedTurn {
         }
         for (number, exchange) in exchanges.by_call().map_err(broken)? {
             let call = Call::request(&exchange.method, &exchange.url, &exchange.body);
-            self.calls.push(self.taped(
-                call,
-                number,
-                Recorded::Outcome(Ok(Some(response(exchange)))),
-            ));
+            let result = Recorded::Outcome(Ok(Some(response(exchange))));
+            self.calls.push(Taped {
+                position: attempt.start.index,
+                ..self.taped(call, number, result)
+            });
         }
         Ok(())
     }
@@ -400,26 +422,31 @@ fn response(exchange: HttpExchange<Vec<u8>>) -> Value {
     ])))
 }
 
-/// The events that are no results, and that no agent has handled. They count as writes, because other programs may act on them.
+/// The events that no agent has handled. They count as writes, because other programs may act on them.
+///
+/// The text of a result is an answer, and so is any text or JSON on a topic that ends in `.done`.
 pub(super) fn published(flow: &FlowRecord) -> Vec<Call> {
     let handled: HashSet<_> = flow
         .attempts
         .iter()
         .filter_map(|attempt| attempt.start.envelope.cause)
         .collect();
-    let left = flow.events.iter().skip(1).filter(|event| {
-        event.envelope.task.is_none()
-            && !handled.contains(&event.leaf)
-            && !flow.answers.contains(&event.leaf)
-    });
-    let write = |turn: Turn| {
-        Call::new(
-            Kind::Write,
-            format!("the topic {}", turn.event.topic),
-            serde_json::json!({ "message": turn.text() }),
-        )
+    let left = flow.events.iter().skip(1);
+    let left = left.filter(|event| event.envelope.task.is_none() && !handled.contains(&event.leaf));
+    let write = |event: &Entry| {
+        let turn = Turn::of(event)?;
+        let (topic, bytes) = (&turn.event.topic, turn.event.content.data.as_bytes());
+        let is_result = flow.answers.contains(&event.leaf);
+        let message = match std::str::from_utf8(bytes).map(|_| turn.text()) {
+            Err(_) => likeness::body(bytes),
+            Ok(_) if is_result && topic.ends_with(".done") => return None,
+            Ok(text) if is_result && likeness::nested(&text).is_none() => Json::Null,
+            Ok(text) => text.into(),
+        };
+        let args = serde_json::json!({ "message": message });
+        Some(Call::new(Kind::Write, format!("the topic {topic}"), args))
     };
-    left.filter_map(Turn::of).map(write).collect()
+    left.filter_map(write).collect()
 }
 
 /// The end of a recorded flow or a new one.

@@ -22,6 +22,8 @@ pub(super) struct Tape {
     /// The changes of the memory so far.
     changes: Vec<Call>,
     actions: Vec<Call>,
+    /// True if a workflow has other steps, so that a read may now come before or after the write of another agent.
+    pub(super) has_other_steps: bool,
 }
 
 /// The recorded calls of the same target, those of the same attempt first.
@@ -32,6 +34,7 @@ fn candidates<'a>(
 ) -> impl Iterator<Item = (Place, &'a Taped)> {
     let same = calls.iter().enumerate().filter(move |(_, taped)| {
         taped.call.target == call.target
+            && taped.call.kind != Kind::Own
             && (taped.call.kind == Kind::Question) == (call.kind == Kind::Question)
     });
     // Keys, lists and handles mean something else to another agent.
@@ -114,11 +117,16 @@ impl Tape {
         call: &'a Call,
     ) -> Option<&'a Taped> {
         let is_current = |place: Place, read: &Taped| {
-            let mut writes = calls.iter().enumerate().filter(|(_, taped)| {
-                taped.attempt == read.attempt && taped.call.kind == Kind::Write && taped.is_action()
-            });
+            let mut writes = calls
+                .iter()
+                .enumerate()
+                .filter(|(_, taped)| taped.call.kind == Kind::Write && taped.is_action());
             call.kind != Kind::Read
-                || writes.all(|(write, _)| self.used.contains(&write) == (write < place))
+                || writes.all(|(at, write)| match write.attempt == read.attempt {
+                    true => self.used.contains(&at) == (at < place),
+                    false if !self.has_other_steps => true,
+                    false => self.used.contains(&at) == (write.position < read.position),
+                })
         };
         let equal: Vec<_> = candidates(calls, attempt, call)
             .filter(|(place, taped)| taped.call.args == call.args && is_current(*place, taped))
@@ -195,20 +203,27 @@ impl Tape {
         best.map(|(place, taped, found)| (self.take((place, taped)), found.values.is_empty()))
     }
 
+    /// Notes an action that needs no recorded result, or cannot get one.
+    pub(super) fn add_action(&mut self, call: &Call) {
+        self.actions.push(call.clone());
+    }
+
     /// Compares the actions of both runs, in whatever order they came. The most similar ones are paired first.
     pub(super) fn actions(
         &self,
         calls: &[Taped],
         likeness: &Likeness,
         was_stopped: bool,
+        counts: impl Fn(&Call) -> bool,
     ) -> Vec<ComparedAction> {
         let recorded: Vec<&Call> = calls
             .iter()
-            .filter(|taped| taped.is_action())
+            .filter(|taped| taped.is_action() && counts(&taped.call))
             .map(|taped| &taped.call)
             .collect();
+        let made = || self.actions.iter().filter(|call| counts(call));
         let mut pairs = Vec::new();
-        for (new, after) in self.actions.iter().enumerate() {
+        for (new, after) in made().enumerate() {
             let same = recorded
                 .iter()
                 .enumerate()
@@ -232,11 +247,7 @@ impl Tape {
             fields: Vec::new(),
             reworded: Vec::new(),
         };
-        let mut actions: Vec<_> = self
-            .actions
-            .iter()
-            .map(|call| alone(call, ActionChange::New))
-            .collect();
+        let mut actions: Vec<_> = made().map(|call| alone(call, ActionChange::New)).collect();
         let mut paired = HashSet::new();
         for (found, new, old, before) in pairs {
             if let Some(action) = actions

@@ -5,24 +5,24 @@ use super::purse::{EMPTY, Purse};
 use super::races::Races;
 use super::recorded::{Recorded, RecordedTurn, Taped, error_in};
 use super::tape::{Attempt, Tape};
+use super::tools::{Check, is_listed, set_arguments};
 use super::version::Version;
 use crate::unfinished;
 use manes_api::ComparedAction;
 use manes_engine::abort::AbortReason;
-use manes_engine::content::{own, tool_result, tool_schema};
+use manes_engine::content::{own, tool_result};
 use manes_engine::journal::{AttemptContext, Journal};
 use manes_engine::provider::past::{Inputs, Past, RealProvider};
 use manes_engine::provider::{BoxFuture, ProviderAnswer, ProviderCall, ProviderFailure};
 use manes_engine::shared::spending::CostRange;
-use manes_format::ids::ActivationId;
+use manes_format::ids::{ActivationId, Digest};
 use manes_format::record::EndStatus;
 use manes_format::value::{Handle, Origin, Value};
 use manes_ledger::Entry;
-use manes_policy::classifier::{Effect, TOOLS, effect_at_provider};
-use manes_policy::function::FunctionId;
+use manes_policy::classifier::{DEFAULT_MODEL, Effect, TOOLS, effect_at_provider};
 use manes_policy::likeness::Likeness;
 use serde_json::Value as Json;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::SetOnce;
@@ -47,6 +47,8 @@ pub(super) struct World {
     pub(super) options: Arc<Options>,
     /// The entries of the memory whose values of that time are erased.
     pub(super) lost: Vec<String>,
+    /// The leaf hash of each deployment record that was in force.
+    pub(super) deployments: BTreeMap<String, Digest>,
     /// Why the run cannot go on.
     pub(super) stopped: SetOnce<String>,
     pub(super) races: Races,
@@ -61,6 +63,8 @@ pub(super) struct State {
     /// The last time that each agent has read from the record.
     times: HashMap<ActivationId, (Duration, Instant)>,
     pub(super) model_ms: u64,
+    /// True if the record has answered a call although a server of tools has changed.
+    pub(super) has_other_servers: bool,
 }
 
 /// Where the answer to a call comes from.
@@ -95,6 +99,7 @@ impl World {
             &self.turn.calls,
             &self.options.likeness,
             self.stopped.initialized(),
+            |call| call.kind != Kind::Own || self.has_rule_in_both(&call.target),
         )
     }
 
@@ -120,7 +125,7 @@ impl World {
         }
     }
 
-    fn attempt(&self, subject: &AttemptContext) -> Attempt {
+    pub(super) fn attempt(&self, subject: &AttemptContext) -> Attempt {
         self.turn.attempt(&subject.agent, Some(subject.event))
     }
 
@@ -136,6 +141,10 @@ impl World {
         let (found, otherwise) = match call.kind {
             _ if self.stopped.initialized() => (None, Source::Nowhere(String::new())),
             Kind::Host | Kind::Wait => (None, Source::Real),
+            Kind::Own => {
+                tape.add_action(call);
+                (None, Source::Real)
+            }
             Kind::Clock | Kind::Random => (tape.reading(calls, attempt, call), Source::Real),
             Kind::Tools => (
                 tape.read(calls, attempt, call)
@@ -150,25 +159,14 @@ impl World {
             ),
             Kind::Recall => (tape.recall(calls, attempt, call), Source::Real),
             Kind::Note | Kind::Remember => (tape.change(calls, attempt, call), Source::Real),
-            Kind::Read if self.options.reads => (tape.read(calls, attempt, call), Source::Real),
-            Kind::Read => (
-                tape.read(calls, attempt, call),
-                Source::Nowhere(format!(
-                    "it needs a new read of {target}, which --reads allows"
-                )),
-            ),
+            Kind::Read => (tape.read(calls, attempt, call), self.new_read(target)),
             Kind::Sealed => (
                 tape.read(calls, attempt, call),
                 Source::Nowhere(format!("the record lacks its call of {target}")),
             ),
             Kind::Write | Kind::Question => {
                 let similar = tape.act(calls, attempt, call, &self.options.likeness);
-                (
-                    similar.map(|(taped, _)| taped),
-                    Source::Nowhere(format!(
-                        "the result of its new call of {target} is not known"
-                    )),
-                )
+                (similar.map(|(taped, _)| taped), new_write(target))
             }
         };
         match found {
@@ -214,6 +212,7 @@ impl World {
     async fn serve(&self, call: ProviderCall<'_>, real: &mut RealProvider) -> ProviderAnswer {
         let journal = real.guest.journal.clone();
         let subject = journal.subject();
+        self.note_steps(subject, real);
         let described = match self.describe(&call, real) {
             // It drops a handle that only the record knows.
             Some((
@@ -241,19 +240,38 @@ impl World {
             return answer;
         }
         self.hold_loser(&journal, &described).await;
-        if let Some(refusal) = self.refusal(&call, &described, real).await {
-            return refusal;
+        let check = match is_listed(&call, &described, real) {
+            true => self.check_now(&call, &described, real).await,
+            false => Check::Unknown,
+        };
+        if let Check::Fails(case, why) = &check
+            && !self.has_failed_with(&described, case)
+        {
+            return Ok(Some(tool_result::error(case, why.clone()))).into();
         }
         let source = match (described.kind, self.source(subject, &described)) {
             (_, nowhere @ Source::Nowhere(_)) => nowhere,
             (Kind::Model, source) => self.source_of_answer(source, &call, real),
+            (_, Source::Record(taped)) if check == Check::Passes => {
+                self.source_of_result(taped, &described, real)
+            }
             (Kind::Folders, Source::Record(taped)) if !matches!(taped.value(), Some(Value::List(all)) if all.len() == real.guest.grants.directories.len()) => {
                 Source::Real
             }
             (_, source) => source,
         };
         match source {
-            Source::Record(taped) => self.play(taped, subject, call.number),
+            Source::Record(taped) => {
+                let mut answer = self.play(taped, subject, call.number);
+                if let Ok(Some(result)) = &mut answer.outcome
+                    && described.kind == Kind::Write
+                    && described.args != taped.call.args
+                    && own::tool(&described.target, &real.guest.environment.config).is_some()
+                {
+                    set_arguments(result, &described.args);
+                }
+                answer
+            }
             Source::Real
                 if described.kind == Kind::Clock
                     && let Some(time) = self.later_time(subject) =>
@@ -262,6 +280,15 @@ impl World {
             }
             Source::Real => self.pay(call, real, described.kind == Kind::Model).await,
             Source::Nowhere(why) => self.stopping(why),
+        }
+    }
+
+    /// A workflow with other steps may run its agents in another order.
+    fn note_steps(&self, subject: &AttemptContext, real: &RealProvider) {
+        if self.version.manifest.workflow.contains_key(&subject.agent)
+            && self.turn.configs.get(&subject.agent) != Some(&*real.guest.environment.config)
+        {
+            self.state().tape.has_other_steps = true;
         }
     }
 
@@ -307,77 +334,73 @@ impl World {
             _ if self.version.is_old && !is_same => {
                 Source::Nowhere("the manifest no longer has the model that answered".to_owned())
             }
-            _ => match call
-                .args
-                .first()
-                .and_then(|request| request.field("body")?.as_str())
-                .map(effect_at_provider)
-            {
-                Some(Effect::Write) => Source::Nowhere(
+            _ => match self.effect_at_provider(&call.args) {
+                Effect::Write => Source::Nowhere(
                     "its request lets the model's provider change something".to_owned(),
                 ),
-                Some(Effect::Read) if !self.options.reads => Source::Nowhere(
-                    "its request lets the model's provider read, which --reads allows".to_owned(),
+                Effect::Read if !self.options.reads => Source::Nowhere(
+                    "its request may let the model's provider read, which --reads allows"
+                        .to_owned(),
                 ),
                 _ => Source::Real,
             },
         }
     }
 
-    /// The error with which today's list of tools answers a call, before any server would see it.
-    async fn refusal(
+    /// What a request lets the provider do, together with the fields that the sections of its model and of the fallbacks add.
+    fn effect_at_provider(&self, args: &[Value]) -> Effect {
+        let (models, request) = (&self.version.manifest.model, args.first());
+        let name = request.and_then(|request| request.field("model").unwrap_or(request).as_str());
+        let first = models.get(
+            name.filter(|name| !name.is_empty())
+                .unwrap_or(DEFAULT_MODEL),
+        );
+        let fallbacks = first.iter().flat_map(|first| &first.fallback);
+        let added = first
+            .into_iter()
+            .chain(fallbacks.filter_map(|name| models.get(name)))
+            .map(|model| effect_at_provider(&Json::from(model.extra_body.clone()).to_string()));
+        let own = request.and_then(|request| request.field("body")?.as_str());
+        added
+            .chain(own.map(effect_at_provider))
+            .max()
+            .unwrap_or(Effect::Local)
+    }
+
+    /// A recorded error does not count if the tools of that time have refused a call that today's tools accept.
+    fn source_of_result<'a>(
         &self,
-        call: &ProviderCall<'_>,
+        taped: &'a Taped,
         tool: &Call,
-        real: &mut RealProvider,
-    ) -> Option<ProviderAnswer> {
-        let is_own = own::tool(&tool.target, &real.guest.environment.config).is_some();
-        if call.function.unversioned() != TOOLS
-            || !matches!(tool.kind, Kind::Read | Kind::Write)
-            || is_own
-        {
-            return None;
+        real: &RealProvider,
+    ) -> Source<'a> {
+        let has_changed = !self.version.is_old && self.has_other_servers(real);
+        self.state().has_other_servers |= has_changed;
+        if !matches!(error_in(taped.value()), Some("invalid" | "unavailable")) {
+            return Source::Record(taped);
         }
-        let function = FunctionId {
-            name: "available".to_owned(),
-            ..call.function.clone()
-        };
-        let recorded = self.turn.calls.iter().find(|taped| {
-            self.version.is_old
-                && taped.call.kind == Kind::Tools
-                && Some(taped.attempt) == self.attempt(real.guest.journal.subject())
-        });
-        let listed = match recorded {
-            Some(taped) => taped.value()?.clone(),
-            None => real
-                .call(ProviderCall {
-                    function: &function,
-                    pass: None,
-                    pieces: None,
-                    args: Vec::new(),
-                    ..*call
-                })
-                .await
-                .outcome
-                .ok()??,
-        };
-        let Value::List(listed) = listed else {
-            return None;
-        };
-        let (case, why) = match listed
-            .iter()
-            .find(|known| known.field("name").and_then(Value::as_str) == Some(&tool.target))
-        {
-            Some(known) => (
-                "invalid",
-                tool_schema::check(known.field("parameters")?.as_str()?, &tool.args).err()?,
-            ),
-            None => ("unavailable", format!("there is no tool {}", tool.target)),
-        };
-        let was_refused =
-            |taped: &Taped| taped.call == *tool && error_in(taped.value()) == Some(case);
-        (!self.turn.calls.iter().any(was_refused))
-            .then(|| Ok(Some(tool_result::error(case, why))).into())
+        let target = &tool.target;
+        match self.check_then(Some(taped.attempt), &taped.call) {
+            Check::Passes => Source::Record(taped),
+            Check::Unknown if !has_changed => Source::Record(taped),
+            _ if tool.kind == Kind::Read => self.new_read(target),
+            Check::Fails(..) if !taped.is_action() => {
+                self.state().tape.add_action(tool);
+                new_write(target)
+            }
+            _ => Source::Nowhere(format!(
+                "its call of {target} has failed, and the tools have changed since"
+            )),
+        }
+    }
+
+    fn new_read(&self, target: &str) -> Source<'static> {
+        match self.options.reads {
+            true => Source::Real,
+            false => Source::Nowhere(format!(
+                "it needs a new read of {target}, which --reads allows"
+            )),
+        }
     }
 
     fn play(&self, taped: &Taped, subject: &AttemptContext, number: u64) -> ProviderAnswer {
@@ -472,6 +495,12 @@ impl World {
             _ => answer,
         }
     }
+}
+
+fn new_write(target: &str) -> Source<'static> {
+    Source::Nowhere(format!(
+        "the result of its new call of {target} is not known"
+    ))
 }
 
 fn of_call(handle: &Handle, call: u64) -> Handle {

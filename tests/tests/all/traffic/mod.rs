@@ -1,5 +1,7 @@
 //! `manes eval` on recorded turns. The model never repeats its words, and the shop must get no request.
 
+mod hidden;
+
 use crate::cli::cmd::{Cmd, binary};
 use crate::cli::desk::{Desk, component, repository};
 use crate::models::mock::{Mock, Reply, Request};

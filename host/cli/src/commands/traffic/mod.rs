@@ -24,6 +24,7 @@ use manes_runtime::{comparisons, query};
 use manes_system::System;
 use report::{Report, Tried};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The number of turns that run at the same time.
@@ -37,6 +38,8 @@ struct Trial<'a> {
     files: &'a Manifest,
     new: Arc<Version>,
     judge: Option<(&'a str, Arc<Version>)>,
+    /// See [`manes_runtime::rerun::Rerun::has_other_servers`].
+    has_other_servers: AtomicBool,
 }
 
 pub(crate) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<CommandExit> {
@@ -62,7 +65,7 @@ pub(crate) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
     });
     let reader = context::reader(global)?;
     let trial = Trial::new(args, &reader, (&files, changed.as_ref()), options.clone())?;
-    let untried = trial
+    let mut untried = trial
         .runner
         .untried(&trial.new, flows.iter().map(|flow| flow.record))?;
 
@@ -93,6 +96,9 @@ pub(crate) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
     let mut tried: Vec<(u64, Tried)> = running.try_collect().await?;
     drop(progress);
     tried.sort_by_key(|(position, _)| *position);
+    if trial.has_other_servers.load(Ordering::Relaxed) {
+        untried.insert("the definition of a tool server".to_owned());
+    }
 
     let view = ComparisonView {
         id: hex(&system.salt()[..8]),
@@ -229,6 +235,7 @@ impl<'a> Trial<'a> {
             files,
             new,
             judge,
+            has_other_servers: AtomicBool::new(false),
         })
     }
 
@@ -254,6 +261,8 @@ impl<'a> Trial<'a> {
             }
         };
         let run = self.runner.run(&self.new, &recorded).await?;
+        self.has_other_servers
+            .fetch_or(run.has_other_servers, Ordering::Relaxed);
         turn.before = recorded.outcome();
         turn.verdict = run.verdict(&turn.before);
         (turn.after, turn.actions, turn.stopped) = (run.outcome, run.actions, run.stopped);
