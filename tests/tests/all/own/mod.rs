@@ -130,6 +130,39 @@ fn a_function_in_the_sandbox_gets_rules_and_appears_in_streams() {
 }
 
 #[test]
+fn a_function_in_the_sandbox_is_an_action_while_a_rule_names_it() {
+    let Some(desk) = shop("") else { return };
+    let source = desk.folder().join("shop.js");
+    let program = fs::read_to_string(&source).unwrap();
+    answer(&desk, "refund", 20);
+    let flow = listed(&desk, "flows", "flow").pop().unwrap();
+    manes(&desk, "test --lasting --from").arg(flow).ok();
+    let verdict = |code| {
+        let report = manes(&desk, "eval --last 1 --json").exits(code).json();
+        let actions = report["turns"][0]["actions"].as_array().unwrap().iter();
+        Value::from_iter(actions.map(|action| json!([action["target"], action["change"]])))
+    };
+    let score = || manes(&desk, "eval").json()["before"]["score"].clone();
+    assert_eq!(verdict(0), json!([["own/refund", "same"]]));
+    assert_eq!(score(), 1.0);
+
+    // The answer stays the same.
+    let skipping = program.replace(
+        "  try {",
+        "  if (name === 'refund') return 'refunded 20';\n  try {",
+    );
+    fs::write(&source, skipping).unwrap();
+    assert_eq!(verdict(4), json!([["own/refund", "missing"]]));
+    assert_eq!(score(), 0.0);
+
+    fs::write(&source, program).unwrap();
+    let rules =
+        r#""own/refund if amount <= 50 once per amount", "own/refund if amount < 500 ask", "#;
+    desk.write_manifest(&AGENT.replace(rules, ""));
+    assert_eq!(verdict(0), json!([]));
+}
+
+#[test]
 fn outside_code_gets_only_its_grants_and_harms_only_its_call() {
     let servers = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [granted, other] = servers

@@ -68,8 +68,8 @@ impl Tolerance for Fit {
         match (stub.function.unversioned(), &stub.answer) {
             _ if !self.is_evaluation => false,
             (TOOLS, _) if stub.function.name == "available" => self.has_all_tools,
-            (TOOLS, StubAnswer::Returns(Some(result))) => {
-                self.is_lasting && tool.is_some_and(|tool| stays_inside(tool, result))
+            (TOOLS, StubAnswer::Returns(Some(_))) => {
+                self.is_lasting && tool.is_some_and(is_inner_step)
             }
             // Timeouts must not see a jump from the recorded clock to the real one.
             ("wasi:clocks/monotonic-clock", _) => self.is_lasting,
@@ -94,7 +94,7 @@ impl Tolerance for Fit {
                 Request::of(recorded.first()?)?.distance(&Request::of(first)?, &self.rewording)
             }
             // A read with other words is another read.
-            _ if call.effect != Effect::Write => None,
+            _ if call.effect != Effect::Write && !is_own_tool(stub) => None,
             (TOOLS, _) if !is_same_target => None,
             (TOOLS, _) => self
                 .rewording
@@ -106,15 +106,24 @@ impl Tolerance for Fit {
     }
 }
 
-/// True for a tool whose code runs in a sandbox. Whatever it does outside is another call.
-pub(super) fn stays_inside(tool: &str, result: &Value) -> bool {
+/// True if the host has let a program run one of its own tools in the sandbox.
+pub(super) fn runs_inside(tool: &str, result: &Value) -> bool {
     let result = result.to_json();
     let data = result.pointer("/ok/data").and_then(Json::as_str);
-    let data: Json = data
-        .and_then(|data| serde_json::from_str(data).ok())
-        .unwrap_or_default();
+    let data = data.and_then(|data| serde_json::from_str::<Json>(data).ok());
+    matches!(tool.split_once('/'), Some((own::SERVER, _)))
+        && data.is_some_and(|data| data.get("inside").is_some())
+}
+
+fn is_own_tool(stub: &Stub) -> bool {
+    let tool = stub.args.iter().flatten().next().and_then(Value::as_str);
+    matches!((tool, &stub.answer), (Some(tool), StubAnswer::Returns(Some(result))) if runs_inside(tool, result))
+}
+
+/// True for a snippet, and for the report of a tool in the sandbox. Whatever they do outside is another call.
+pub(super) fn is_inner_step(tool: &str) -> bool {
     match tool.split_once('/') {
-        Some((own::SERVER, name)) => name.ends_with(own::RESULT) || data.get("inside").is_some(),
+        Some((own::SERVER, name)) => name.ends_with(own::RESULT),
         Some((snippet::SERVER, name)) => {
             tool == snippet::CONTINUE || snippet::LANGUAGES.contains(&name)
         }

@@ -1,6 +1,6 @@
 //! What a lasting case takes from the record: the memory and the turns before it, its actions, and its ratings.
 
-use super::fit::{Request, stays_inside};
+use super::fit::{Request, is_inner_step, runs_inside};
 use manes_engine::content::event::{Event, HISTORY, UNFINISHED};
 use manes_engine::content::own;
 use manes_engine::content::turn::FILES;
@@ -85,14 +85,13 @@ fn is_recall(call: &RecordedCall) -> bool {
     ["get", "scan", "search"].contains(&call.function.name.as_str())
 }
 
-/// True for a write outside that has succeeded, so that a real model has to make it too.
+/// True for a write outside or a tool under an `own/` rule that has succeeded, so that a real model has to make it too.
 pub(super) fn is_action(call: &RecordedCall, args: &[Value], result: Option<&Value>) -> bool {
     match (call.function.unversioned(), args.first(), result) {
+        (TOOLS, Some(Value::String(tool)), Some(result)) if runs_inside(tool, result) => true,
         _ if call.effect != Effect::Write => false,
         (_, _, Some(Value::Result(Err(_)))) | (MODELS | MEMORY | SCHEDULES, ..) => false,
-        (TOOLS, Some(Value::String(tool)), Some(result)) => {
-            !own::is_step(tool) && !stays_inside(tool, result)
-        }
+        (TOOLS, Some(Value::String(tool)), Some(_)) => !own::is_step(tool) && !is_inner_step(tool),
         (REQUESTS, Some(request), Some(result)) => {
             let status = result
                 .to_json()

@@ -1,6 +1,6 @@
 //! Answers the HTTP requests of an evaluation, whose network is real. Of the requests of agents, only reads get past it.
 
-use super::fit::{Request, Rewording};
+use super::fit::{Request, Rewording, runs_inside};
 use super::stub_network::StubNetwork;
 use manes_engine::abort::AbortReason;
 use manes_engine::content::event::{Event, UNFINISHED};
@@ -55,7 +55,14 @@ impl Past for StandIn {
                 true => self.script.stubbed(attempt, &real.name, &call),
                 false => self.script.answer(attempt, &real.name, &call),
             };
+            let tool = call
+                .args
+                .first()
+                .and_then(Value::as_str)
+                .unwrap_or_default();
             match stubbed {
+                // The stub only notes the call. The tool runs with the words that the model has chosen now.
+                Some(Ok(Some(result))) if runs_inside(tool, &result) => real.call(call).await,
                 Some(outcome) => outcome.map_err(ProviderFailure::Ended).into(),
                 None => real.call(call).await,
             }
