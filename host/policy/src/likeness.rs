@@ -18,7 +18,9 @@ const NOTES: [&str; 6] = [
 /// Such a field is free text if it has several words. A single word is often a code, such as `fraudulent`.
 const REASONS: [&str; 2] = ["reason", "why"];
 /// Such a field may be the point of its call. It is free text too, unless it is gone or a number in it was replaced.
-const TEXTS: [&str; 10] = [
+const TEXTS: [&str; 12] = [
+    "answer",
+    "reply",
     "message",
     "text",
     "body",

@@ -96,11 +96,10 @@ pub(crate) fn extras<'a>(model: &'a str, arguments: &'a Json) -> impl Iterator<I
 /// The extras that only choose a server, or shape the answer.
 const LOCAL_EXTRAS: &str = "chat_template_kwargs generationConfig keep_alive options provider safetySettings serviceTier service_tier \
     stored think transforms usage";
-/// The tools of a provider that change nothing which outlasts the request.
-const READING_TOOLS: &str = "codeExecution code_execution code_interpreter fileSearch file_search googleMaps googleSearch \
-    googleSearchRetrieval image_generation urlContext urls web_fetch web_search web_search_preview";
-/// The fields with which a request changes something at the provider, or calls other servers.
-const WRITING_FIELDS: &str = "background container conversation mcp_servers";
+/// The tools of a provider, beside its searches, that change nothing which outlasts the request.
+const READING_TOOLS: &str = "codeExecution code_execution code_interpreter googleMaps image_generation urlContext urls web_fetch";
+/// The fields with which a request changes something at the provider.
+const WRITING_FIELDS: &str = "background container conversation";
 
 /// What a request lets the provider do beside answering. An unknown tool may write, and an unknown field may read.
 #[must_use]
@@ -120,7 +119,9 @@ pub fn effect_at_provider(body: &str) -> Effect {
         return Effect::Write;
     }
     let effects = extras("", &arguments).map(|extra| match extra.trim_start_matches('/') {
+        extra if extra == "tools" || extra.to_lowercase().contains("mcp") => Effect::Write,
         extra if is_in(LOCAL_EXTRAS, extra) => Effect::Local,
+        extra if extra.to_lowercase().contains("search") => Effect::Read,
         extra if is_in(READING_TOOLS, extra) || arguments.get(extra).is_some() => Effect::Read,
         _ => Effect::Write,
     });
@@ -203,6 +204,8 @@ mod tests {
             (r#"{"plugins": [{"id": "web"}]}"#, Read),
             (r#"{"conversation": "c1"}"#, Write),
             (r#"{"background": true}"#, Write),
+            (r#"{"mcpServers": []}"#, Write),
+            (r#"{"tools": [{"name": "pay"}]}"#, Write),
             (
                 r#"{"tools": [{"type": "code_interpreter", "container": "c1"}]}"#,
                 Write,
