@@ -16,7 +16,7 @@ pub struct ComparisonView {
     pub about: String,
     /// Money that the run has spent on models, in millionths of a US dollar.
     pub spent: u64,
-    /// The changed capabilities and outside code whose calls got their recorded results.
+    /// The changed capabilities, servers and outside code whose calls got their recorded results.
     pub untried: Vec<String>,
     /// The turns, oldest first.
     pub turns: Vec<ComparedTurn>,

@@ -26,6 +26,7 @@ use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::likeness;
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::ops::Range;
 
 const ERASED: &str = "a part of its record was erased";
 
@@ -54,8 +55,9 @@ pub(super) struct Taped {
     /// The place of its attempt in the flow.
     pub(super) attempt: usize,
     pub(super) number: u64,
-    /// The position of its record, or of its attempt's start if it has no single record.
     pub(super) position: u64,
+    /// The positions between which it may have happened. For a call of a task, these are the beginning and the end of the task.
+    pub(super) span: Range<u64>,
     pub(super) result: Recorded,
     pub(super) notes: Option<Json>,
     pub(super) cost: CallCost,
@@ -167,10 +169,8 @@ impl RecordedTurn {
             turn.configs.insert(deployment.name, deployment.config);
         }
         for call in published(&turn.flow) {
-            turn.calls.push(Taped {
-                position: u64::MAX,
-                ..turn.taped(call, 0, Recorded::Outcome(Ok(None)))
-            });
+            turn.calls
+                .push(turn.taped(call, 0, Recorded::Outcome(Ok(None))));
         }
         turn.calls
             .sort_by_key(|taped| (taped.attempt, taped.number));
@@ -217,6 +217,7 @@ impl RecordedTurn {
             attempt: self.flow.attempts.len(),
             number,
             position: 0,
+            span: 0..u64::MAX,
             result,
             notes: None,
             cost: CallCost::NOTHING,
@@ -256,6 +257,11 @@ impl RecordedTurn {
         caller: Caller<'_>,
         changed: &BTreeMap<Vec<u8>, Json>,
     ) -> Result<(), String> {
+        let position = |record: &Option<Entry>| record.as_ref().map(|record| record.index);
+        let whole =
+            position(&attempt.event).unwrap_or(0)..position(&attempt.end).unwrap_or(u64::MAX);
+        // How far a cancelled task has come was a matter of chance.
+        let has_lost = attempt.status() == Some(EndStatus::Cancelled);
         let broken = |NotRepresentable| "one of its HTTP requests broke off";
         let (mut exchanges, mut numbers) = (ExchangeTracker::default(), HashSet::new());
         let entries: BTreeMap<_, _> = attempt
@@ -299,7 +305,7 @@ impl RecordedTurn {
             });
             let Some(entry) = entries
                 .get(&recorded.position)
-                .filter(|_| call.kind != Kind::Host)
+                .filter(|_| call.kind != Kind::Host && !(has_lost && call.kind == Kind::Own))
             else {
                 continue;
             };
@@ -311,6 +317,10 @@ impl RecordedTurn {
             let envelope = &entry.envelope;
             self.calls.push(Taped {
                 position: entry.index,
+                span: match is_task(attempt) {
+                    true => whole.clone(),
+                    false => entry.index..entry.index + 1,
+                },
                 notes: CallBody::of(entry).and_then(|body| Some(body.notes?.to_json())),
                 cost: CallCost {
                     tokens: envelope.tokens.unwrap_or(0),
@@ -326,7 +336,7 @@ impl RecordedTurn {
             let call = Call::request(&exchange.method, &exchange.url, &exchange.body);
             let result = Recorded::Outcome(Ok(Some(response(exchange))));
             self.calls.push(Taped {
-                position: attempt.start.index,
+                span: whole.clone(),
                 ..self.taped(call, number, result)
             });
         }
@@ -334,14 +344,15 @@ impl RecordedTurn {
     }
 }
 
+fn is_task(attempt: &AttemptRecord) -> bool {
+    let event = attempt.event.as_ref();
+    event.is_some_and(|event| event.envelope.task.is_some())
+}
+
 /// Refuses an attempt whose end had a cause that a new run does not meet. A workflow cancels its own tasks again.
 fn check(attempt: &AttemptRecord) -> Result<(), &'static str> {
-    let is_task = attempt
-        .event
-        .as_ref()
-        .is_some_and(|event| event.envelope.task.is_some());
     match attempt.status() {
-        Some(EndStatus::Cancelled) if !is_task => Err("it was cancelled"),
+        Some(EndStatus::Cancelled) if !is_task(attempt) => Err("it was cancelled"),
         Some(EndStatus::Interrupted | EndStatus::Deadline) | None => Err("its host interrupted it"),
         Some(EndStatus::Unknown) => Err("the outcome of one of its writes is unknown"),
         Some(_) => Ok(()),

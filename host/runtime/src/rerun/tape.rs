@@ -125,7 +125,9 @@ impl Tape {
                 || writes.all(|(at, write)| match write.attempt == read.attempt {
                     true => self.used.contains(&at) == (at < place),
                     false if !self.has_other_steps => true,
-                    false => self.used.contains(&at) == (write.position < read.position),
+                    false if write.span.end <= read.span.start => self.used.contains(&at),
+                    false if read.span.end <= write.span.start => !self.used.contains(&at),
+                    false => true,
                 })
         };
         let equal: Vec<_> = candidates(calls, attempt, call)
@@ -196,7 +198,11 @@ impl Tape {
         let open = compared.filter(|(place, taped, found)| {
             !self.used.contains(place) && (taped.is_action() || found.values.is_empty())
         });
-        let best = open.min_by_key(|(.., found)| distance(found));
+        // A refused try counts only if the call repeats it word for word, or if no other call has its values.
+        let best = open.min_by_key(|(_, taped, found)| {
+            let is_other_try = !taped.is_action() && !found.is_empty();
+            (found.values.len(), is_other_try, found.words.len())
+        });
         if best.as_ref().is_none_or(|(_, taped, _)| taped.is_action()) {
             self.actions.push(call.clone());
         }

@@ -117,7 +117,7 @@ impl World {
         calls.any(|taped| taped.call == *tool && error_in(taped.value()) == Some(case))
     }
 
-    /// True if a web API, an MCP server or a folder of documents is defined differently than in the recorded turn.
+    /// True if a web API, an MCP server or a folder of documents was added, removed or changed since the recorded turn.
     pub(super) fn has_other_servers(&self, real: &RealProvider) -> bool {
         let factory = real.factory.as_deref().map(|factory| factory as &dyn Any);
         let tools = factory.and_then(<dyn Any>::downcast_ref::<ToolCapability>);
@@ -125,5 +125,22 @@ impl World {
             let version = tools.version_with(&self.deployments);
             !self.turn.settings.contains(&version.to_string())
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_result_of_outside_code_repeats_the_new_arguments() {
+        let result = |note| {
+            let data = json!({ "arguments": { "note": note }, "value": "1" });
+            tool_result::output("paid".to_owned(), Some(data.to_string()))
+        };
+        let mut recorded = result("old");
+        set_arguments(&mut recorded, &json!({ "note": "new" }));
+        assert_eq!(recorded, result("new"));
     }
 }

@@ -142,8 +142,16 @@ impl World {
             _ if self.stopped.initialized() => (None, Source::Nowhere(String::new())),
             Kind::Host | Kind::Wait => (None, Source::Real),
             Kind::Own => {
-                tape.add_action(call);
-                (None, Source::Real)
+                let refused = calls
+                    .iter()
+                    .find(|taped| taped.call == *call && !taped.is_action());
+                if refused.is_none() {
+                    tape.add_action(call);
+                }
+                (
+                    refused.filter(|taped| matches!(taped.result, Recorded::Lacking(_))),
+                    Source::Real,
+                )
             }
             Kind::Clock | Kind::Random => (tape.reading(calls, attempt, call), Source::Real),
             Kind::Tools => (
@@ -301,7 +309,7 @@ impl World {
         if let Some(task) = cancelled.and_then(|attempt| attempt.event.as_ref()?.envelope.task)
             && matches!(
                 call.kind,
-                Kind::Model | Kind::Read | Kind::Sealed | Kind::Write
+                Kind::Model | Kind::Read | Kind::Sealed | Kind::Write | Kind::Own
             )
             && self
                 .state()

@@ -155,7 +155,26 @@ fn a_function_in_the_sandbox_is_an_action_while_a_rule_names_it() {
     assert_eq!(verdict(4), json!([["own/refund", "missing"]]));
     assert_eq!(score(), 0.0);
 
-    fs::write(&source, program).unwrap();
+    // With other words, the tool still runs on them.
+    let noting = program
+        .replace("refund(amount)", "refund(amount, note)")
+        .replace("[name](argument)", "[name](argument, 'so sorry')")
+        .replace("${amount}`", "${amount}${note === NOTE ? '' : note}`");
+    let write = |note: &str| {
+        let text = noting
+            .replace("NOTE", "'so sorry'")
+            .replace("so sorry", note);
+        fs::write(&source, text).unwrap();
+    };
+    write("so sorry");
+    fs::remove_dir_all(desk.folder().join("cases")).unwrap();
+    answer(&desk, "refund", 30);
+    let flow = listed(&desk, "flows", "flow").pop().unwrap();
+    manes(&desk, "test --lasting --from").arg(flow).ok();
+    write("our apologies");
+    assert_eq!(verdict(0), json!([["own/refund", "same"]]));
+    assert_eq!(score(), 1.0);
+
     let rules =
         r#""own/refund if amount <= 50 once per amount", "own/refund if amount < 500 ask", "#;
     desk.write_manifest(&AGENT.replace(rules, ""));

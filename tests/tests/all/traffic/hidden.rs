@@ -3,6 +3,9 @@
 use super::{Support, changes, counts};
 use crate::cli::desk::{Desk, component};
 use crate::users::{listed, manes};
+use manes_ledger::LedgerReader;
+use manes_ledger::records::Records as _;
+use manes_runtime::comparisons;
 use serde_json::json;
 
 impl Support {
@@ -121,4 +124,45 @@ fn the_topic_and_the_values_of_a_result_are_actions() {
             &json!({ "message": r#"{"amount":40}"# })
         ),
     );
+}
+
+#[test]
+fn a_comparison_does_not_show_a_turn_that_was_erased_without_its_file() {
+    let support = Support::recorded(1);
+    let id = support.eval("Help.", "", 0)["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let (ledger, home) = (support.desk.ledger(), support.desk.home());
+    let reader = || LedgerReader::open_after(&ledger, &home).unwrap();
+    let message = || {
+        comparisons::load(&reader(), &id)
+            .unwrap()
+            .unwrap()
+            .turns
+            .remove(0)
+            .message
+    };
+    assert_eq!(message(), "A1");
+    let folder = reader()
+        .excerpts()
+        .unwrap()
+        .0
+        .join(format!("comparison-{id}"));
+    let files = || {
+        folder
+            .read_dir()
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+    };
+    let before: Vec<_> = files()
+        .map(|file| (std::fs::read(&file).unwrap(), file))
+        .collect();
+
+    manes(&support.desk, "forget ada --yes").ok();
+    // A host of version 0.3 would have left them.
+    for (content, file) in before {
+        std::fs::write(file, content).unwrap();
+    }
+    assert_eq!((message(), files().count()), ("(erased)".to_owned(), 1));
 }

@@ -94,7 +94,7 @@ impl Tolerance for Fit {
                 Request::of(recorded.first()?)?.distance(&Request::of(first)?, &self.rewording)
             }
             // A read with other words is another read.
-            _ if call.effect != Effect::Write && !is_own_tool(stub) => None,
+            _ if call.effect != Effect::Write && !(self.is_lasting && is_own_tool(stub)) => None,
             (TOOLS, _) if !is_same_target => None,
             (TOOLS, _) => self
                 .rewording
