@@ -39,7 +39,9 @@ fn with_watch_saved_changes_become_active() {
     });
     Cmd::manes(&desk).args(["run", "a.do", "[[\"now\"]]"]).ok();
     desk.write_manifest("[agent");
-    std::thread::sleep(Duration::from_secs(1));
+    until("the refusal", || {
+        up.errors().contains("nothing changed: ").then_some(())
+    });
     assert_eq!(agents(), second, "a syntax error must change nothing");
     desk.write_manifest(&(section("a") + &section("b")));
     until("the new agent", || {
@@ -112,7 +114,9 @@ fn with_watch_a_missing_component_is_loaded_when_it_appears() {
     let desk = Desk::new("");
     let up = desk.up_with(&["--watch"]);
     desk.write_manifest("[agent.a]\ncomponent = \"later/deep/a.wasm\"\nsubscribe = [\"a.do\"]\n");
-    std::thread::sleep(Duration::from_secs(1));
+    until("the refusal", || {
+        up.errors().contains("nothing changed: ").then_some(())
+    });
     assert!(agents(&desk).is_empty());
     let folder = desk.folder().join("later/deep");
     std::fs::create_dir_all(&folder).expect("folders");
