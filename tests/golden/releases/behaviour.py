@@ -119,6 +119,25 @@ def common(one: Any, other: Any) -> Any:
     return one if one == other else any_like(other)
 
 
+def objects(value: Any) -> Iterator[dict[str, Any]]:
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    for item in value if isinstance(value, list) else []:
+        yield from objects(item)
+
+
+def with_relative_positions(steps: dict[str, Any]) -> dict[str, Any]:
+    """Counts new records from the first that a step shows. On another processor, a host first redeploys all agents."""
+    [size] = [each["records"] for each in objects(steps["verify"]) if "records" in each]
+    shown = [each for step in STEPS[""][1] for each in objects(steps[step]) if isinstance(each.get("record"), int)]
+    new = [each for each in shown if each["record"] >= size]
+    first = min(each["record"] for each in new)
+    for each in new:
+        each["record"] -= first
+    return steps
+
+
 def differences(recorded: Any, seen: Any, path: str) -> Iterator[str]:
     if isinstance(recorded, dict) and isinstance(seen, dict):
         for key, value in recorded.items():
@@ -137,7 +156,8 @@ def main(action: str, program: str, version: str) -> None:
         file.write_text("".join(f"{json.dumps(step)}\n" for step in recorded.items()))
         return
     recorded = dict(map(json.loads, file.read_text().splitlines()))
-    sys.exit("\n".join(differences(recorded, observe(manes, version), version)) or None)
+    recorded, seen = map(with_relative_positions, [recorded, observe(manes, version)])
+    sys.exit("\n".join(differences(recorded, seen, version)) or None)
 
 
 if __name__ == "__main__":
