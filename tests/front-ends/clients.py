@@ -60,8 +60,12 @@ def langgraph(url, token, thread, content, place=None, stop=False):
             client.runs.cancel(thread, last["metadata"]["run_id"], wait=True)
             return {"text": ""}
     state = client.threads.get_state(thread)
+    # A stream shows the interrupts among the values, and a state shows them beside the values.
+    interrupts = last["values"].pop("__interrupt__", [])
+    assert interrupts == state["interrupts"], (interrupts, state)
     assert last["values"] == state["values"] == client.threads.get_history(thread)[0]["values"], (last, state)
-    return {"text": state["values"]["messages"][-1]["content"], "place": state["checkpoint"]}
+    text = interrupts[0]["value"]["status"] if interrupts else state["values"]["messages"][-1]["content"]
+    return {"text": text, "place": state["checkpoint"]}
 
 
 def langgraph_call(url, token, method, options):
