@@ -29,15 +29,23 @@ pub struct NamedGraph {
     pub function: String,
 }
 
+/// Reads a `langgraph.json`.
+///
+/// # Errors
+/// The file cannot be read, or is not JSON.
+pub fn listing(file: &Path) -> Result<Json> {
+    let shown = file.display();
+    let text =
+        manes_manifest::text_file::read(file).with_context(|| format!("cannot read {shown}"))?;
+    serde_json::from_str(&text).with_context(|| format!("{shown} is invalid"))
+}
+
 /// Reads the graphs of a `langgraph.json`.
 ///
 /// # Errors
 /// The file cannot be read, or names no graph.
 pub fn graphs(file: &Path) -> Result<Vec<NamedGraph>> {
-    let shown = file.display();
-    let text =
-        manes_manifest::text_file::read(file).with_context(|| format!("cannot read {shown}"))?;
-    let json: Json = serde_json::from_str(&text).with_context(|| format!("{shown} is invalid"))?;
+    let (shown, json) = (file.display(), listing(file)?);
     let graphs = json.get("graphs").and_then(Json::as_object);
     let graphs = graphs
         .filter(|graphs| !graphs.is_empty())

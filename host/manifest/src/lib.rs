@@ -300,6 +300,11 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["shared/shop/"]))]
     pub store: Option<String>,
+    /// The fields by whose meaning a graph's [store](programs.md#conversations-and-the-store) finds its items, or `$` for the
+    /// whole item. The agent needs the model `embeddings`.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["$"]]))]
+    pub store_index: Vec<String>,
     /// What the program [keeps](programs.md#variables-and-files-of-a-thread) from one event of a thread to the next: its
     /// changes of `variables`, and the `files` that it writes. It needs `memory = ["thread/*"]`.
     #[serde(default)]
@@ -492,6 +497,7 @@ impl AgentSection {
             route: None,
             input: None,
             store: None,
+            store_index: Vec::new(),
             keep: Vec::new(),
             env_file: None,
             outside: None,

@@ -94,6 +94,7 @@ impl AgentSection {
             ("route", self.route.is_some()),
             ("input", self.input.is_some()),
             ("store", self.store.is_some()),
+            ("store_index", !self.store_index.is_empty()),
             ("keep", !self.keep.is_empty()),
             ("env_file", self.env_file.is_some()),
             ("outside", self.outside.is_some()),

@@ -156,6 +156,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         route: None,
         input: None,
         store: None,
+        store_index: Vec::new(),
         keep: Vec::new(),
         env_file: None,
         outside: None,

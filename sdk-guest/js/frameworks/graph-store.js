@@ -2,7 +2,31 @@
 // still filters and ranks them, after it has got those that an operation needs.
 
 import { get, put, remove, scan } from '../memory.js';
+import { warnOnce } from '../program/activation.js';
+import { PLACEHOLDER } from '../program/defaults.js';
 import { storePrefix } from '../program/lending.js';
+import { settings } from '../program/settings.js';
+
+/** @type {(input: string[]) => Promise<number[][]>} */
+async function embedDocuments(input) {
+  const response = await fetch('https://models.invalid/embeddings', {
+    method: 'POST',
+    headers: { authorization: `Bearer ${PLACEHOLDER}` },
+    // No section has this name, so the request goes to `embeddings`, or its error says how to add that.
+    body: JSON.stringify({ model: 'MODEL', input }),
+  });
+  const { data, error } = await response.json();
+  if (!response.ok) throw new Error(`the store cannot embed its texts: ${error.message}`);
+  return data.map((/** @type {{ embedding: number[] }} */ each) => each.embedding);
+}
+
+/** Returns the manifest's `store_index` in the form that a store of LangGraph takes. */
+export function storeIndex() {
+  const fields = settings().store_index;
+  /** @type {(text: string) => Promise<number[]>} */
+  const embedQuery = async (text) => (await embedDocuments([text]))[0];
+  return fields && { fields, embeddings: { embedDocuments, embedQuery } };
+}
 
 /** @type {(labels: string[]) => string} */
 const pathOf = (labels) =>
@@ -62,6 +86,12 @@ export function lendStore(store) {
   const batch = store.batch.bind(store);
   /** @param {any[]} operations */
   store.batch = async (operations) => {
+    if (!store.indexConfig && operations.some((operation) => operation.query)) {
+      warnOnce(
+        'the store ignores the query of a search, because it has no index; ' +
+          'set `store_index = ["$"]` in the manifest, or give `index` to a store that the program creates',
+      );
+    }
     const prefix = storePrefix();
     if (!prefix) return batch(operations);
     for (const operation of operations) {

@@ -7,7 +7,7 @@ import { runContext, threadPrefix } from '../program/lending.js';
 import { settings } from '../program/settings.js';
 import { caughtUp, isDue } from './catching-up.js';
 import { lendSaver } from './graph-saver.js';
-import { lendStore } from './graph-store.js';
+import { lendStore, storeIndex } from './graph-store.js';
 import { serve } from './graph-turn.js';
 import { ask, people, TO_ASK } from './people.js';
 
@@ -140,7 +140,7 @@ export function adaptGraphs(
     // A graph for LangGraph's server has no checkpointer, but `interrupt` needs one even without a thread.
     if (this.checkpointer === undefined && (threadPrefix() || people() || stops(this)))
       this.checkpointer = lendSaver(new MemorySaver(), 'graph');
-    if (InMemoryStore) this.store ??= lendStore(new InMemoryStore());
+    if (InMemoryStore) this.store ??= lendStore(new InMemoryStore({ index: storeIndex() }));
     const config = { configurable: runContext(), context: contextFor(this) };
 
     const isChat = typeof data === 'string' && 'messages' in this.channels;

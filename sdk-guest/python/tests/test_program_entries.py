@@ -255,3 +255,10 @@ def test_the_definition_of_a_type_says_whether_it_is_data(write, kind, definitio
     }
     [entry] = best(write(files | {"agent.py": agent + GUARD + "main()"}))
     assert entry["function"] == function
+
+
+def test_a_graph_that_takes_no_text_names_its_fields(write):
+    classes = "class Given:\n    mail: dict\nclass State(MessagesState):\n    mail: dict\n"
+    graphs = "graph = StateGraph(State, input=Given).compile()\nchat = StateGraph(State).compile()"
+    entries = commands.list_entries(write({"main.py": GRAPH + classes + graphs}))
+    assert {each["function"]: each["fields"] for each in entries} == {"graph": ("mail",), "chat": ()}

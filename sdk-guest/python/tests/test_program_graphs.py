@@ -5,7 +5,7 @@ import json
 
 import pytest
 from manes import Denied, Reject, testing, tools
-from manes._program import graphs
+from manes._program import exchange, graphs
 
 pytest.importorskip("langgraph")
 
@@ -82,6 +82,24 @@ def test_each_user_has_a_store(ask, store):
     turns = [("ada", "a"), ("bob", "b"), ("ada", "c/"), ("ada", "-a"), (None, "d"), (None, "e")]
     answers = [ask(f"f = of(note).compile({store})", text, user=user) for user, text in turns]
     assert answers == ["['a']", "['b']", "['a', 'c/']", "['c/']", "['d']", "['d', 'e']"]
+
+
+def test_the_manifest_gives_the_store_an_index(ask, monkeypatch):
+    def embed(request):
+        vectors = [[text.count("tea"), text.count("dog")] for text in json.loads(request.body)["input"]]
+        return exchange.Answer(200, [], json.dumps({"data": [{"embedding": each} for each in vectors]}).encode())
+
+    monkeypatch.setattr(exchange, "send", embed)
+    program = """
+def find(state, runtime, _):
+    text = state["messages"][-1].text
+    found = runtime.store.search(("notes",), query=text, limit=1)
+    runtime.store.put(("notes",), text, {"text": text, "other": "tea dog"})
+    return [item.key for item in found]
+f = of(find).compile()"""
+    setting = GRANTED | {"store_index": ["text"]}
+    answers = [ask(program, text, setting=setting) for text in ("my tea", "my dog", "a dog?", "tea?")]
+    assert answers[2:] == ["['my dog']", "['my tea']"]
 
 
 def test_a_store_without_the_grant_says_that_it_forgets(ask):

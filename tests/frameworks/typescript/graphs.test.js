@@ -96,6 +96,24 @@ test('a graph is lent a checkpointer, a store and a context', () => {
   ]);
 });
 
+test('the manifest gives the store an index', () => {
+  const code = `globalThis.fetch = async (_, { body }) => Response.json({
+      data: JSON.parse(body).input.map((text) => ({ embedding: [+text.includes('tea'), +text.includes('dog')] })),
+    });
+    async function find({ messages }, { store }) {
+      const text = messages.at(-1).content;
+      const found = await store.search(['notes'], { query: text, limit: 1 });
+      await store.put(['notes'], text, { text, other: 'tea dog' });
+      return { messages: [{ role: 'assistant', content: found[0]?.key ?? 'nothing' }] };
+    }
+    export const make = () => single(find, MessagesAnnotation).compile();`;
+  graph(code, { name: 'make()', grants: 'memory = ["user/*"]\nstore_index = ["text"]' });
+  const answers = ['my tea', 'my dog', 'a dog', 'a tea'].map((text) => ask(text, '--user', 'eve'));
+  assert.deepEqual(answers.slice(2), ['my dog', 'my tea']);
+  graph(code, { name: 'make()', grants: 'memory = ["user/*"]' });
+  assert.match(manes('run', 'ask', 'tea', '--user', 'eve').stderr, /ignores the query/);
+});
+
 test('the MemorySaver of a function remembers, unless the id changes', () => {
   const code = `const graph = single(() => ({})).compile({ checkpointer: new MemorySaver() });
     export const answer = async (id) => (await graph.invoke({ notes: [id] }, { configurable: { thread_id: id } })).notes;`;

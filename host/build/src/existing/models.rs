@@ -34,7 +34,7 @@ const PROVIDERS: [(&str, &[&str], &[&str]); 11] = [
 /// The section for the first model that can chat.
 pub(super) const DEFAULT_MODEL: &str = "default";
 /// The section for the first model that makes embeddings.
-const EMBEDDINGS: &str = "embeddings";
+pub(super) const EMBEDDINGS: &str = "embeddings";
 
 /// A section `[model.NAME]`.
 #[derive(Debug, PartialEq, Eq)]

@@ -61,12 +61,19 @@ impl Draft {
             "memory",
             &thread.into_iter().chain(store).collect::<Vec<_>>(),
         );
+        draft.agent += &list("store_index", &survey.store_index);
         draft.agent += &list("keep", &survey.keep);
         draft.add_tools(survey);
         let is_python = Language::of_source(&entry.source) == Some(Language::Python);
         if is_python && entry.route.is_some() && entry.input.is_none() {
             let step = "write the body of the route in `input`, or send it as a JSON object";
             draft.steps.push(step.to_owned());
+        }
+        if !entry.fields.is_empty() {
+            let fields = entry.fields.join(", ");
+            draft.steps.push(format!(
+                "the graph takes no text: write its fields ({fields}) in `input`, or send them as a JSON object"
+            ));
         }
         let (settings, secrets) = variables.sort(survey);
         if !settings.is_empty() {
@@ -213,6 +220,36 @@ mod tests {
                 .model
                 .is_empty()
         );
+    }
+
+    #[test]
+    fn the_index_of_a_store_gets_its_fields_and_its_model() {
+        let with = |index: serde_json::Value| {
+            let mut survey = Survey {
+                texts: vec!["gpt-5".to_owned()],
+                ..Survey::default()
+            };
+            survey.add_store_index(&json!({ "store": { "index": index } }));
+            let entry = Entry {
+                source: "a.py".into(),
+                function: "graph".to_owned(),
+                ..Entry::default()
+            };
+            let draft = Draft::new("a", &entry, &survey, Path::new("/nowhere"));
+            let manifest = Manifest::parse(&draft.text(), Path::new("/nowhere"));
+            (manifest.unwrap(), survey.obstacles)
+        };
+        let (named, obstacles) = with(json!({ "embed": "openai:text-embedding-3-small" }));
+        assert_eq!(named.agent["a"].store_index, ["$"]);
+        assert_eq!(
+            named.model["embeddings"].uses,
+            "openai/text-embedding-3-small"
+        );
+        assert!(obstacles.is_empty());
+        let (own, obstacles) = with(json!({ "embed": "./embed.py:embed", "fields": ["text"] }));
+        assert_eq!(own.agent["a"].store_index, ["text"]);
+        assert!(obstacles[0].contains("./embed.py:embed"));
+        assert!(with(json!(null)).0.agent["a"].store_index.is_empty());
     }
 
     #[test]

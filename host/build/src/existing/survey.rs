@@ -32,6 +32,8 @@ pub struct Entry {
     pub args: Option<Vec<String>>,
     /// The data that it gets for a text.
     pub input: Option<Map<String, Json>>,
+    /// The fields of its input, if none of them takes a text.
+    pub fields: Vec<String>,
 }
 
 impl Entry {
@@ -57,11 +59,38 @@ pub struct Survey {
     /// What the program would forget without `keep`.
     pub(super) keep: Vec<Kept>,
     pub(super) uses_store: bool,
+    /// The fields by whose meaning the store finds its items.
+    pub(super) store_index: Vec<String>,
     pub(super) asks: bool,
     /// The keys of a section for each MCP server to which the program connects.
     pub(super) mcp: BTreeMap<String, Map<String, Json>>,
     /// What will stop the build, or fail when it is used.
     pub obstacles: Vec<String>,
+}
+
+impl Survey {
+    /// Adds the index that a `langgraph.json` sets for the store, if the file has one.
+    pub fn add_store_index(&mut self, listing: &Json) {
+        let index = &listing["store"]["index"];
+        let Some(embed) = index["embed"].as_str() else {
+            return;
+        };
+        let fields = serde_json::from_value(index["fields"].clone());
+        self.store_index = fields.unwrap_or_else(|_| vec!["$".to_owned()]);
+        self.uses_store = true;
+        let embed = embed.to_owned();
+        let models = super::models::named_in(std::iter::once(&embed));
+        if models
+            .iter()
+            .any(|model| model.name == super::models::EMBEDDINGS)
+        {
+            self.texts.insert(0, embed);
+        } else {
+            self.obstacles.push(format!(
+                "the store cannot embed with {embed}; name a model in [model.embeddings], and add it to `models`"
+            ));
+        }
+    }
 }
 
 /// The parser of one language.

@@ -46,7 +46,10 @@ pub(super) async fn write_manifest(
     let entry = project.entry(&place, args.function.as_deref()).await?;
     let language = language_of(&entry.source)?;
     let survey = project.surveyor(language).await?.survey(&entry).await;
-    let survey = survey.map_err(|error| usage(render::error(&error)))?;
+    let mut survey = survey.map_err(|error| usage(render::error(&error)))?;
+    if let Some(file) = listing_of(&place) {
+        survey.add_store_index(&existing::listing(&file)?);
+    }
     let Project { folder, name } = &project;
     let draft = Draft::new(name, &entry, &survey, folder);
     let text = draft.text();
@@ -84,6 +87,17 @@ pub(super) async fn write_manifest(
     }
     print_note!("check {manifest}, then: manes run {name} \"Hello\"");
     Ok(CommandExit::Done)
+}
+
+/// The `langgraph.json` that `place` names, or that is in this folder.
+fn listing_of(place: &Path) -> Option<PathBuf> {
+    let named = Language::of_source(place)
+        .is_none()
+        .then(|| place.to_owned());
+    named
+        .into_iter()
+        .chain([place.join(LANGGRAPH_FILE)])
+        .find(|file| file.is_file())
 }
 
 fn language_of(file: &Path) -> anyhow::Result<Language> {
@@ -130,11 +144,9 @@ impl Project {
 
     /// The entry in a source file, a `langgraph.json` or a folder.
     async fn entry(&self, place: &Path, function: Option<&str>) -> anyhow::Result<Entry> {
-        let listing = Some(place.join(LANGGRAPH_FILE)).filter(|file| file.is_file());
-        let is_listing = place.is_file() && Language::of_source(place).is_none();
         let mut entries = Vec::new();
-        if let Some(file) = listing.as_deref().or(is_listing.then_some(place)) {
-            let graphs = existing::graphs(file).map_err(|error| usage(render::error(&error)))?;
+        if let Some(file) = listing_of(place) {
+            let graphs = existing::graphs(&file).map_err(|error| usage(render::error(&error)))?;
             let wanted = function.unwrap_or(&self.name);
             if let Some(graph) = graphs.iter().find(|graph| graph.name == wanted) {
                 return self.named(&graph.source, &graph.function).await;

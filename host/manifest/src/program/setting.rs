@@ -49,6 +49,8 @@ pub(crate) struct ProgramSetting {
     user_store: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     store: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    store_index: Vec<String>,
     /// The access to each granted folder, by its path in the guest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     folders: BTreeMap<String, Json>,
@@ -115,6 +117,7 @@ impl ProgramSetting {
             thread,
             user_store: granted(agent.store.as_deref().unwrap_or(USER_STORE)),
             store: granted(agent.store.as_deref().unwrap_or(AGENT_STORE)),
+            store_index: agent.store_index.clone(),
             folders: agent
                 .directories
                 .iter()
@@ -129,7 +132,8 @@ impl ProgramSetting {
     }
 
     /// The keys of the manifest that this setting comes from, without `config`. A key that was not set is null.
-    pub(crate) fn keys(&self) -> [(&'static str, Json); 6] {
+    pub(crate) fn keys(&self) -> [(&'static str, Json); 7] {
+        let index = Some(&self.store_index).filter(|fields| !fields.is_empty());
         let shared = self
             .store
             .as_ref()
@@ -139,6 +143,7 @@ impl ProgramSetting {
             ("route", json!(self.route)),
             ("input", json!(self.input)),
             ("store", json!(shared)),
+            ("store_index", json!(index)),
             ("keep", json!((!self.keep.is_empty()).then_some(&self.keep))),
             ("env_file", json!(self.env_file)),
         ]

@@ -68,6 +68,14 @@ class Answer:
         while self.rest and self.rest.is_open:
             yield self.encode(await self.rest.read_async())
 
+    def json(self) -> Any:
+        """Returns the body of a model's answer, or raises the error of the host that it stands for."""
+        body = json.loads(b"".join(self))
+        for kind, (status, _) in _ERRORS.items():
+            if self.status == status:
+                raise kind(body["message"])
+        return body
+
     def close(self) -> None:
         """Gives up the rest of the body."""
         if self.rest:

@@ -48,6 +48,8 @@ class Entry:
     args: list[str] | None = None
     input: dict[str, Any] | None = None
     source: str = ""
+    #: The fields of its input, if none of them takes a text.
+    fields: tuple[str, ...] = ()
 
 
 class Code:

@@ -163,14 +163,13 @@ def _needs_more(call: ast.Call, code: Code) -> bool:
 
 
 def _entry(function: str, call: ast.Call, rank: Rank, code: Code) -> Entry:
-    given = None
-    if last_name(call) == "StateGraph":
-        state = keyword(call, "input", "input_schema", "state_schema") or next(
-            iter(call.args), None
-        )
-        fields = code.fields(last_name(state))
-        given = None if "messages" in fields else template(fields)
-    return Entry(function, _title(call, code) or "", rank, input=given)
+    title = _title(call, code) or ""
+    state = keyword(call, "input", "input_schema", "state_schema") or next(iter(call.args), None)
+    fields = code.fields(last_name(state)) if last_name(call) == "StateGraph" else {}
+    if "messages" in fields:
+        return Entry(function, title, rank)
+    given = template(fields)
+    return Entry(function, title, rank, input=given, fields=() if given else tuple(fields))
 
 
 def _crews(node: ast.ClassDef, code: Code) -> Iterator[Entry]:

@@ -15,7 +15,7 @@ from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-foun
 
 from manes import memory
 from manes._program import activation, turn
-from manes._program.graphs.store import LentStore
+from manes._program.graphs.store import LentStore, index
 from manes.frameworks._checkpoints import ThreadSaver
 from manes.frameworks._document import Document
 
@@ -54,7 +54,7 @@ def lend(graph: Any) -> Any:
     if graph.checkpointer in (None, True) and _keep_checkpoints(saver := InMemorySaver(), "graph"):
         lent["checkpointer"] = saver
     if graph.store is None and turn.store_place():
-        lent["store"] = LentStore()
+        lent["store"] = LentStore(index=index())
     return graph.copy(lent) if lent else graph
 
 

@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import logging
 from collections.abc import Iterable
 from typing import Any
 from urllib.parse import quote
@@ -10,7 +11,26 @@ from langgraph.store.base import GetOp, Item, PutOp, SearchOp  # type: ignore[im
 from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-found]
 
 from manes import memory
-from manes._program import activation, turn, values
+from manes._program import activation, exchange, keys, settings, turn, values
+
+_INDEX_ADVICE = 'set `store_index = ["$"]` in the manifest, or give `index` to a store that the program creates'
+
+# LangGraph advises to install NumPy, which the sandbox cannot load.
+logging.getLogger("langgraph.store.memory").addFilter(lambda record: "NumPy" not in record.getMessage())
+
+
+def index() -> dict[str, Any] | None:
+    """Returns the manifest's ``store_index`` in the form that a store of LangGraph takes."""
+    fields = settings.get("store_index")
+    return {"embed": _embed, "fields": fields} if fields else None
+
+
+def _embed(texts: list[str]) -> list[list[float]]:
+    # No section has this name, so the request goes to `embeddings`, or its error says how to add that.
+    body = json.dumps({"model": "MODEL", "input": texts}).encode()
+    headers = [("authorization", f"Bearer {keys.PLACEHOLDER}")]
+    answer = exchange.send(exchange.Request("POST", "https://models.invalid/embeddings", headers, body))
+    return [each["embedding"] for each in answer.json()["data"]]
 
 
 class LentStore(InMemoryStore):  # type: ignore[misc]
@@ -54,7 +74,7 @@ class LentStore(InMemoryStore):  # type: ignore[misc]
             if isinstance(op, SearchOp) and op.query and not self.index_config:
                 activation.warn_once(
                     "the store ignores the query of a search, because it has no index; "
-                    "compile the graph with `store=InMemoryStore(index=…)`"
+                    + _INDEX_ADVICE
                 )
         return ops
 
