@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from manes._event import Draft, Event
-from manes._failure import Reject
+from manes._failure import Denied, Reject
 from manes._program import (
     activation,
     agents,
@@ -55,6 +55,13 @@ def run(module: str, function: str, event: Event) -> Draft | None:
     except SystemExit as end:
         if end.code:
             raise
+    except Denied as error:
+        if "text_for_model" in vars(error):
+            activation.warn_once(
+                "the program's code has called this tool, so no model learns of the refusal; "
+                "to let the turn go on, catch the exception where the code calls the tool"
+            )
+        raise
     while activation.at_end:
         activation.at_end.pop()()
     unfinished.warn_if_lost()
