@@ -13,9 +13,12 @@ export const VERDICTS = { acted: 'acted differently', answered: 'answered differ
 /** The host keeps only the verdicts of an erased turn. @param {Compared} turn */
 export const isErased = ({ actions, after, before, message }) => message === '(erased)' && !actions.length && !before.answer && !after.answer;
 
+/** Stores and checkpointers use the memory without naming it, so its functions get a familiar word. @param {string} target */
+const familiar = (target) => target.replace('manes:memory/memory#', "the memory's ");
+
 /** @param {Action} action */
 function actionFinding({ approval, change, fields, target }) {
-  const what = `${approval ? 'ask people about' : 'call'} ${target}`;
+  const what = `${approval ? 'asked people about' : 'called'} ${familiar(target)}`;
   return { changed: `${what} with another ${fields.join(', ')}`, new: `now ${what}`, missing: `no longer ${what}` }[change];
 }
 
@@ -24,17 +27,17 @@ const SUBJECTS = {
   Actions: ({ actions }) => actions.map(actionFinding),
   Answers: ({ after, before, judged, reason, stopped }) => [
     !stopped && after.answer !== before.answer && 'have another answer',
-    after.error && !before.error && 'now fail',
-    !stopped && before.error && !after.error && 'no longer fail',
+    after.error && !before.error && 'now failed',
+    !stopped && before.error && !after.error && 'no longer failed',
     judged ? `judged ${judged}` : reason && 'got no verdict',
   ],
   Denials: ({ after, before, stopped }) => [
-    ...after.denials.map((target) => !before.denials.includes(target) && `now meet a denial of ${target}`),
-    ...before.denials.map((target) => !stopped && !after.denials.includes(target) && `no longer meet a denial of ${target}`),
+    ...after.denials.map((target) => !before.denials.includes(target) && `now met a denial of ${target}`),
+    ...before.denials.map((target) => !stopped && !after.denials.includes(target) && `no longer met a denial of ${target}`),
   ],
   'Stopped early': ({ stopped }) => [stopped],
   Erased: (turn) => [isErased(turn) && 'have only their verdict left, and count in no other list'],
-  'Free text, which does not count': ({ actions }) => actions.map(({ approval, reworded, target }) => !approval && reworded.length > 0 && `reword ${reworded.join(', ')} of ${target}`),
+  'Free text, which does not count': ({ actions }) => actions.map(({ approval, reworded, target }) => !approval && reworded.length > 0 && `reworded ${reworded.join(', ')} of ${familiar(target)}`),
 };
 
 /** Each subject with its findings and their turns, the most frequent finding first. @param {Compared[]} turns */

@@ -139,7 +139,7 @@ fn a_comparison_leads_with_actions_and_marks_their_other_values() {
         sees(
             page,
             &format!("comparison-{theme}"),
-            "1 call shop/refund with another amount",
+            "1 called shop/refund with another amount",
         );
     }
     assert_eq!(page.text(".difference .asked"), "order two");

@@ -149,8 +149,8 @@ fn changed_missing_and_new_writes_are_reported_and_not_made() {
     );
     let text = support.command("Be stingy.", "").exits(4).stdout;
     assert!(
-        text.contains("1 call shop/refund with another body.amount")
-            && text.contains("2 reword body.note"),
+        text.contains("1 called shop/refund with another body.amount")
+            && text.contains("2 reworded body.note"),
         "{text}"
     );
     assert_eq!(
@@ -231,9 +231,9 @@ fn people_answer_as_they_did_and_new_rules_apply() {
     support.edit("manes.toml", " ask", " if body.amount < 5");
     let text = support.command("Help.", "").exits(4).stdout;
     for line in [
-        "3 no longer ask people about",
-        "2 no longer call shop/refund",
-        "2 now meet a denial of shop/refund",
+        "3 no longer asked people about",
+        "2 no longer called shop/refund",
+        "2 now met a denial of shop/refund",
     ] {
         assert!(text.contains(line), "{text}");
     }

@@ -150,7 +150,13 @@ impl Report {
                 .iter()
                 .filter(|action| !action.approval && !action.reworded.is_empty());
             reworded
-                .map(|action| format!("reword {} of {}", action.reworded.join(", "), action.target))
+                .map(|action| {
+                    format!(
+                        "reworded {} of {}",
+                        action.reworded.join(", "),
+                        target(action)
+                    )
+                })
                 .collect()
         });
         self.list("answers", answer);
@@ -250,15 +256,22 @@ impl Report {
     }
 }
 
+/// Stores and checkpointers use the memory without naming it, so its functions get a familiar word.
+fn target(action: &ComparedAction) -> String {
+    action
+        .target
+        .replace("manes:memory/memory#", "the memory's ")
+}
+
 fn action(action: &ComparedAction) -> Option<String> {
     let what = format!(
         "{} {}",
         if action.approval {
-            "ask people about"
+            "asked people about"
         } else {
-            "call"
+            "called"
         },
-        action.target
+        target(action)
     );
     match action.change {
         ActionChange::Same | ActionChange::Unreached => None,
@@ -283,8 +296,8 @@ fn answer(turn: &ComparedTurn) -> BTreeSet<String> {
     let is_cured =
         turn.stopped.is_none() && turn.before.error.is_some() && turn.after.error.is_none();
     let findings = [
-        new_error(turn).map(|error| format!("now fail: {}", render::excerpt(error))),
-        is_cured.then(|| "no longer fail".to_owned()),
+        new_error(turn).map(|error| format!("now failed: {}", render::excerpt(error))),
+        is_cured.then(|| "no longer failed".to_owned()),
         turn.judged
             .as_ref()
             .map(|judged| format!("judged {judged}")),
@@ -298,10 +311,10 @@ fn denials(turn: &ComparedTurn) -> BTreeSet<String> {
     let new = after
         .iter()
         .filter(|target| !before.contains(target))
-        .map(|target| format!("now meet a denial of {target}"));
+        .map(|target| format!("now met a denial of {target}"));
     let gone = before
         .iter()
         .filter(|target| turn.stopped.is_none() && !after.contains(target));
-    new.chain(gone.map(|target| format!("no longer meet a denial of {target}")))
+    new.chain(gone.map(|target| format!("no longer met a denial of {target}")))
         .collect()
 }
