@@ -44,7 +44,9 @@ impl Progress {
             let (ended, end) = channel();
             let bar = bar.clone();
             std::thread::spawn(move || {
-                if end.recv_timeout(Duration::from_secs(1)) != Err(RecvTimeoutError::Timeout) {
+                // A line stays in a log, so it needs a longer delay to be worth it.
+                let delay = Duration::from_secs(if is_terminal { 1 } else { 5 });
+                if end.recv_timeout(delay) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
                 if is_terminal {

@@ -66,7 +66,12 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
     } else {
         let lines = suggested.manifest.lines();
         lines.for_each(|line| print_line!("{}", render::plain(line)));
-        print_note!("these grants cover the calls of this flow; other events may need more");
+        if suggested.complete {
+            print_note!("these grants cover the calls of this flow; other events may need more");
+        }
+        if suggested.complete && suggested.denied.is_empty() {
+            print_note!("no call of this flow lacks a grant, so your manifest needs no new line");
+        }
     }
     Ok(if suggested.complete {
         CommandExit::Done
