@@ -2,8 +2,9 @@
 //!
 //! Method: each release has left a project in `tests/golden/releases`, with its components, keys and derived files. Its
 //! host was killed during an attempt. The built binary continues a copy of this project. [`waiting`] does the same
-//! for work that waits, and [`programs`] builds the programs that were written for the SDKs of a release.
+//! for work that waits, [`deployed`] for versions and threads, and [`programs`] builds the programs that were written for the SDKs of a release.
 
+mod deployed;
 mod programs;
 mod waiting;
 
@@ -88,6 +89,19 @@ impl Release {
         flow
     }
 
+    /// The kind and the order of each booking of the shop.
+    fn bookings(&self) -> Vec<String> {
+        let text = fs::read_to_string(self.desk.folder().join("shop/bookings.csv"));
+        let booking = |line: &str| line.split(',').collect::<Vec<_>>()[1..3].join(" ");
+        text.expect("the bookings").lines().map(booking).collect()
+    }
+
+    fn has_packed_blocks(&self, segment: &str) -> bool {
+        let segment = fs::read(self.ledger.join("segments").join(segment)).expect("a segment");
+        let mut frames = Frames::new(&segment).expect("frames");
+        frames.any(|frame| is_packed(frame.expect("a frame").payload))
+    }
+
     fn checkpoint(&self) -> String {
         fs::read_to_string(self.ledger.join("checkpoint")).expect("a checkpoint")
     }
@@ -159,27 +173,43 @@ fn a_ledger_of_0_2_continues_with_its_memory_and_its_workflow() {
     continues("0.2.0", has_its_memory_and_its_workflow);
 }
 
-#[test]
-fn a_ledger_of_0_3_continues_with_its_users() {
-    continues("0.3.0", |release| {
-        has_its_memory_and_its_workflow(release);
-        let flows = release
-            .manes(&["flows", "--user", "ada", "--thread", "chat"])
-            .json();
-        assert_eq!(flows[0]["flow"], release.id("ada"), "{flows}");
-        assert!(release.finish("ada").to_string().contains("Hello, ada"));
-        assert!(!release.flow("bob").to_string().contains("Hello, bob"));
-    });
+fn has_its_users(release: &Release) {
+    has_its_memory_and_its_workflow(release);
+    let flows = release
+        .manes(&["flows", "--user", "ada", "--thread", "chat"])
+        .json();
+    assert_eq!(flows[0]["flow"], release.id("ada"), "{flows}");
+    assert!(release.finish("ada").to_string().contains("Hello, ada"));
+    assert!(!release.flow("bob").to_string().contains("Hello, bob"));
 }
 
 #[test]
-fn commands_and_routes_answer_as_in_0_3() {
+fn a_ledger_of_0_3_continues_with_its_users() {
+    continues("0.3.0", has_its_users);
+}
+
+#[test]
+fn a_ledger_of_0_4_continues_with_its_users() {
+    continues("0.4.0", has_its_users);
+}
+
+fn answers_as_in(version: &str) {
     Cmd::program("python3")
         .arg(golden("behaviour.py"))
         .arg("check")
         .arg(binary("manes"))
-        .arg("0.3.0")
+        .arg(version)
         .ok();
+}
+
+#[test]
+fn commands_and_routes_answer_as_in_0_3() {
+    answers_as_in("0.3.0");
+}
+
+#[test]
+fn commands_and_routes_answer_as_in_0_4() {
+    answers_as_in("0.4.0");
 }
 
 #[test]
@@ -194,12 +224,7 @@ fn an_old_ledger_is_packed_only_if_its_manifest_says_so() {
         release
             .manes(&["run", "notes.find", "\"tea\"", "--user", "ada"])
             .ok();
-        let segment = fs::read(release.ledger.join("segments/00000001.seg")).unwrap();
-        let mut frames = Frames::new(&segment).unwrap();
-        assert_eq!(
-            frames.any(|frame| is_packed(frame.unwrap().payload)),
-            !key.is_empty()
-        );
+        assert_eq!(release.has_packed_blocks("00000001.seg"), !key.is_empty());
     }
     release.verify(&checkpoint);
     release.finish("ada");

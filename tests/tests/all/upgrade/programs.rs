@@ -70,3 +70,28 @@ fn a_program_for_each_sdk_of_0_3_builds_and_runs() {
     let options = ["--user", "ada", "--thread", "chat-1"];
     build_and_run(&desk, "0.3.0-programs", &agents, &options);
 }
+
+#[test]
+fn the_programs_for_0_4_build_and_run() {
+    let desk = Desk::new("");
+    if !tools::install(&desk) {
+        return;
+    }
+    let programs = ["existing-python", "existing-javascript"];
+    let options = ["--user", "ada", "--thread", "chat-1"];
+    let agents = [&programs[..], &["rust"]].concat();
+    let project = build_and_run(&desk, "0.4.0-programs", &agents, &options);
+    for program in programs {
+        let run = Cmd::bare(&desk)
+            .inside(&project)
+            .args(["run", program, "Bo"]);
+        let ran = run.args(options).json();
+        let result = ran["results"][0]["data"].as_str().expect("a result");
+        let result: Value = serde_json::from_str(result).expect("JSON");
+        assert_eq!(
+            result["guests"],
+            serde_json::json!(["Ada", "Bo"]),
+            "{program}"
+        );
+    }
+}

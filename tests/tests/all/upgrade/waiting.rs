@@ -46,13 +46,6 @@ fn check_replay(reports: &Value, old_agents: &[&str], old_fuel: &[&str]) {
 }
 
 impl Release {
-    /// The kind and the order of each booking of the shop.
-    fn bookings(&self) -> Vec<String> {
-        let text = fs::read_to_string(self.desk.folder().join("shop/bookings.csv"));
-        let booking = |line: &str| line.split(',').collect::<Vec<_>>()[1..3].join(" ");
-        text.expect("the bookings").lines().map(booking).collect()
-    }
-
     /// The years of the events that a schedule has submitted, in their order.
     fn years(&self, schedule: &str) -> Vec<i16> {
         let log = self.manes(&["log", "--kind", "event", "--bodies", "--json"]);
@@ -169,6 +162,14 @@ fn a_flow_that_0_2_has_exported_verifies_and_replays() {
 #[test]
 fn waiting_work_of_0_3_continues_in_a_folder_and_on_a_server() {
     for name in ["0.3.0-waiting", "0.3.0-shared"] {
+        let release = Release::copy(name);
+        continues(&release, &release.checkpoint(), ANY_ENGINE);
+    }
+}
+
+#[test]
+fn waiting_work_of_0_4_continues_in_a_folder_and_on_a_server() {
+    for name in ["0.4.0-waiting", "0.4.0-shared"] {
         let release = Release::copy(name);
         continues(&release, &release.checkpoint(), ANY_ENGINE);
     }
