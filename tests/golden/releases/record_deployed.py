@@ -56,7 +56,8 @@ def record(program: Path, components: Path) -> None:
         return ran.stdout
 
     def turn(text: str, code: int = 0) -> str:
-        return str(json.loads(manes("run", "clerk", text, "--user", "ada", "--thread", "chat", "--json", code=code))["flow"])
+        ran = manes("run", "clerk", text, "--user", "ada", "--thread", "chat", "--json", code=code)
+        return str(json.loads(ran)["flow"])
 
     Path("manes.toml").write_text(MANIFEST)
     Path("model.toml").write_text(FIRST_MODEL)
@@ -80,7 +81,8 @@ def main() -> None:
         os.chdir(folder)
         os.environ.update(MANES_HOME=f"{folder}/home", MANES_LEDGER="ledger")
         record(program, components)
-        shutil.copytree(folder, HERE / f"{version}-deployed", ignore=shutil.ignore_patterns("cache*", "control", ".manes"))
+        left_out = shutil.ignore_patterns("cache*", "control", ".manes")
+        shutil.copytree(folder, HERE / f"{version}-deployed", ignore=left_out)
 
 
 if __name__ == "__main__":
