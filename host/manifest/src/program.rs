@@ -52,6 +52,7 @@ impl AgentSection {
             route: None,
             input: None,
             store: None,
+            store_index: Vec::new(),
             keep: Vec::new(),
             env_file: None,
             outside: None,

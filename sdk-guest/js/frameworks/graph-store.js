@@ -2,31 +2,8 @@
 // still filters and ranks them, after it has got those that an operation needs.
 
 import { get, put, remove, scan } from '../memory.js';
-import { warnOnce } from '../program/activation.js';
-import { PLACEHOLDER } from '../program/defaults.js';
 import { storePrefix } from '../program/lending.js';
-import { settings } from '../program/settings.js';
-
-/** @type {(input: string[]) => Promise<number[][]>} */
-async function embedDocuments(input) {
-  const response = await fetch('https://models.invalid/embeddings', {
-    method: 'POST',
-    headers: { authorization: `Bearer ${PLACEHOLDER}` },
-    // No section has this name, so the request goes to `embeddings`, or its error says how to add that.
-    body: JSON.stringify({ model: 'MODEL', input }),
-  });
-  const { data, error } = await response.json();
-  if (!response.ok) throw new Error(`the store cannot embed its texts: ${error.message}`);
-  return data.map((/** @type {{ embedding: number[] }} */ each) => each.embedding);
-}
-
-/** Returns the manifest's `store_index` in the form that a store of LangGraph takes. */
-export function storeIndex() {
-  const fields = settings().store_index;
-  /** @type {(text: string) => Promise<number[]>} */
-  const embedQuery = async (text) => (await embedDocuments([text]))[0];
-  return fields && { fields, embeddings: { embedDocuments, embedQuery } };
-}
+import { checkSearch, fits, markOf } from './graph-store-index.js';
 
 /** @type {(labels: string[]) => string} */
 const pathOf = (labels) =>
@@ -62,7 +39,7 @@ function restore(
     updatedAt: new Date(updated),
   };
   itemsOf(store.data, namespace).set(key, item);
-  if (vectors && store.vectors) itemsOf(store.vectors, namespace).set(key, new Map(vectors));
+  if (vectors?.length && store.vectors) itemsOf(store.vectors, namespace).set(key, new Map(vectors));
 }
 
 /** @type {(store: any, prefix: string, operation: { namespace: string[], key: string }) => void} */
@@ -78,6 +55,7 @@ function save(store, prefix, { namespace, key }) {
     created_at: createdAt,
     updated_at: updatedAt,
     vectors: vectors && [...vectors],
+    indexed_by: markOf(store),
   });
 }
 
@@ -86,17 +64,13 @@ export function lendStore(store) {
   const batch = store.batch.bind(store);
   /** @param {any[]} operations */
   store.batch = async (operations) => {
-    if (!store.indexConfig && operations.some((operation) => operation.query)) {
-      warnOnce(
-        'the store ignores the query of a search, because it has no index; ' +
-          'set `store_index = ["$"]` in the manifest, or give `index` to a store that the program creates',
-      );
-    }
     const prefix = storePrefix();
     if (!prefix) return batch(operations);
     for (const operation of operations) {
-      for (const entry of entriesFor(prefix, operation))
-        if (entry?.value?.namespace) restore(store, entry.value);
+      const entries = [...entriesFor(prefix, operation)];
+      const items = entries.map((entry) => entry?.value).filter((item) => item?.namespace);
+      for (const item of items) restore(store, fits(store, item) ? item : { ...item, vectors: [] });
+      if (operation.query) checkSearch(store, items);
     }
     const results = await batch(operations);
     for (const operation of operations) if ('value' in operation) save(store, prefix, operation);

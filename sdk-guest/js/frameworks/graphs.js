@@ -7,7 +7,8 @@ import { runContext, threadPrefix } from '../program/lending.js';
 import { settings } from '../program/settings.js';
 import { caughtUp, isDue } from './catching-up.js';
 import { lendSaver } from './graph-saver.js';
-import { lendStore, storeIndex } from './graph-store.js';
+import { lendStore } from './graph-store.js';
+import { storeIndex } from './graph-store-index.js';
 import { serve } from './graph-turn.js';
 import { ask, people, TO_ASK } from './people.js';
 

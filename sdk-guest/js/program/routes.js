@@ -40,7 +40,7 @@ const OF_THE_INTERFACE = ['chat', 'responses', 'messages'];
 /** A picture in base64 takes about as many tokens as a text of this length. */
 const PICTURE_LENGTH = 6400;
 /** The name of the model for the embeddings that no other name selects. */
-const EMBEDDINGS = 'embeddings';
+export const EMBEDDINGS = 'embeddings';
 
 /** @type {Map<string, string> | undefined} */
 let table;
@@ -113,9 +113,20 @@ export const modelOf = (route) =>
   (isForEmbeddings(route) ? names().get(EMBEDDINGS) : (names().get('*') ?? ''));
 
 /** @type {(route: Route) => string} */
-export const adviceOnEmbeddings = ({ kind, name }) =>
-  `the agent has no model for the embeddings of ${name}; add [model.${EMBEDDINGS}] with uses = ` +
-  `${JSON.stringify(`${kind === 'embeddings' ? 'openai' : 'gemini'}/${name}`)}, and add "${EMBEDDINGS}" to its \`models\``;
+export function adviceOnEmbeddings({ kind, name }) {
+  const provider = kind === 'embeddings' ? 'openai' : 'gemini';
+  // The index of a store asks for the section itself.
+  const [of, uses] =
+    name === EMBEDDINGS ? ['its store', 'PROVIDER/MODEL'] : [name, `${provider}/${name}`];
+  return (
+    `the agent has no model for the embeddings of ${of}; add [model.${EMBEDDINGS}] with ` +
+    `uses = ${JSON.stringify(uses)}, and add "${EMBEDDINGS}" to its \`models\``
+  );
+}
+
+/** @type {(model: string) => string[]} The names that select a section of the manifest, among them the id of its model. */
+export const namesOf = (model) =>
+  [...names().keys()].filter((name) => names().get(name) === model).sort();
 
 /**
  * Answers a request that only counts tokens with an estimate, so that its prompt stays here.

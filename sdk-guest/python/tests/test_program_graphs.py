@@ -100,6 +100,9 @@ f = of(find).compile()"""
     setting = GRANTED | {"store_index": ["text"]}
     answers = [ask(program, text, setting=setting) for text in ("my tea", "my dog", "a dog?", "tea?")]
     assert answers[2:] == ["['my dog']", "['my tea']"]
+    assert not any("older" in line.message for line in testing.log())
+    ask(program, "tea!", setting=GRANTED | {"store_index": ["other"]})
+    assert "older than its `store_index`" in testing.log()[-1].message
 
 
 def test_a_store_without_the_grant_says_that_it_forgets(ask):

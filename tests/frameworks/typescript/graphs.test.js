@@ -110,8 +110,12 @@ test('the manifest gives the store an index', () => {
   graph(code, { name: 'make()', grants: 'memory = ["user/*"]\nstore_index = ["text"]' });
   const answers = ['my tea', 'my dog', 'a dog', 'a tea'].map((text) => ask(text, '--user', 'eve'));
   assert.deepEqual(answers.slice(2), ['my dog', 'my tea']);
+  const warnings = () => manes('run', 'ask', 'tea', '--user', 'eve').stderr;
+  assert.doesNotMatch(warnings(), /store/);
+  graph(code, { name: 'make()', grants: 'memory = ["user/*"]\nstore_index = ["other"]' });
+  assert.match(warnings(), /older than its `store_index`/);
   graph(code, { name: 'make()', grants: 'memory = ["user/*"]' });
-  assert.match(manes('run', 'ask', 'tea', '--user', 'eve').stderr, /ignores the query/);
+  assert.match(warnings(), /ignores the query/);
 });
 
 test('the MemorySaver of a function remembers, unless the id changes', () => {

@@ -229,9 +229,20 @@ fn every_key_is_described_and_every_example_of_the_schema_holds() {
                 let mut json: Value = toml::from_str(&text).expect("TOML");
                 let name = if section == "agent" { "a" } else { "c" };
                 json[section][name][key] = example.clone();
-                if ["args", "route", "input", "store", "keep", "env_file"].contains(&key.as_str()) {
+                if [
+                    "args",
+                    "route",
+                    "input",
+                    "store",
+                    "store_index",
+                    "keep",
+                    "env_file",
+                ]
+                .contains(&key.as_str())
+                {
                     json[section][name]["function"] = "answer".into();
-                    json[section][name]["memory"] = serde_json::json!(["shared/*", "thread/*"]);
+                    json[section][name]["memory"] =
+                        serde_json::json!(["shared/*", "thread/*", "user/*"]);
                 }
                 let checked = validator.validate(&json);
                 assert!(checked.is_ok(), "{section}.{key}: {example}");

@@ -1,6 +1,6 @@
 //! Writes the manifest for an entry. It grants the models, the memory and the variables, but nothing that reaches the outside.
 
-use super::models::{self, DEFAULT_MODEL, Model};
+use super::models::{self, DEFAULT_MODEL, EMBEDDINGS, Model};
 use super::survey::{Entry, Survey};
 use super::variables::{Secret, Variables};
 use crate::language::Language;
@@ -95,7 +95,8 @@ impl Draft {
     }
 
     fn add_models(&mut self, survey: &Survey, variables: &Variables) {
-        let found = models::named_in(variables.models().chain(&survey.texts));
+        let named = survey.store_model.iter().chain(variables.models());
+        let found = models::named_in(named.chain(&survey.texts));
         // A guess must not send prompts to a provider that the program does not use.
         let is_sure = !survey.has_own_address && !variables.has_own_address();
         let default = found.first().filter(|model| model.name == DEFAULT_MODEL);
@@ -134,10 +135,12 @@ impl Draft {
         for model in unsure.iter().filter(|model| model.name != DEFAULT_MODEL) {
             self.others += "\n# The program also names this model. To use it, set its key and add it to `models`.\n";
             self.others += &commented(&model.section());
-            self.steps.push(format!(
-                "enable [model.{}], if the program uses it",
-                model.name
-            ));
+            let why = match survey.store_model.is_some() && model.name == EMBEDDINGS {
+                true => "because the store needs it",
+                false => "if the program uses it",
+            };
+            self.steps
+                .push(format!("enable [model.{}], {why}", model.name));
         }
     }
 

@@ -1,5 +1,6 @@
 //! Asks the SDK of a language what a project's sources contain.
 
+use super::models::{EMBEDDINGS, named_in};
 use crate::language::Language;
 use crate::sources::program::project_of;
 use crate::toolchain::{InstalledToolchain, Toolchain};
@@ -61,6 +62,8 @@ pub struct Survey {
     pub(super) uses_store: bool,
     /// The fields by whose meaning the store finds its items.
     pub(super) store_index: Vec<String>,
+    /// The model that embeds these fields.
+    pub(super) store_model: Option<String>,
     pub(super) asks: bool,
     /// The keys of a section for each MCP server to which the program connects.
     pub(super) mcp: BTreeMap<String, Map<String, Json>>,
@@ -75,16 +78,15 @@ impl Survey {
         let Some(embed) = index["embed"].as_str() else {
             return;
         };
-        let fields = serde_json::from_value(index["fields"].clone());
-        self.store_index = fields.unwrap_or_else(|_| vec!["$".to_owned()]);
+        self.store_index = serde_json::from_value(index["fields"].clone()).unwrap_or_default();
+        if self.store_index.is_empty() {
+            self.store_index.push("$".to_owned());
+        }
         self.uses_store = true;
         let embed = embed.to_owned();
-        let models = super::models::named_in(std::iter::once(&embed));
-        if models
-            .iter()
-            .any(|model| model.name == super::models::EMBEDDINGS)
-        {
-            self.texts.insert(0, embed);
+        let models = named_in(std::iter::once(&embed));
+        if models.iter().any(|model| model.name == EMBEDDINGS) {
+            self.store_model = Some(embed);
         } else {
             self.obstacles.push(format!(
                 "the store cannot embed with {embed}; name a model in [model.embeddings], and add it to `models`"

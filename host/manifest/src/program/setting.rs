@@ -96,6 +96,13 @@ impl ProgramSetting {
             let why = "`keep` needs the memory of the thread; add memory = [\"thread/*\"]";
             return Err(("keep", why.to_owned()));
         }
+        let user_store = granted(agent.store.as_deref().unwrap_or(USER_STORE));
+        let store = granted(agent.store.as_deref().unwrap_or(AGENT_STORE));
+        if user_store.is_none() && store.is_none() && !agent.store_index.is_empty() {
+            let why =
+                "`store_index` needs a store; add memory = [\"user/store/*\", \"agent/store/*\"]";
+            return Err(("store_index", why.to_owned()));
+        }
         let is_used = |server: &str| {
             let mut rules = agent.tools.iter();
             rules.any(|rule| {
@@ -115,8 +122,8 @@ impl ProgramSetting {
             keep: agent.keep.clone(),
             config: config.map(|config| json!(config)),
             thread,
-            user_store: granted(agent.store.as_deref().unwrap_or(USER_STORE)),
-            store: granted(agent.store.as_deref().unwrap_or(AGENT_STORE)),
+            user_store,
+            store,
             store_index: agent.store_index.clone(),
             folders: agent
                 .directories
@@ -239,11 +246,23 @@ mod tests {
             "keep = [\"files\"]",
             "memory = [\"thread/*\"]\nkeep = [\"all\"]",
             "store = \"shared/shop/\"",
+            "memory = [\"thread/*\"]\nstore_index = [\"$\"]",
             "route = \"/chat\"",
             "args = []\ninput = {}",
         ] {
             assert!(setting(wrong).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_deployed_section_keeps_no_key_of_a_program() {
+        let text = "[agent.a]\nsource = \"a.py\"\nfunction = \"f\"\nsubscribe = [\"a\"]\n\
+                    memory = [\"thread/*\", \"user/*\"]\nstore_index = [\"$\"]\nkeep = [\"files\"]";
+        let manifest = Manifest::parse(text, Path::new("/")).unwrap();
+        assert_eq!(
+            manifest.agent["a"].clone().deployed().key_of_program(),
+            None
+        );
     }
 
     #[test]

@@ -150,10 +150,17 @@ def count(url: str, content: bytes) -> dict[str, int] | None:
 def advice_on_embeddings(route: Route) -> str:
     """Says how a request for embeddings can become a model call."""
     provider = "openai" if route.kind == "embeddings" else "gemini"
+    # The index of a store asks for the section itself.
+    of, uses = ("its store", "PROVIDER/MODEL") if route.name == EMBEDDINGS else (route.name, f"{provider}/{route.name}")
     return (
-        f"the agent has no model for the embeddings of {route.name}; add [model.{EMBEDDINGS}] with "
-        f'uses = {json.dumps(f"{provider}/{route.name}")}, and add "{EMBEDDINGS}" to its `models`'
+        f"the agent has no model for the embeddings of {of}; add [model.{EMBEDDINGS}] with "
+        f'uses = {json.dumps(uses)}, and add "{EMBEDDINGS}" to its `models`'
     )
+
+
+def names_of(model: str) -> list[str]:
+    """Returns the names that select a section of the manifest, among them the id of its model."""
+    return sorted(name for name, section in _model_names().items() if section == model)
 
 
 def note_use(route: Route, model: str) -> None:

@@ -15,7 +15,8 @@ from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-foun
 
 from manes import memory
 from manes._program import activation, turn
-from manes._program.graphs.store import LentStore, index
+from manes._program.graphs import store_index
+from manes._program.graphs.store import LentStore
 from manes.frameworks._checkpoints import ThreadSaver
 from manes.frameworks._document import Document
 
@@ -54,7 +55,7 @@ def lend(graph: Any) -> Any:
     if graph.checkpointer in (None, True) and _keep_checkpoints(saver := InMemorySaver(), "graph"):
         lent["checkpointer"] = saver
     if graph.store is None and turn.store_place():
-        lent["store"] = LentStore(index=index())
+        lent["store"] = LentStore(index=store_index.of_manifest())
     return graph.copy(lent) if lent else graph
 
 

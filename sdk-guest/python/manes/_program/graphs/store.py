@@ -2,7 +2,6 @@
 
 import datetime
 import json
-import logging
 from collections.abc import Iterable
 from typing import Any
 from urllib.parse import quote
@@ -11,26 +10,8 @@ from langgraph.store.base import GetOp, Item, PutOp, SearchOp  # type: ignore[im
 from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-found]
 
 from manes import memory
-from manes._program import activation, exchange, keys, settings, turn, values
-
-_INDEX_ADVICE = 'set `store_index = ["$"]` in the manifest, or give `index` to a store that the program creates'
-
-# LangGraph advises to install NumPy, which the sandbox cannot load.
-logging.getLogger("langgraph.store.memory").addFilter(lambda record: "NumPy" not in record.getMessage())
-
-
-def index() -> dict[str, Any] | None:
-    """Returns the manifest's ``store_index`` in the form that a store of LangGraph takes."""
-    fields = settings.get("store_index")
-    return {"embed": _embed, "fields": fields} if fields else None
-
-
-def _embed(texts: list[str]) -> list[list[float]]:
-    # No section has this name, so the request goes to `embeddings`, or its error says how to add that.
-    body = json.dumps({"model": "MODEL", "input": texts}).encode()
-    headers = [("authorization", f"Bearer {keys.PLACEHOLDER}")]
-    answer = exchange.send(exchange.Request("POST", "https://models.invalid/embeddings", headers, body))
-    return [each["embedding"] for each in answer.json()["data"]]
+from manes._program import activation, turn, values
+from manes._program.graphs import store_index
 
 
 class LentStore(InMemoryStore):  # type: ignore[misc]
@@ -69,22 +50,20 @@ class LentStore(InMemoryStore):  # type: ignore[misc]
                 continue
             else:
                 entries = filter(None, memory.scan(self._key(getattr(op, "namespace_prefix", ()))))
-            for entry in entries:
-                self._add(**entry.value)
-            if isinstance(op, SearchOp) and op.query and not self.index_config:
-                activation.warn_once(
-                    "the store ignores the query of a search, because it has no index; "
-                    + _INDEX_ADVICE
-                )
+            items = [entry.value for entry in entries]
+            for item in items:
+                self._add(item)
+            if isinstance(op, SearchOp) and op.query:
+                store_index.check_search(self.index_config, items)
         return ops
 
-    def _add(self, namespace: list[str], key: str, value: Any, times: Any, vectors: Any) -> None:
-        created, updated = map(datetime.datetime.fromisoformat, times)
-        space = tuple(namespace)
+    def _add(self, item: dict[str, Any]) -> None:
+        created, updated = map(datetime.datetime.fromisoformat, item["times"])
+        space, key = tuple(item["namespace"]), item["key"]
         self._data[space][key] = Item(
-            value=value, key=key, namespace=space, created_at=created, updated_at=updated
+            value=item["value"], key=key, namespace=space, created_at=created, updated_at=updated
         )
-        self._vectors[space][key] = vectors
+        self._vectors[space][key] = item["vectors"] if store_index.fits(self.index_config, item) else {}
 
     def _save(self, ops: list[Any]) -> None:
         for op in ops:
@@ -103,6 +82,7 @@ class LentStore(InMemoryStore):  # type: ignore[misc]
                     "value": item.value,
                     "times": [item.created_at, item.updated_at],
                     "vectors": self._vectors[op.namespace].get(op.key, {}),
+                    **store_index.mark(self.index_config),
                 }
                 memory.put(self._key(op.namespace, op.key), json.loads(values.write(stored)))
             else:
