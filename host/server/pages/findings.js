@@ -19,20 +19,20 @@ const familiar = (target) => target.replace('manes:memory/memory#', "the memory'
 /** @param {Action} action */
 function actionFinding({ approval, change, fields, target }) {
   const what = `${approval ? 'asked people about' : 'called'} ${familiar(target)}`;
-  return { changed: `${what} with another ${fields.join(', ')}`, new: `now ${what}`, missing: `no longer ${what}` }[change];
+  return { changed: `${what} with another ${fields.join(', ')}`, new: `newly ${what}`, missing: `no longer ${what}` }[change];
 }
 
 /** @type {Record<string, (turn: Compared) => (string | false | null | undefined)[]>} */
 const SUBJECTS = {
   Actions: ({ actions }) => actions.map(actionFinding),
   Answers: ({ after, before, judged, reason, stopped }) => [
-    !stopped && after.answer !== before.answer && 'have another answer',
-    after.error && !before.error && 'now failed',
+    !stopped && after.answer !== before.answer && 'got another answer',
+    after.error && !before.error && 'newly failed',
     !stopped && before.error && !after.error && 'no longer failed',
     judged ? `judged ${judged}` : reason && 'got no verdict',
   ],
   Denials: ({ after, before, stopped }) => [
-    ...after.denials.map((target) => !before.denials.includes(target) && `now met a denial of ${target}`),
+    ...after.denials.map((target) => !before.denials.includes(target) && `newly met a denial of ${target}`),
     ...before.denials.map((target) => !stopped && !after.denials.includes(target) && `no longer met a denial of ${target}`),
   ],
   'Stopped early': ({ stopped }) => [stopped],

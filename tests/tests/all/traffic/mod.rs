@@ -233,7 +233,7 @@ fn people_answer_as_they_did_and_new_rules_apply() {
     for line in [
         "3 no longer asked people about",
         "2 no longer called shop/refund",
-        "2 now met a denial of shop/refund",
+        "2 newly met a denial of shop/refund",
     ] {
         assert!(text.contains(line), "{text}");
     }

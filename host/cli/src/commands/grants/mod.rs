@@ -60,6 +60,8 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
     print_missing(&replayed);
     let manifest = Manifest::read(&global.manifest).ok();
     let subject = replay::subject(&reader, &id)?;
+    let mut calls = replayed.attempts.iter().flat_map(|attempt| &attempt.calls);
+    let is_all_allowed = calls.all(|call| call.decision.is_allowed());
     let suggested = grants::suggest(replayed, &reader, manifest.as_ref(), &subject)?;
     if global.json {
         print_line!("{}", serde_json::to_string(&suggested)?);
@@ -69,8 +71,8 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
         if suggested.complete {
             print_note!("these grants cover the calls of this flow; other events may need more");
         }
-        if suggested.complete && suggested.denied.is_empty() {
-            print_note!("no call of this flow lacks a grant, so your manifest needs no new line");
+        if suggested.complete && is_all_allowed {
+            print_note!("no call of this flow was denied");
         }
     }
     Ok(if suggested.complete {

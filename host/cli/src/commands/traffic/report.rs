@@ -276,7 +276,7 @@ fn action(action: &ComparedAction) -> Option<String> {
     match action.change {
         ActionChange::Same | ActionChange::Unreached => None,
         ActionChange::Changed => Some(format!("{what} with another {}", action.fields.join(", "))),
-        ActionChange::New => Some(format!("now {what}")),
+        ActionChange::New => Some(format!("newly {what}")),
         ActionChange::Missing => Some(format!("no longer {what}")),
     }
 }
@@ -296,7 +296,7 @@ fn answer(turn: &ComparedTurn) -> BTreeSet<String> {
     let is_cured =
         turn.stopped.is_none() && turn.before.error.is_some() && turn.after.error.is_none();
     let findings = [
-        new_error(turn).map(|error| format!("now failed: {}", render::excerpt(error))),
+        new_error(turn).map(|error| format!("newly failed: {}", render::excerpt(error))),
         is_cured.then(|| "no longer failed".to_owned()),
         turn.judged
             .as_ref()
@@ -311,7 +311,7 @@ fn denials(turn: &ComparedTurn) -> BTreeSet<String> {
     let new = after
         .iter()
         .filter(|target| !before.contains(target))
-        .map(|target| format!("now met a denial of {target}"));
+        .map(|target| format!("newly met a denial of {target}"));
     let gone = before
         .iter()
         .filter(|target| turn.stopped.is_none() && !after.contains(target));
