@@ -74,11 +74,12 @@ pub struct Survey {
 impl Survey {
     /// Adds the index that a `langgraph.json` sets for the store, if the file has one.
     pub fn add_store_index(&mut self, listing: &Json) {
-        let index = &listing["store"]["index"];
-        let Some(embed) = index["embed"].as_str() else {
+        let Some(embed) = listing.pointer("/store/index/embed").and_then(Json::as_str) else {
             return;
         };
-        self.store_index = serde_json::from_value(index["fields"].clone()).unwrap_or_default();
+        let fields = listing.pointer("/store/index/fields");
+        let fields = fields.and_then(|fields| Vec::deserialize(fields).ok());
+        self.store_index = fields.unwrap_or_default();
         if self.store_index.is_empty() {
             self.store_index.push("$".to_owned());
         }
