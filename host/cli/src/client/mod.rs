@@ -20,12 +20,13 @@ use bytes::Bytes;
 use http::{Request, Response};
 use manes_api::{ApiError, ErrorCode, HostView};
 use manes_cluster::{ConnectError, SharedLedger};
-use manes_ledger::{Ledger, RollbackPolicy};
+use manes_ledger::{Ledger, OpenError, RollbackPolicy};
 use manes_runtime::host::Host;
 use manes_server::{Body, LedgerFolders, Router, authenticated_as, host_api, ledger_api};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 pub(crate) use event_stream::EventStream;
 pub(crate) use open_flows::announce_open_flows;
@@ -180,11 +181,24 @@ impl HostClient {
 
     /// Connects to a leader that has appeared while this command tried to lead. Without one, returns `error`.
     async fn of_late_leader(global: &Global, error: anyhow::Error) -> anyhow::Result<Self> {
-        if !error.is::<CannotLead>() {
+        // A standby on this machine has the copy open. After a failure of the server, its takeover can be slow.
+        let is_locked = matches!(error.downcast_ref(), Some(OpenError::Locked { .. }));
+        let has_standby = is_locked && paths::shared_ledger(global)?.is_some();
+        if has_standby {
+            print_note!("waiting for a host to take over the ledger");
+        } else if !error.is::<CannotLead>() {
             return Err(error);
         }
-        let found = Box::pin(Self::find(global)).await?;
-        found.map(|(client, _)| client).ok_or(error)
+        let end = Instant::now() + shared::ELECTION_MAX;
+        loop {
+            match Box::pin(Self::find(global)).await? {
+                Some((client, _)) => return Ok(client),
+                None if has_standby && Instant::now() < end => {
+                    tokio::time::sleep(leader::TAKEOVER_INTERVAL).await;
+                }
+                None => return Err(error),
+            }
+        }
     }
 
     /// True if the host runs on another machine, and so cannot read files of this one.

@@ -238,6 +238,26 @@ fn three_servers_that_fail_in_turn_lose_nothing() {
 }
 
 #[test]
+fn a_command_waits_for_a_slow_takeover_while_a_standby_holds_its_copy() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, "");
+    manes(&second, &ledger).arg("flows").ok();
+    leader.terminate();
+    // This lock stands for a standby that is cut off from the server.
+    let lock = std::fs::File::open(second.home().join("copies/orders/LOCK")).expect("a copy");
+    lock.lock().expect("locked");
+    let mut command = run(&second, &ledger, &json!([["emit", "a.out", "done"]])).start();
+    until("the command to wait", || {
+        command.must_run();
+        command.errors().contains("to take over").then_some(())
+    });
+    let _up = Up::ready(manes(&first, &ledger).arg("up"));
+    let ran = command.end("a run that waits for a leader");
+    assert_eq!(ran.code, Some(0), "{}", ran.stderr);
+}
+
+#[test]
 fn a_copy_is_updated_while_a_server_is_frozen() {
     let cluster = NatsCluster::start();
     let first = Desk::new(&manifest(""));
