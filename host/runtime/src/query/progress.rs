@@ -398,6 +398,14 @@ impl FlowProgress {
 
     /// Applies the texts of the calls that are running. All durable records have to be applied before.
     pub fn apply_drafts(&mut self, drafts: &[Draft]) {
+        // A replaced leader lacks records that the client has seen. Its events would move the client's cursor back.
+        if self
+            .resumed
+            .as_ref()
+            .is_some_and(|cursor| self.next < cursor.next)
+        {
+            return;
+        }
         self.resume();
         for Draft {
             source,
@@ -485,5 +493,41 @@ impl Attempt {
             status: status.to_owned(),
             result,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_that_lags_behind_the_cursor_sends_nothing() {
+        let open = Message {
+            agent: "a".to_owned(),
+            activation: ActivationId([0; 32]),
+            attempt: 1,
+            call: 1,
+            is_reply: true,
+            sent: Sent::default(),
+            request: None,
+        };
+        let mut progress = FlowProgress {
+            next: 5,
+            resumed: Some(Cursor {
+                next: 9,
+                messages: BTreeMap::new(),
+            }),
+            messages: BTreeMap::from([(4, open)]),
+            ..FlowProgress::default()
+        };
+        progress.apply_drafts(&[]);
+        assert!(progress.take().is_empty());
+        progress.next = 9;
+        progress.apply_drafts(&[]);
+        let sent = progress.take();
+        assert_eq!(
+            Vec::from_iter(sent.iter().map(|(cursor, _)| cursor.next)),
+            [9]
+        );
     }
 }
