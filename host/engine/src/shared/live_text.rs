@@ -4,6 +4,7 @@
 
 use manes_format::ids::{ActivationId, FlowId};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -30,10 +31,16 @@ pub struct DraftSource {
 #[derive(Debug)]
 pub struct Draft {
     pub source: DraftSource,
-    /// Counts the requests of the call. Each request begins with an empty text.
-    pub request: u32,
+    /// Names the call's current request. A text only grows while this number stays the same.
+    pub request: u64,
     pub text: String,
     pub has_ended: bool,
+}
+
+/// A number that no other draft of this process has. A call that another worker continues gets a new draft.
+fn new_request() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
 #[derive(Debug)]
@@ -83,7 +90,7 @@ impl LiveText {
             drafts.retain(|draft| draft.source != source);
             drafts.push(Draft {
                 source: source.clone(),
-                request: 0,
+                request: new_request(),
                 text: String::new(),
                 has_ended: false,
             });
@@ -124,7 +131,7 @@ impl DraftWriter {
     /// Discards the text so far, because the call sends a new request.
     pub fn restart(&self) {
         self.change(|draft| {
-            draft.request += 1;
+            draft.request = new_request();
             !std::mem::take(&mut draft.text).is_empty()
         });
     }

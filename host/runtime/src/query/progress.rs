@@ -75,7 +75,7 @@ struct Message {
     is_reply: bool,
     sent: Sent,
     /// The request of the call whose text is known to begin with `sent`.
-    request: Option<u32>,
+    request: Option<u64>,
 }
 
 impl FlowProgress {
@@ -127,10 +127,11 @@ impl FlowProgress {
     /// What a client has after all events so far.
     #[must_use]
     pub fn cursor(&self) -> Cursor {
-        let messages = self.messages.iter().take(MESSAGES_MAX);
+        let begun = self.begun.iter().map(|(id, sent)| (*id, *sent));
+        let open = self.messages.iter().map(|(id, open)| (*id, open.sent));
         Cursor {
             next: self.next,
-            messages: messages.map(|(id, message)| (*id, message.sent)).collect(),
+            messages: begun.chain(open).take(MESSAGES_MAX).collect(),
         }
     }
 
@@ -368,7 +369,7 @@ impl FlowProgress {
     }
 
     /// Sends what the client lacks of a message's text. `request` names the request of a text that still grows.
-    fn show(&mut self, id: u64, text: &str, request: Option<u32>) {
+    fn show(&mut self, id: u64, text: &str, request: Option<u64>) {
         let Some(message) = self.messages.get_mut(&id) else {
             return;
         };
@@ -499,9 +500,11 @@ impl Attempt {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use manes_engine::shared::live_text::{DraftSource, LiveText};
+    use manes_format::ids::FlowId;
 
-    #[test]
-    fn a_host_that_lags_behind_the_cursor_sends_nothing() {
+    /// A stream that has applied five records, of which the last one is the intent of a model call.
+    fn during_a_call(resumed: Option<&str>) -> FlowProgress {
         let open = Message {
             agent: "a".to_owned(),
             activation: ActivationId([0; 32]),
@@ -511,15 +514,17 @@ mod tests {
             sent: Sent::default(),
             request: None,
         };
-        let mut progress = FlowProgress {
+        FlowProgress {
             next: 5,
-            resumed: Some(Cursor {
-                next: 9,
-                messages: BTreeMap::new(),
-            }),
+            resumed: resumed.map(|cursor| cursor.parse().unwrap()),
             messages: BTreeMap::from([(4, open)]),
             ..FlowProgress::default()
-        };
+        }
+    }
+
+    #[test]
+    fn a_host_that_lags_behind_the_cursor_sends_nothing() {
+        let mut progress = during_a_call(Some("9"));
         progress.apply_drafts(&[]);
         assert!(progress.take().is_empty());
         progress.next = 9;
@@ -529,5 +534,37 @@ mod tests {
             Vec::from_iter(sent.iter().map(|(cursor, _)| cursor.next)),
             [9]
         );
+    }
+
+    #[test]
+    fn the_cursor_keeps_a_message_whose_record_has_not_arrived() {
+        let mut progress = during_a_call(Some("5.4-0-0.5-3-ab"));
+        progress.apply_drafts(&[]);
+        assert_eq!(progress.cursor().to_string(), "5.4-0-0.5-3-ab");
+    }
+
+    #[test]
+    fn another_answer_of_the_next_worker_withdraws_the_text_so_far() {
+        let (live, flow) = (LiveText::default(), FlowId([0; 16]));
+        let (mut drafts, mut progress) = (live.reader(flow), during_a_call(None));
+        for text in ["We will pay", "We cannot pay this back."] {
+            let source = DraftSource {
+                agent: "a".to_owned(),
+                activation: ActivationId([0; 32]),
+                attempt: 1,
+                call: 1,
+            };
+            live.writer(flow, source).push(text);
+            drafts.read(|drafts| progress.apply_drafts(drafts));
+        }
+        let mut shown = String::new();
+        for (_, event) in progress.take() {
+            match event {
+                RunEvent::Text { text, .. } => shown += &text,
+                RunEvent::Withdraw { .. } => shown.clear(),
+                _ => {}
+            }
+        }
+        assert_eq!(shown, "We cannot pay this back.");
     }
 }

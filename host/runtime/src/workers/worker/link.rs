@@ -47,7 +47,7 @@ struct LinkState {
     /// The leader has the changes of the memory up to this call.
     changes_sent: u64,
     /// For each call of a model, the request and the length of the text that the leader has.
-    texts_sent: HashMap<u64, (u32, usize)>,
+    texts_sent: HashMap<u64, (u64, usize)>,
     /// True if the leader has state for the attempt that no other leader could rebuild.
     is_bound: bool,
     is_closed: bool,
