@@ -44,7 +44,7 @@ pub(crate) async fn follow(
 struct ModelTextStream {
     drafts: DraftReader,
     /// The request of each call, and the number of its bytes that were sent.
-    sent: Vec<(DraftSource, u32, usize)>,
+    sent: Vec<(DraftSource, u64, usize)>,
     flow: FlowId,
     durable: watch::Receiver<u64>,
 }
@@ -75,26 +75,62 @@ impl ModelTextStream {
                         text,
                         ..
                     }: &Draft| {
-            let known = self
-                .sent
-                .iter()
-                .find(|(call, number, _)| call == source && number == request);
-            if let Some(new) = text
-                .get(known.map_or(0, |(.., bytes)| *bytes)..)
-                .filter(|new| !new.is_empty())
-            {
-                let chunk = TextChunk {
-                    flow: self.flow,
-                    agent: source.agent.clone(),
-                    call: source.call,
-                    text: new.to_owned(),
-                };
-                // Writing into a String cannot fail.
-                let _ = write!(events, "data: {}\n\n", json!(chunk));
-            }
+            let known = self.sent.iter().find(|(call, ..)| call == source);
+            let (number, bytes) = known.map_or((*request, 0), |known| (known.1, known.2));
+            let is_new = number != *request;
+            let restarts = is_new && bytes > 0;
+            let new = text.get(if is_new { 0 } else { bytes }..);
+            let Some(new) = new.filter(|new| !new.is_empty()) else {
+                return (source.clone(), number, bytes);
+            };
+            let chunk = TextChunk {
+                flow: self.flow,
+                agent: source.agent.clone(),
+                call: source.call,
+                text: new.to_owned(),
+                restarts,
+            };
+            // Writing into a String cannot fail.
+            let _ = write!(events, "data: {}\n\n", json!(chunk));
             (source.clone(), *request, text.len())
         };
         self.sent = self.drafts.read(|drafts| drafts.iter().map(send).collect());
         events
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use manes_engine::shared::live_text::LiveText;
+    use manes_format::ids::ActivationId;
+
+    #[test]
+    fn the_first_text_of_a_repeated_request_says_that_it_restarts() {
+        let (live, flow) = (LiveText::default(), FlowId([0; 16]));
+        let mut stream = ModelTextStream {
+            drafts: live.reader(flow),
+            sent: Vec::new(),
+            flow,
+            durable: watch::channel(0).1,
+        };
+        let source = DraftSource {
+            agent: "a".to_owned(),
+            activation: ActivationId([0; 32]),
+            attempt: 1,
+            call: 1,
+        };
+        let draft = live.writer(flow, source);
+        let mut sent_after = |text: &str| {
+            draft.push(text);
+            let events = stream.events();
+            let chunk: TextChunk = serde_json::from_str(events.strip_prefix("data: ")?).unwrap();
+            Some((chunk.text, chunk.restarts))
+        };
+        assert_eq!(sent_after("Yes"), Some(("Yes".to_owned(), false)));
+        draft.restart();
+        assert_eq!(sent_after(""), None);
+        assert_eq!(sent_after("No, "), Some(("No, ".to_owned(), true)));
+        assert_eq!(sent_after("sorry"), Some(("sorry".to_owned(), false)));
     }
 }

@@ -171,7 +171,7 @@ async fn show_text(host: &HostClient, flow: FlowId, waiting: &Progress) -> Infal
     while let Some(chunks) = text.next().await {
         for chunk in chunks {
             let source = Some((chunk.agent.clone(), chunk.call));
-            if last != source {
+            if last != source || chunk.restarts {
                 answer.clear();
                 last = source;
             }
