@@ -217,12 +217,15 @@ impl Manifest {
             agent
                 .add_own_tools(is_taken)
                 .map_err(|why| at(("outside", why)))?;
-            let setting = ProgramSetting::new(name, agent, key("config"), &self.mcp).map_err(at)?;
+            let table = agent.model_table(&self.model).map_err(at)?;
+            let embedder = table.get(EMBEDDINGS).and_then(|name| self.model.get(name));
+            let setting =
+                ProgramSetting::new(name, agent, key("config"), &self.mcp, embedder).map_err(at)?;
             if setting != ProgramSetting::default() {
                 let setting = serde_json::json!(setting).to_string();
                 Arc::make_mut(&mut agent.config).insert(PROGRAM_SETTING.to_owned(), setting);
             }
-            let table = serde_json::json!(agent.model_table(&self.model).map_err(at)?);
+            let table = serde_json::json!(table);
             Arc::make_mut(&mut agent.config).insert(MODELS_SETTING.to_owned(), table.to_string());
         }
         Ok(())

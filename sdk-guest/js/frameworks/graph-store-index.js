@@ -3,7 +3,7 @@
 
 import { warnOnce } from '../program/activation.js';
 import { PLACEHOLDER } from '../program/defaults.js';
-import { EMBEDDINGS, namesOf } from '../program/routes.js';
+import { EMBEDDINGS } from '../program/routes.js';
 import { settings } from '../program/settings.js';
 
 /** @type {(input: string[]) => Promise<number[][]>} */
@@ -23,17 +23,22 @@ const embedQuery = async (text) => (await embedDocuments([text]))[0];
 
 /** Returns the index in the form that a store of LangGraph takes. */
 export function storeIndex() {
-  const fields = settings().store_index;
-  const mark = [fields, namesOf(EMBEDDINGS)];
+  const { store_index: fields, store_model: model = null } = settings();
+  const mark = [fields, [model]];
   return fields && { fields, embeddings: { embedDocuments, embedQuery }, mark };
 }
 
-/** @type {(store: any) => unknown} What an item keeps about the index. An index that the program has made leaves no mark. */
+/** @type {(store: any) => [string[], [string | null]] | undefined} What an item keeps about the index. An index that the program has made leaves no mark. */
 export const markOf = (store) => store.indexConfig?.mark;
 
 /** @type {(store: any, item: any) => boolean} Whether the vectors of a stored item belong to the store's index. */
-export const fits = (store, item) =>
-  !markOf(store) || JSON.stringify(markOf(store)) === JSON.stringify(item.indexed_by);
+export function fits(store, item) {
+  const mark = markOf(store);
+  if (!mark) return true;
+  // A stored mark may list further names of its model.
+  const [fields, names = []] = item.indexed_by ?? [];
+  return JSON.stringify(fields) === JSON.stringify(mark[0]) && names.includes(mark[1][0]);
+}
 
 /** @type {(store: any, items: any[]) => void} Warns if a search cannot rank these items by its query. */
 export function checkSearch(store, items) {

@@ -124,10 +124,6 @@ export function adviceOnEmbeddings({ kind, name }) {
   );
 }
 
-/** @type {(model: string) => string[]} The names that select a section of the manifest, among them the id of its model. */
-export const namesOf = (model) =>
-  [...names().keys()].filter((name) => names().get(name) === model).sort();
-
 /**
  * Answers a request that only counts tokens with an estimate, so that its prompt stays here.
  *

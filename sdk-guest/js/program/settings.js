@@ -14,6 +14,7 @@ import { config } from '../index.js';
  * @property {string} [user_store] The prefix for the store of an event with a user, if that is granted.
  * @property {string} [store] The same for other events.
  * @property {string[]} [store_index] The fields by whose meaning the store finds its items.
+ * @property {string} [store_model] The id of the model that embeds these fields.
  * @property {Record<string, { command?: string[], url?: string }>} [mcp] The servers whose tools it may use.
  */
 

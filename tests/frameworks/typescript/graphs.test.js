@@ -1,7 +1,9 @@
 // The rarer forms of LangGraph's interrupts and checkpoints.
 
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
+import { Worker } from 'node:worker_threads';
 import { ask, failure, manes, output, program } from './project.js';
 
 const PEOPLE = 'tools = ["people/desk"]\n[people.desk]';
@@ -96,25 +98,34 @@ test('a graph is lent a checkpointer, a store and a context', () => {
   ]);
 });
 
-test('the manifest gives the store an index', () => {
-  const code = `globalThis.fetch = async (_, { body }) => Response.json({
-      data: JSON.parse(body).input.map((text) => ({ embedding: [+text.includes('tea'), +text.includes('dog')] })),
-    });
-    async function find({ messages }, { store }) {
+test('the manifest gives the store an index', async () => {
+  const embedder = new Worker(new URL('embedder.js', import.meta.url));
+  const url = `http://127.0.0.1:${await once(embedder, 'message')}/v1`;
+  embedder.unref();
+  const code = `async function find({ messages }, { store }) {
       const text = messages.at(-1).content;
       const found = await store.search(['notes'], { query: text, limit: 1 });
       await store.put(['notes'], text, { text, other: 'tea dog' });
       return { messages: [{ role: 'assistant', content: found[0]?.key ?? 'nothing' }] };
     }
     export const make = () => single(find, MessagesAnnotation).compile();`;
-  graph(code, { name: 'make()', grants: 'memory = ["user/*"]\nstore_index = ["text"]' });
+  const grant = (keys, model = 'small') =>
+    graph(code, {
+      name: 'make()',
+      models: ['default', 'embeddings'],
+      grants: `memory = ["user/*"]\n${keys}\n[model.embeddings]\nuses = "openai/${model}"\nurl = "${url}"`,
+    });
+  const warnings = () => manes('run', 'ask', 'tea', '--user', 'eve').stderr;
+  grant('store_index = ["text"]');
   const answers = ['my tea', 'my dog', 'a dog', 'a tea'].map((text) => ask(text, '--user', 'eve'));
   assert.deepEqual(answers.slice(2), ['my dog', 'my tea']);
-  const warnings = () => manes('run', 'ask', 'tea', '--user', 'eve').stderr;
+  grant('store_index = ["text"]\nmodel_names = { ada = "embeddings" }');
   assert.doesNotMatch(warnings(), /store/);
-  graph(code, { name: 'make()', grants: 'memory = ["user/*"]\nstore_index = ["other"]' });
+  grant('store_index = ["text"]', 'large');
   assert.match(warnings(), /older than its `store_index`/);
-  graph(code, { name: 'make()', grants: 'memory = ["user/*"]' });
+  grant('store_index = ["other"]');
+  assert.match(warnings(), /older than its `store_index`/);
+  grant('');
   assert.match(warnings(), /ignores the query/);
 });
 

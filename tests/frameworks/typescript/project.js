@@ -36,7 +36,7 @@ export function write(files) {
 /** Replaces the program. The host has the variables GRANTED and HIDDEN. */
 export function program(
   code,
-  { source = 'agent.ts', name = 'answer', grants = '', type = 'module' } = {},
+  { source = 'agent.ts', name = 'answer', grants = '', type = 'module', models = ['default'] } = {},
 ) {
   write({
     [source]: code,
@@ -48,7 +48,7 @@ export function program(
       source = "${source}"
       function = "${name}"
       subscribe = ["ask"]
-      models = ["default"]
+      models = ${JSON.stringify(models)}
       env = ["GRANTED"]
       ${grants}`,
   });

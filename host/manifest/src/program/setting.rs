@@ -1,7 +1,7 @@
 //! What the SDK of a program needs to know about its section: how to call it, and what it may lend it.
 
 use super::Invalid;
-use crate::{AgentSection, McpSection};
+use crate::{AgentSection, McpSection, ModelSection};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
@@ -51,6 +51,9 @@ pub(crate) struct ProgramSetting {
     store: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     store_index: Vec<String>,
+    /// The id of the model that embeds these fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    store_model: Option<String>,
     /// The access to each granted folder, by its path in the guest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     folders: BTreeMap<String, Json>,
@@ -72,12 +75,13 @@ pub fn only_loading(config: &BTreeMap<String, String>) -> Option<BTreeMap<String
 }
 
 impl ProgramSetting {
-    /// Checks the keys of the agent `name`. `config` is that key as it was written.
+    /// Checks the keys of the agent `name`. `config` is that key as it was written, and `embedder` is its model for embeddings.
     pub(super) fn new(
         name: &str,
         agent: &AgentSection,
         config: Option<&toml::Value>,
         servers: &BTreeMap<String, McpSection>,
+        embedder: Option<&ModelSection>,
     ) -> Result<Self, Invalid> {
         check_entry(agent)?;
         let granted = |prefix: &str| {
@@ -125,6 +129,10 @@ impl ProgramSetting {
             user_store,
             store,
             store_index: agent.store_index.clone(),
+            store_model: embedder
+                .filter(|_| !agent.store_index.is_empty())
+                .map(|ModelSection { uses, .. }| uses.split_once('/').map_or(&**uses, |(_, id)| id))
+                .map(str::to_owned),
             folders: agent
                 .directories
                 .iter()
@@ -252,6 +260,26 @@ mod tests {
         ] {
             assert!(setting(wrong).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_store_learns_which_model_embeds_its_items() {
+        let model = |names: &str| {
+            let keys = format!(
+                r#"memory = ["user/*"]
+                store_index = ["$"]
+                models = ["embeddings", "search", "vectors"]
+                model_names = {{ {names} }}
+                [model]
+                embeddings.uses = "openai/small"
+                search.uses = "openai/small"
+                vectors.uses = "ollama/large""#
+            );
+            setting(&keys).unwrap()["store_model"].clone()
+        };
+        assert_eq!(model(""), "small");
+        assert_eq!(model("ada = \"embeddings\""), "small");
+        assert_eq!(model("embeddings = \"vectors\""), "large");
     }
 
     #[test]

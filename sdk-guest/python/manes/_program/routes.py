@@ -158,11 +158,6 @@ def advice_on_embeddings(route: Route) -> str:
     )
 
 
-def names_of(model: str) -> list[str]:
-    """Returns the names that select a section of the manifest, among them the id of its model."""
-    return sorted(name for name, section in _model_names().items() if section == model)
-
-
 def note_use(route: Route, model: str) -> None:
     """Warns once if only the fallback has made one model of several."""
     names, used = _model_names(), _used.setdefault(model, set())

@@ -20,7 +20,7 @@ def of_manifest() -> Index:
     """Returns the index in the form that a store of LangGraph takes."""
     if not (fields := settings.get("store_index")):
         return None
-    return {"embed": _embed, "fields": fields, _MARK: [fields, routes.names_of(routes.EMBEDDINGS)]}
+    return {"embed": _embed, "fields": fields, _MARK: [fields, [settings.get("store_model")]]}
 
 
 def _embed(texts: list[str]) -> list[list[float]]:
@@ -37,7 +37,12 @@ def mark(index: Index) -> dict[str, Any]:
 
 def fits(index: Index, item: dict[str, Any]) -> bool:
     """Returns whether the vectors of a stored item belong to this index."""
-    return all(item.get(key) == value for key, value in mark(index).items())
+    if not index or _MARK not in index:
+        return True
+    fields, [model] = index[_MARK]
+    # A stored mark may list further names of its model.
+    item_fields, names = item.get(_MARK, (None, []))
+    return item_fields == fields and model in names
 
 
 def check_search(index: Index, items: list[dict[str, Any]]) -> None:
