@@ -77,18 +77,20 @@ impl ModelTextStream {
                     }: &Draft| {
             let known = self.sent.iter().find(|(call, ..)| call == source);
             let (number, bytes) = known.map_or((*request, 0), |known| (known.1, known.2));
-            let is_new = number != *request;
-            let restarts = is_new && bytes > 0;
-            let new = text.get(if is_new { 0 } else { bytes }..);
-            let Some(new) = new.filter(|new| !new.is_empty()) else {
+            let start = if number == *request { bytes } else { 0 };
+            let Some(new) = text.get(start..).filter(|new| !new.is_empty()) else {
                 return (source.clone(), number, bytes);
+            };
+            // A chunk does not name its attempt, so the text of an earlier attempt counts too.
+            let is_replaced = |(other, _, bytes): &(DraftSource, u64, usize)| {
+                *bytes > 0 && (other.activation, other.call) == (source.activation, source.call)
             };
             let chunk = TextChunk {
                 flow: self.flow,
                 agent: source.agent.clone(),
                 call: source.call,
                 text: new.to_owned(),
-                restarts,
+                restarts: start == 0 && self.sent.iter().any(is_replaced),
             };
             // Writing into a String cannot fail.
             let _ = write!(events, "data: {}\n\n", json!(chunk));
@@ -102,7 +104,7 @@ impl ModelTextStream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use manes_engine::shared::live_text::LiveText;
+    use manes_engine::shared::live_text::{DraftWriter, LiveText};
     use manes_format::ids::ActivationId;
 
     #[test]
@@ -114,23 +116,31 @@ mod tests {
             flow,
             durable: watch::channel(0).1,
         };
-        let source = DraftSource {
-            agent: "a".to_owned(),
-            activation: ActivationId([0; 32]),
-            attempt: 1,
-            call: 1,
+        let writer = |attempt| {
+            let source = DraftSource {
+                agent: "a".to_owned(),
+                activation: ActivationId([0; 32]),
+                attempt,
+                call: 1,
+            };
+            live.writer(flow, source)
         };
-        let draft = live.writer(flow, source);
-        let mut sent_after = |text: &str| {
+        let mut restarts = |draft: &DraftWriter, text: &str| {
             draft.push(text);
             let events = stream.events();
             let chunk: TextChunk = serde_json::from_str(events.strip_prefix("data: ")?).unwrap();
-            Some((chunk.text, chunk.restarts))
+            assert_eq!(chunk.text, text);
+            Some(chunk.restarts)
         };
-        assert_eq!(sent_after("Yes"), Some(("Yes".to_owned(), false)));
-        draft.restart();
-        assert_eq!(sent_after(""), None);
-        assert_eq!(sent_after("No, "), Some(("No, ".to_owned(), true)));
-        assert_eq!(sent_after("sorry"), Some(("sorry".to_owned(), false)));
+        let first = writer(1);
+        assert_eq!(restarts(&first, "Yes"), Some(false));
+        first.restart();
+        assert_eq!(restarts(&first, ""), None);
+        assert_eq!(restarts(&first, "No, "), Some(true));
+        assert_eq!(restarts(&first, "sorry"), Some(false));
+        drop(first);
+        let second = writer(2);
+        assert_eq!(restarts(&second, "Maybe"), Some(true));
+        assert_eq!(restarts(&second, " later"), Some(false));
     }
 }
