@@ -90,12 +90,12 @@ class PackageTests:
     """The tests for one processor. `rust`, `debian` and `npm` are its names."""
 
     def setUp(self):
-        if not any(PACKAGES.glob(f"*-{self.rust}.tar.gz")):
+        if not any(PACKAGES.glob(f"*-linux-{self.rust}.tar.gz")):
             self.skipTest(f"run `./justw dist {self.rust}` first")
         self.is_native = platform.machine() == self.rust
 
     def test_archive(self):
-        install = f"tar -xf /packages/*-{self.rust}.tar.gz -C /usr/local --strip-components 1"
+        install = f"tar -xf /packages/*-linux-{self.rust}.tar.gz -C /usr/local --strip-components 1"
         run_in_clean_system("tar", f"{install}\nsh /tests/use.sh")
 
     def test_wheel(self):
