@@ -113,10 +113,11 @@ pub(crate) async fn lead(
         notes.history.note_use_of_copy();
         Ok::<_, ClusterError>(ledger)
     });
-    let led = tokio::select! {
-        led = standby => led,
-        Ok(obstacle) = cannot_lead, if is_command => return Err(CannotLead(obstacle).into()),
-    };
+    // After an obstacle, the thread ends with an error that does not name it. Without one, its end closes this channel.
+    if is_command && let Ok(obstacle) = cannot_lead.await {
+        return Err(CannotLead(obstacle).into());
+    }
+    let led = standby.await;
     // The worker keeps its attempts, and offers them to the host of this process.
     connections.shutdown().await;
     shared.report(HostObstacles::default());

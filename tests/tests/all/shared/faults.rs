@@ -258,6 +258,19 @@ fn a_command_waits_for_a_slow_takeover_while_a_standby_holds_its_copy() {
 }
 
 #[test]
+fn a_command_that_cannot_lead_always_names_the_obstacle() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, stranger) = (Desk::new(&manifest("")), Desk::new(&manifest("")));
+    Up::ready(manes(&first, &ledger).arg("up")).terminate();
+    for _ in 0..10 {
+        let ran = manes(&stranger, &ledger).args(["emit", "a.do", "[]"]).run();
+        assert_eq!(ran.code, Some(1), "{}", ran.stderr);
+        assert!(ran.stderr.contains("may not lead it"), "{}", ran.stderr);
+    }
+}
+
+#[test]
 fn a_copy_is_updated_while_a_server_is_frozen() {
     let cluster = NatsCluster::start();
     let first = Desk::new(&manifest(""));
