@@ -9,8 +9,11 @@
 //! A host is *lost* if it dies, or stays away until the others go on without it. Nobody can learn what became of its open calls,
 //! so the checks make these exceptions for them, and no others:
 //! - They may be repeated, except for payments. The flow of such a payment waits for the operator.
+//! - If a pause comes between an intent and its request, that request may arrive after its repetition.
 //! - They count for a budget with the amounts in their intents, although they may have used all that was granted to them.
 //! - They do not count for the limit of their endpoint, which may still be working on them.
+//!
+//! A cancelled call also counts with the amounts in its intent, even if its host was briefly away and has finished it meanwhile.
 
 mod hosts;
 mod outside;

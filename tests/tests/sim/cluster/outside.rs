@@ -66,6 +66,16 @@ impl History {
         })
     }
 
+    /// True if `call` began in the step in which its host woke up, and another host began `repetition` while it slept.
+    /// No leader can answer in that step, so the intent of the call is from before the pause.
+    fn is_overtaken(&self, call: &Call, repetition: &Call) -> bool {
+        self.losses.iter().any(|(process, away)| {
+            *process == call.process
+                && call.began_ms == *away.end()
+                && away.contains(&repetition.began_ms)
+        })
+    }
+
     /// The number of calls that were open when their leader went, and that [`Self::check`] allows no host to repeat.
     pub(super) fn adopted(&self) -> usize {
         let spans_change = |call: &Call| {
@@ -79,7 +89,8 @@ impl History {
             .count()
     }
 
-    pub(super) fn check(&self, budget: u64) -> Result<()> {
+    /// `cancelled` lists the labels of the calls that a cancellation has closed without an answer.
+    pub(super) fn check(&self, budget: u64, cancelled: &[String]) -> Result<()> {
         let (mut latest, mut tokens) = (BTreeMap::new(), 0);
         for call in &self.calls {
             ensure!(
@@ -87,12 +98,16 @@ impl History {
                 "{call:?} exceeds the limit of its endpoint"
             );
             if let Some(earlier) = latest.insert((&call.name, &call.label), call) {
+                let is_late = self.is_overtaken(call, earlier);
                 ensure!(
-                    call.name != "pay" && self.is_lost(earlier),
+                    call.name != "pay" && (self.is_lost(earlier) || is_late),
                     "{call:?} repeats {earlier:?}"
                 );
+                if is_late {
+                    latest.insert((&call.name, &call.label), earlier);
+                }
             }
-            tokens += if self.is_lost(call) {
+            tokens += if self.is_lost(call) || cancelled.contains(&call.label) {
                 call.tokens.min(NEEDED)
             } else {
                 call.tokens

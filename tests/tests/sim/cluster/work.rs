@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, ensure};
 use manes_api::FlowView;
 use manes_engine::content::event::{EventContent, THREAD};
 use manes_format::ids::FlowId;
-use manes_format::record::RecordKind;
+use manes_format::record::{CallStatus, RecordKind};
 use manes_memory::Entries;
 use manes_runtime::host::{ApprovalAnswer, Host, Submission};
 use manes_runtime::query;
@@ -163,7 +163,6 @@ impl Work {
     }
 
     pub(super) fn check(&self, host: &Host, history: &History, now_ns: u64) -> Result<()> {
-        history.check(TOKENS)?;
         let (ledger, jobs) = (host.ledger(), self.0.borrow().clone());
         ensure!(
             query::flows(ledger)?.len() == jobs.len(),
@@ -174,6 +173,7 @@ impl Work {
             .enable_time()
             .build()?;
         let mut replayer = Replayer::new(host.engine().clone(), System::real(), None)?;
+        let mut cancelled = Vec::new();
         for (number, (job, flow)) in jobs.iter().enumerate() {
             let flow = flow.context("a job was never acknowledged")?;
             let record = query::gather(ledger, flow)?;
@@ -193,8 +193,13 @@ impl Work {
             for attempt in &record.attempts {
                 let verdict = runtime.block_on(replayer.replay(ledger, attempt))?;
                 ensure!(verdict.identical, "{job:?} {number}: {verdict:?}");
+                let last = attempt.calls.last().and_then(|call| call.envelope.status);
+                if *job == Job::Cancelled && last == Some(CallStatus::Unknown.number()) {
+                    cancelled.push(number.to_string());
+                }
             }
         }
+        history.check(TOKENS, &cancelled)?;
         let talks = calls("note").filter(|call| !history.is_lost(call));
         let talks: Vec<usize> = talks
             .map(|call| call.label.parse())
