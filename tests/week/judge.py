@@ -5,8 +5,16 @@ from collections.abc import Iterator
 from typing import Any
 
 from hosts import Term
-from model import ANSWER
+from model import ANSWER, NOTE
 from orders import SMALL, Order
+
+
+def denied_by_once(flow: dict[str, Any]) -> Iterator[str]:
+    """The notes of the refunds that a flow shows as denied by the rule."""
+    for attempt in flow["activations"]:
+        for call in attempt["calls"]:
+            if "once per" in (call["notes"] or {}).get("refused", ""):
+                yield from NOTE.findall(call["args"][1])
 
 
 def payments(order: Order) -> Iterator[str]:

@@ -77,7 +77,11 @@ async def live(options: argparse.Namespace, troubles: Troubles, customers: Custo
 async def verdict(hosts: Hosts, staff: Staff) -> list[str]:
     faults = []
     for order in staff.orders.values():
-        faults += judge.faults(order, hosts.terms, await staff.get(f"/v1/flows?user={order.name}"))
+        flows = await staff.get(f"/v1/flows?user={order.name}")
+        # During an outage, the request that would tell the model of a denial may never be sent.
+        for flow in flows if len(order.approved) > 1 else []:
+            order.denied.update(judge.denied_by_once(await staff.get(f"/v1/flows/{flow['flow']}")))
+        faults += judge.faults(order, hosts.terms, flows)
     for letter in await staff.get("/v1/dead-letters") + await staff.get("/v1/decisions"):
         faults.append(f"unresolved: the flow {letter['flow'][:8]} of {letter['user']}: {letter['message']}")
     for host in hosts.cluster.hosts:
