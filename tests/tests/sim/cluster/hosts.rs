@@ -228,6 +228,8 @@ impl Cluster {
 
     pub(super) fn pause(&mut self, place: usize, ms: u64) {
         self.process(place).paused_until_ms = self.now_ms + ms;
+        let waking = (self.processes[&place].number, self.now_ms + ms);
+        self.outside.history().wakings.push(waking);
     }
 
     pub(super) fn cut_off(&mut self, place: usize, ms: u64) {

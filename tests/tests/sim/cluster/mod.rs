@@ -13,7 +13,7 @@
 //! - They count for a budget with the amounts in their intents, although they may have used all that was granted to them.
 //! - They do not count for the limit of their endpoint, which may still be working on them.
 //!
-//! A cancelled call also counts with the amounts in its intent, even if its host was briefly away and has finished it meanwhile.
+//! A cancelled call also counts with the amounts in its intent if its host was paused, and the model has answered meanwhile.
 
 mod hosts;
 mod outside;

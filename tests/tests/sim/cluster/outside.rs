@@ -50,6 +50,8 @@ pub(super) struct History {
     pub(super) calls: Vec<Call>,
     /// The processes that were lost, each with the time of its absence.
     pub(super) losses: Vec<(usize, RangeInclusive<u64>)>,
+    /// The processes that were paused, each with the time at which it woke up.
+    pub(super) wakings: Vec<(usize, u64)>,
     /// The times at which a leader has gone.
     pub(super) changes: Vec<u64>,
 }
@@ -107,7 +109,11 @@ impl History {
                     latest.insert((&call.name, &call.label), earlier);
                 }
             }
-            tokens += if self.is_lost(call) || cancelled.contains(&call.label) {
+            let has_ended_asleep = call
+                .ended_ms
+                .is_some_and(|ended| self.wakings.contains(&(call.process, ended)));
+            let has_missed_cancel = has_ended_asleep && cancelled.contains(&call.label);
+            tokens += if self.is_lost(call) || has_missed_cancel {
                 call.tokens.min(NEEDED)
             } else {
                 call.tokens
