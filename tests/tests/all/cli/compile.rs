@@ -4,6 +4,7 @@
 use super::cmd::{Cmd, until};
 use super::desk::{Desk, Up};
 use manes_tests::{compile_bombs, components};
+use std::time::Duration;
 
 /// Starts a host with one agent `a`, and writes `bomb` to the file `bomb.wasm`.
 fn host(bomb: &[u8]) -> (Desk, Up) {
@@ -29,24 +30,37 @@ fn assert_host_works(desk: &Desk) {
     Cmd::manes(desk).args(["run", "a.do", "[[\"now\"]]"]).ok();
 }
 
-/// Ids of the running processes that `parent` started.
-fn children(parent: u32) -> Vec<u32> {
+/// The process that compiles for `host`. A host also starts other processes, such as `manes verify`.
+fn compiler_of(host: u32) -> Option<u32> {
     let processes = std::fs::read_dir("/proc")
         .expect("a list of processes")
         .flatten();
     let ids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    ids.filter(|id| {
-        status(*id).is_some_and(|(state, its_parent)| state != "Z" && its_parent == parent)
-    })
-    .collect()
+    ids.filter(|id| status(*id).is_some_and(|status| status.parent == host))
+        .find(|id| is_compiling(*id))
 }
 
-/// State and parent of a process.
-fn status(id: u32) -> Option<(String, u32)> {
+/// True while a process runs `manes compile`. A process that has ended has no arguments.
+fn is_compiling(id: u32) -> bool {
+    std::fs::read(format!("/proc/{id}/cmdline"))
+        .is_ok_and(|arguments| arguments.starts_with(b"manes\0compile\0"))
+}
+
+struct Status {
+    parent: u32,
+    /// The processor time of all threads so far.
+    computed: Duration,
+}
+
+fn status(id: u32) -> Option<Status> {
     let text = std::fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
-    // The process name ends at the last bracket and can contain spaces.
-    let mut words = text.rsplit(')').next()?.split_whitespace();
-    Some((words.next()?.to_owned(), words.next()?.parse().ok()?))
+    // The process name ends at the last bracket and can contain spaces. proc(5) counts it as field 2.
+    let after_name = text.rsplit(')').next()?;
+    let field = |number: usize| after_name.split_whitespace().nth(number - 3)?.parse().ok();
+    Some(Status {
+        parent: field(4)?,
+        computed: Duration::from_millis(10) * (field(14)? + field(15)?),
+    })
 }
 
 #[test]
@@ -79,19 +93,19 @@ fn a_host_stops_while_a_component_is_compiled_and_the_compiler_stops_with_it() {
     for signal in ["TERM", "INT", "KILL"] {
         let (desk, up) = host(&compile_bombs::nested_loops(200).expect("a component"));
         let swapping = swap(&desk).start();
-        let compiler = until("a process that compiles", || {
-            children(up.process()).first().copied()
-        });
+        let compiler = until("a process that compiles", || compiler_of(up.process()));
         assert_host_works(&desk);
         match signal {
             "TERM" => assert_eq!(up.terminate().code, Some(0)),
             "INT" => assert_eq!(up.interrupt().code, Some(0)),
             _ => up.kill(),
         }
+        // A compiler without a host would also end at its limit, but only after much more work.
+        let computed = || status(compiler).map_or(Duration::ZERO, |status| status.computed);
+        let allowed = computed() + Duration::from_secs(3);
         until("the end of the compiler", || {
-            status(compiler)
-                .is_none_or(|(state, _)| state == "Z")
-                .then_some(())
+            assert!(computed() < allowed, "{signal}: the compiler continues");
+            (!is_compiling(compiler)).then_some(())
         });
         let swapped = swapping.end("swap");
         assert_eq!(swapped.code, Some(1), "{signal}: {}", swapped.stderr);
