@@ -338,7 +338,7 @@ pub struct TextChunk {
     pub call: u64,
     /// The new text.
     pub text: String,
-    /// True if this text replaces the earlier parts of the call, because its request was sent again.
+    /// True if this text replaces the earlier parts of the call, because its request was sent again. The text can then be empty.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restarts: bool,
 }

@@ -8,9 +8,10 @@ use axum::extract::{Path, State};
 use bytes::Bytes;
 use futures_util::stream::unfold;
 use manes_api::{ErrorCode, TextChunk};
-use manes_engine::shared::live_text::{Draft, DraftReader, DraftSource};
-use manes_format::ids::FlowId;
+use manes_engine::shared::live_text::{Draft, DraftReader};
+use manes_format::ids::{ActivationId, FlowId};
 use serde_json::json;
+use std::collections::HashMap;
 use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::pin::pin;
@@ -30,7 +31,7 @@ pub(crate) async fn follow(
         .await?;
     let stream = ModelTextStream {
         drafts: text.reader(flow),
-        sent: Vec::new(),
+        sent: HashMap::new(),
         flow,
         durable: ledger.ledger.durable(),
     };
@@ -41,10 +42,13 @@ pub(crate) async fn follow(
     Ok(Events::new(parts))
 }
 
+/// An activation and the number of one of its calls. A chunk does not name its attempt, so all attempts share this key.
+type Call = (ActivationId, u64);
+
 struct ModelTextStream {
     drafts: DraftReader,
     /// The request of each call, and the number of its bytes that were sent.
-    sent: Vec<(DraftSource, u64, usize)>,
+    sent: HashMap<Call, (u64, usize)>,
     flow: FlowId,
     durable: watch::Receiver<u64>,
 }
@@ -69,78 +73,118 @@ impl ModelTextStream {
 
     fn events(&mut self) -> String {
         let mut events = String::new();
-        let send = |Draft {
-                        source,
-                        request,
-                        text,
-                        ..
-                    }: &Draft| {
-            let known = self.sent.iter().find(|(call, ..)| call == source);
-            let (number, bytes) = known.map_or((*request, 0), |known| (known.1, known.2));
-            let start = if number == *request { bytes } else { 0 };
-            let Some(new) = text.get(start..).filter(|new| !new.is_empty()) else {
-                return (source.clone(), number, bytes);
-            };
-            // A chunk does not name its attempt, so the text of an earlier attempt counts too.
-            let is_replaced = |(other, _, bytes): &(DraftSource, u64, usize)| {
-                *bytes > 0 && (other.activation, other.call) == (source.activation, source.call)
-            };
-            let chunk = TextChunk {
-                flow: self.flow,
-                agent: source.agent.clone(),
-                call: source.call,
-                text: new.to_owned(),
-                restarts: start == 0 && self.sent.iter().any(is_replaced),
-            };
-            // Writing into a String cannot fail.
-            let _ = write!(events, "data: {}\n\n", json!(chunk));
-            (source.clone(), *request, text.len())
-        };
-        self.sent = self.drafts.read(|drafts| drafts.iter().map(send).collect());
+        let sent = std::mem::take(&mut self.sent);
+        self.drafts.read(|drafts| {
+            for draft in drafts.iter().filter(|draft| is_latest(draft, drafts)) {
+                let (call, now) = (call_of(draft), (draft.request, draft.text.len()));
+                let (request, bytes) = sent.get(&call).copied().unwrap_or_default();
+                let start = if request == draft.request { bytes } else { 0 };
+                let chunk = TextChunk {
+                    flow: self.flow,
+                    agent: draft.source.agent.clone(),
+                    call: draft.source.call,
+                    text: draft.text.get(start..).unwrap_or_default().to_owned(),
+                    restarts: start < bytes,
+                };
+                if chunk.restarts || !chunk.text.is_empty() {
+                    // Writing into a String cannot fail.
+                    let _ = write!(events, "data: {}\n\n", json!(chunk));
+                }
+                self.sent.insert(call, now);
+            }
+        });
         events
     }
+}
+
+const fn call_of(draft: &Draft) -> Call {
+    (draft.source.activation, draft.source.call)
+}
+
+/// True unless a later attempt has made the same call.
+fn is_latest(draft: &Draft, all: &[Draft]) -> bool {
+    !all.iter().any(|other| {
+        call_of(other) == call_of(draft) && other.source.attempt > draft.source.attempt
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use manes_engine::shared::live_text::{DraftWriter, LiveText};
-    use manes_format::ids::ActivationId;
+    use manes_engine::shared::live_text::{DraftSource, DraftWriter, LiveText};
+
+    const FLOW: FlowId = FlowId([0; 16]);
+
+    fn stream(live: &LiveText) -> ModelTextStream {
+        ModelTextStream {
+            drafts: live.reader(FLOW),
+            sent: HashMap::new(),
+            flow: FLOW,
+            durable: watch::channel(0).1,
+        }
+    }
+
+    fn writer(live: &LiveText, attempt: u64, text: &str) -> DraftWriter {
+        let source = DraftSource {
+            agent: "a".to_owned(),
+            activation: ActivationId([0; 32]),
+            attempt,
+            call: 1,
+        };
+        let writer = live.writer(FLOW, source);
+        writer.push(text);
+        writer
+    }
+
+    /// The texts of the next chunks. A chunk that restarts begins with `!`.
+    fn next(stream: &mut ModelTextStream) -> Vec<String> {
+        let events = stream.events();
+        let chunks = events
+            .lines()
+            .filter_map(|line| line.strip_prefix("data: "));
+        chunks
+            .map(|json| serde_json::from_str::<TextChunk>(json).unwrap())
+            .map(|chunk| format!("{}{}", if chunk.restarts { "!" } else { "" }, chunk.text))
+            .collect()
+    }
 
     #[test]
-    fn the_first_text_of_a_repeated_request_says_that_it_restarts() {
-        let (live, flow) = (LiveText::default(), FlowId([0; 16]));
-        let mut stream = ModelTextStream {
-            drafts: live.reader(flow),
-            sent: Vec::new(),
-            flow,
-            durable: watch::channel(0).1,
-        };
-        let writer = |attempt| {
-            let source = DraftSource {
-                agent: "a".to_owned(),
-                activation: ActivationId([0; 32]),
-                attempt,
-                call: 1,
-            };
-            live.writer(flow, source)
-        };
-        let mut restarts = |draft: &DraftWriter, text: &str| {
-            draft.push(text);
-            let events = stream.events();
-            let chunk: TextChunk = serde_json::from_str(events.strip_prefix("data: ")?).unwrap();
-            assert_eq!(chunk.text, text);
-            Some(chunk.restarts)
-        };
-        let first = writer(1);
-        assert_eq!(restarts(&first, "Yes"), Some(false));
+    fn a_repeated_request_replaces_the_text_that_was_sent() {
+        let live = LiveText::default();
+        let mut stream = stream(&live);
+        let first = writer(&live, 1, "Yes");
+        assert_eq!(next(&mut stream), ["Yes"]);
         first.restart();
-        assert_eq!(restarts(&first, ""), None);
-        assert_eq!(restarts(&first, "No, "), Some(true));
-        assert_eq!(restarts(&first, "sorry"), Some(false));
+        first.push("No, ");
+        assert_eq!(next(&mut stream), ["!No, "]);
+        first.push("sorry");
+        assert_eq!(next(&mut stream), ["sorry"]);
         drop(first);
-        let second = writer(2);
-        assert_eq!(restarts(&second, "Maybe"), Some(true));
-        assert_eq!(restarts(&second, " later"), Some(false));
+        let second = writer(&live, 2, "Maybe");
+        assert_eq!(next(&mut stream), ["!Maybe"]);
+        second.push(" later");
+        assert_eq!(next(&mut stream), [" later"]);
+        assert!(next(&mut stream).is_empty());
+    }
+
+    #[test]
+    fn abandoned_text_is_withdrawn_even_if_no_other_text_follows() {
+        let live = LiveText::default();
+        let mut stream = stream(&live);
+        let writer = writer(&live, 1, "We will pay");
+        assert_eq!(next(&mut stream), ["We will pay"]);
+        writer.restart();
+        assert_eq!(next(&mut stream), ["!"]);
+        writer.restart();
+        assert!(next(&mut stream).is_empty());
+    }
+
+    #[test]
+    fn a_late_client_gets_only_the_text_of_the_latest_attempt() {
+        let live = LiveText::default();
+        let mut stream = stream(&live);
+        drop(writer(&live, 1, "Yes"));
+        let _second = writer(&live, 2, "Maybe");
+        assert_eq!(next(&mut stream), ["Maybe"]);
     }
 }
