@@ -11,7 +11,6 @@ use manes_engine::scheduling::gate::Gate;
 use manes_engine::shared::spending::CallCost;
 use manes_format::ids::Digest;
 use manes_manifest::{EmbeddingModels, Manifest, ModelPrice};
-use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -72,11 +71,7 @@ impl EmbeddingModel {
             .then_some(LOCAL_CONCURRENCY));
         Ok(Self {
             name: name.to_owned(),
-            identity: Digest::of(
-                json!([section.uses, section.url, section.extra_body])
-                    .to_string()
-                    .as_bytes(),
-            ),
+            identity: section.embedding_identity(),
             path: endpoint.embeddings_path().ok_or_else(unfit)?,
             gate: Gate::new(&format!("model.{name}"), most.unwrap_or(u32::MAX), patience),
             breaker: Breaker::default(),

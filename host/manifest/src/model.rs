@@ -2,9 +2,10 @@
 
 use super::services::{SecretReference, VariableValue};
 use super::{CONCURRENCY_MAX, SECONDS_MAX};
+use manes_format::ids::Digest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
-use serde_json::{Map, Value as Json};
+use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
 
 /// Default maximum number of tokens in an answer. The reasoning of a model counts too.
@@ -130,6 +131,13 @@ impl ModelSection {
             uses,
             ..Self::default()
         }
+    }
+
+    /// Identifies the vectors of a model for embeddings. Vectors with different identities cannot be compared.
+    #[must_use]
+    pub fn embedding_identity(&self) -> Digest {
+        let parts = json!([self.uses, self.url, self.extra_body]);
+        Digest::of(parts.to_string().as_bytes())
     }
 
     /// The lowest and the highest limit of an answer. The host never lowers a limit that the section sets.

@@ -23,21 +23,22 @@ const embedQuery = async (text) => (await embedDocuments([text]))[0];
 
 /** Returns the index in the form that a store of LangGraph takes. */
 export function storeIndex() {
-  const { store_index: fields, store_model: model = null } = settings();
-  const mark = [fields, [model]];
+  const { store_index: fields, store_model: model = null, store_embedder: embedder = null } = settings();
+  const mark = [fields, [model], embedder];
   return fields && { fields, embeddings: { embedDocuments, embedQuery }, mark };
 }
 
-/** @type {(store: any) => [string[], [string | null]] | undefined} What an item keeps about the index. An index that the program has made leaves no mark. */
+/** @type {(store: any) => [string[], [string | null], string | null] | undefined} What an item keeps about the index. An index that the program has made leaves no mark. */
 export const markOf = (store) => store.indexConfig?.mark;
 
 /** @type {(store: any, item: any) => boolean} Whether the vectors of a stored item belong to the store's index. */
 export function fits(store, item) {
   const mark = markOf(store);
   if (!mark) return true;
-  // A stored mark may list further names of its model.
-  const [fields, names = []] = item.indexed_by ?? [];
-  return JSON.stringify(fields) === JSON.stringify(mark[0]) && names.includes(mark[1][0]);
+  // A stored mark may list further names of its model, and may lack the embedder.
+  const [fields, names = [], embedder = mark[2]] = item.indexed_by ?? [];
+  const hasSameModel = names.includes(mark[1][0]) && embedder === mark[2];
+  return hasSameModel && JSON.stringify(fields) === JSON.stringify(mark[0]);
 }
 
 /** @type {(store: any, items: any[]) => void} Warns if a search cannot rank these items by its query. */

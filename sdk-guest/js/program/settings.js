@@ -15,6 +15,7 @@ import { config } from '../index.js';
  * @property {string} [store] The same for other events.
  * @property {string[]} [store_index] The fields by whose meaning the store finds its items.
  * @property {string} [store_model] The id of the model that embeds these fields.
+ * @property {string} [store_embedder] A digest of that model, its server and its options.
  * @property {Record<string, { command?: string[], url?: string }>} [mcp] The servers whose tools it may use.
  */
 

@@ -84,7 +84,7 @@ def test_each_user_has_a_store(ask, store):
     assert answers == ["['a']", "['b']", "['a', 'c/']", "['c/']", "['d']", "['d', 'e']"]
 
 
-@pytest.mark.parametrize("change", [{"store_index": ["other"]}, {"store_model": "large"}])
+@pytest.mark.parametrize("change", [{"store_index": ["other"]}, {"store_model": "large"}, {"store_embedder": "b"}])
 def test_the_manifest_gives_the_store_an_index(ask, monkeypatch, change):
     def embed(request):
         vectors = [[text.count("tea"), text.count("dog")] for text in json.loads(request.body)["input"]]
@@ -98,7 +98,7 @@ def find(state, runtime, _):
     runtime.store.put(("notes",), text, {"text": text, "other": "tea dog"})
     return [item.key for item in found]
 f = of(find).compile()"""
-    setting = GRANTED | {"store_index": ["text"], "store_model": "small"}
+    setting = GRANTED | {"store_index": ["text"], "store_model": "small", "store_embedder": "a"}
     answers = [ask(program, text, setting=setting) for text in ("my tea", "my dog", "a dog?", "tea?")]
     assert answers[2:] == ["['my dog']", "['my tea']"]
     assert not any("older" in line.message for line in testing.log())
@@ -106,11 +106,11 @@ f = of(find).compile()"""
     assert "older than its `store_index`" in testing.log()[-1].message
 
 
-def test_a_mark_with_several_names_of_its_model_fits():
+def test_a_mark_with_several_names_and_no_embedder_fits():
     from manes._program.graphs.store_index import fits
 
     item = {"indexed_by": [["$"], ["embeddings", "small"]]}
-    assert [fits({"indexed_by": [["$"], [model]]}, item) for model in ("small", "large")] == [True, False]
+    assert [fits({"indexed_by": [["$"], [model], "a"]}, item) for model in ("small", "large")] == [True, False]
 
 
 def test_a_store_without_the_grant_says_that_it_forgets(ask):

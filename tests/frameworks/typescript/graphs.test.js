@@ -109,22 +109,25 @@ test('the manifest gives the store an index', async () => {
       return { messages: [{ role: 'assistant', content: found[0]?.key ?? 'nothing' }] };
     }
     export const make = () => single(find, MessagesAnnotation).compile();`;
-  const grant = (keys, model = 'small') =>
+  const grant = (keys, model = 'small', options = '') =>
     graph(code, {
       name: 'make()',
       models: ['default', 'embeddings'],
-      grants: `memory = ["user/*"]\n${keys}\n[model.embeddings]\nuses = "openai/${model}"\nurl = "${url}"`,
+      grants: `memory = ["user/*"]\n${keys}\n[model.embeddings]\nuses = "openai/${model}"\nurl = "${url}"\n${options}`,
     });
-  const warnings = () => manes('run', 'ask', 'tea', '--user', 'eve').stderr;
+  // Each run also stores an item, so each change is tried on the store of another user.
+  const warnings = (user = 'eve') => manes('run', 'ask', 'tea', '--user', user).stderr;
   grant('store_index = ["text"]');
   const answers = ['my tea', 'my dog', 'a dog', 'a tea'].map((text) => ask(text, '--user', 'eve'));
   assert.deepEqual(answers.slice(2), ['my dog', 'my tea']);
   grant('store_index = ["text"]\nmodel_names = { ada = "embeddings" }');
-  assert.doesNotMatch(warnings(), /store/);
+  for (const user of ['eve', 'ada', 'bob']) assert.doesNotMatch(warnings(user), /store/);
   grant('store_index = ["text"]', 'large');
-  assert.match(warnings(), /older than its `store_index`/);
+  assert.match(warnings('eve'), /older than its `store_index`/);
   grant('store_index = ["other"]');
-  assert.match(warnings(), /older than its `store_index`/);
+  assert.match(warnings('ada'), /older than its `store_index`/);
+  grant('store_index = ["text"]', 'small', 'extra_body = { dimensions = 2 }');
+  assert.match(warnings('bob'), /older than its `store_index`/);
   grant('');
   assert.match(warnings(), /ignores the query/);
 });

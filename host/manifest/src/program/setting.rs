@@ -54,6 +54,9 @@ pub(crate) struct ProgramSetting {
     /// The id of the model that embeds these fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     store_model: Option<String>,
+    /// The [identity](ModelSection::embedding_identity) of that model, which also covers its server and its options.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    store_embedder: Option<String>,
     /// The access to each granted folder, by its path in the guest.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     folders: BTreeMap<String, Json>,
@@ -118,6 +121,7 @@ impl ProgramSetting {
             Some(url) => json!({ "url": public_url(url) }),
             None => json!({ "command": public_command(&server.command) }),
         };
+        let embedder = embedder.filter(|_| !agent.store_index.is_empty());
         Ok(Self {
             args: agent.args.clone(),
             route: agent.route.clone(),
@@ -130,9 +134,9 @@ impl ProgramSetting {
             store,
             store_index: agent.store_index.clone(),
             store_model: embedder
-                .filter(|_| !agent.store_index.is_empty())
                 .map(|ModelSection { uses, .. }| uses.split_once('/').map_or(&**uses, |(_, id)| id))
                 .map(str::to_owned),
+            store_embedder: embedder.map(|model| model.embedding_identity().to_string()),
             folders: agent
                 .directories
                 .iter()
@@ -280,6 +284,24 @@ mod tests {
         assert_eq!(model(""), "small");
         assert_eq!(model("ada = \"embeddings\""), "small");
         assert_eq!(model("embeddings = \"vectors\""), "large");
+    }
+
+    #[test]
+    fn a_store_learns_of_every_key_that_changes_the_vectors() {
+        let identity = |key: &str| {
+            let keys = format!(
+                r#"memory = ["user/*"]
+                store_index = ["$"]
+                models = ["embeddings"]
+                [model.embeddings]
+                uses = "openai/small"
+                {key}"#
+            );
+            setting(&keys).unwrap()["store_embedder"].clone()
+        };
+        assert_eq!(identity("timeout_s = 5"), identity(""));
+        assert_ne!(identity("extra_body.dimensions = 256"), identity(""));
+        assert_ne!(identity("url = \"http://127.0.0.1:1/v1\""), identity(""));
     }
 
     #[test]

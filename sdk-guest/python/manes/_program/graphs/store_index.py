@@ -20,7 +20,8 @@ def of_manifest() -> Index:
     """Returns the index in the form that a store of LangGraph takes."""
     if not (fields := settings.get("store_index")):
         return None
-    return {"embed": _embed, "fields": fields, _MARK: [fields, [settings.get("store_model")]]}
+    current = [fields, [settings.get("store_model")], settings.get("store_embedder")]
+    return {"embed": _embed, "fields": fields, _MARK: current}
 
 
 def _embed(texts: list[str]) -> list[list[float]]:
@@ -39,10 +40,10 @@ def fits(index: Index, item: dict[str, Any]) -> bool:
     """Returns whether the vectors of a stored item belong to this index."""
     if not index or _MARK not in index:
         return True
-    fields, [model] = index[_MARK]
-    # A stored mark may list further names of its model.
-    item_fields, names = item.get(_MARK, (None, []))
-    return item_fields == fields and model in names
+    fields, [model], embedder = index[_MARK]
+    # A stored mark may list further names of its model, and may lack the embedder.
+    item_fields, names, *item_embedder = item.get(_MARK, (None, []))
+    return item_fields == fields and model in names and item_embedder in ([], [embedder])
 
 
 def check_search(index: Index, items: list[dict[str, Any]]) -> None:
