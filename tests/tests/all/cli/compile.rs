@@ -109,5 +109,11 @@ fn a_host_stops_while_a_component_is_compiled_and_the_compiler_stops_with_it() {
         });
         let swapped = swapping.end("swap");
         assert_eq!(swapped.code, Some(1), "{signal}: {}", swapped.stderr);
+        // A host that had waited for the compiler would give its verdict on the component.
+        assert!(
+            swapped.stderr.contains("stopped"),
+            "{signal}: {}",
+            swapped.stderr
+        );
     }
 }

@@ -71,11 +71,12 @@ impl History {
     /// True if `call` began in the step in which its host woke up, and another host began `repetition` while it slept.
     /// No leader can answer in that step, so the intent of the call is from before the pause.
     fn is_overtaken(&self, call: &Call, repetition: &Call) -> bool {
-        self.losses.iter().any(|(process, away)| {
-            *process == call.process
-                && call.began_ms == *away.end()
-                && away.contains(&repetition.began_ms)
-        })
+        self.wakings.contains(&(call.process, call.began_ms))
+            && self.losses.iter().any(|(process, away)| {
+                *process == call.process
+                    && call.began_ms == *away.end()
+                    && away.contains(&repetition.began_ms)
+            })
     }
 
     /// The number of calls that were open when their leader went, and that [`Self::check`] allows no host to repeat.
