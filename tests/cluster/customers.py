@@ -56,6 +56,8 @@ class Message:
     answer: str = ""
     #: The texts of the model that the stream has shown and not withdrawn.
     streamed: dict[int, str] = field(default_factory=dict)
+    #: All answers that the model has begun to write. A fault makes a host ask more than once.
+    written: list[str] = field(default_factory=list)
 
 
 class Customers:
@@ -85,7 +87,10 @@ class Customers:
             tool, arguments = steps[len(call.results)]
             reply = Reply(json.dumps(arguments), tool)
         else:
-            reply = Reply(f"{' '.join(names)} | {call.question} | {call.results[-1]}")
+            # Like a real model, it never repeats its words, so that two joined answers differ from both.
+            word = self.dice.randbytes(self.dice.randint(4, 16)).hex()
+            reply = Reply(f"{word} | {' '.join(names)} | {call.question} | {call.results[-1]} {word}")
+            message.written.append(reply.text)
         reply.pieces, reply.seconds = 8, self.dice.uniform(0.1, 1.5)
         if message.is_costly:
             # These calls have no faults, because the retry of a call may exceed its reservation.
@@ -162,7 +167,9 @@ class Customers:
                     headers["last_event_id"] = fields["id"]
                 match json.loads(fields.get("data", "{}")):
                     case {"type": "text", "message": number, "text": text}:
-                        message.streamed[number] = message.streamed.get(number, "") + text
+                        shown = message.streamed[number] = message.streamed.get(number, "") + text
+                        if not any(whole.startswith(shown) for whole in message.written) and OVER_BUDGET not in shown:
+                            self.problems.append(f"no answer to {message.name} (flow {message.flow}) began {shown!r}")
                     case {"type": "withdraw", "messages": numbers}:
                         for number in numbers:
                             message.streamed.pop(number, None)
@@ -208,7 +215,7 @@ def check_thread(thread: list[Message]) -> Iterator[str]:
             continue
         turns.append(message.name)
         parts = message.answer.split(" | ")
-        if parts[0].split() != turns or WISHES[message.wish] not in parts[-1]:
+        if parts[1:2] != [" ".join(turns)] or WISHES[message.wish] not in parts[-1]:
             yield f"the {message.wish} {message.name} (flow {message.flow}) has the answer {message.answer!r}"
         elif "".join(message.streamed.values()) != message.answer:
             yield f"the stream of {message.name} (flow {message.flow}) has shown {message.streamed}"
