@@ -96,7 +96,7 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
     let server = NatsServer::start("");
     let ledger = server.ledger("", "orders");
     let grants = format!(
-        "http = [\"GET {}/\"]\nhosts = \"all\"\nconcurrency = 64\n",
+        "http = [\"GET {}/\"]\nhosts = \"all\"\nconcurrency = 64\nlimits.deadline_ms = 600000\n",
         http.authority()
     );
     let (first, _leader, second) = two_machines(&ledger, &grants);
@@ -106,11 +106,20 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
         ["emit", "a.out", "done"]
     ])
     .to_string();
+    let records = |kind: &str| {
+        let log = manes(&first, &ledger).args(["log", "--kind", kind, "--json"]);
+        log.ok().json_lines()
+    };
     let mut submitted = 0;
     let mut occupy = |standby: &Running| {
         until("an attempt on the standby", || {
-            manes(&first, &ledger).args(["emit", "a.do", &steps]).ok();
+            let event = manes(&first, &ledger).args(["emit", "a.do", &steps]).json();
             submitted += 1;
+            // A host counts an attempt from its assignment, but only a started attempt can be resumed.
+            until("the start of the attempt", || {
+                let mut starts = records("start").into_iter();
+                starts.find(|start| start["flow"] == event["flow"])
+            });
             let hosts = manes(&first, &ledger).arg("hosts").json();
             let is_busy = |host: &Value| {
                 host["process"] == standby.process() && host["attempts"].as_u64() > Some(0)
@@ -122,10 +131,7 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
     let killed = standby();
     occupy(&killed);
     drop(killed);
-    let resumed = || {
-        let log = manes(&first, &ledger).args(["log", "--kind", "resumed", "--json"]);
-        log.ok().json_lines().len()
-    };
+    let resumed = || records("resumed").len();
     until("a resumed attempt", || (resumed() > 0).then_some(()));
 
     let stopped = standby();
