@@ -91,7 +91,8 @@ fn a_running_host_refuses_a_component_that_is_too_expensive_to_compile() {
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_host_stops_while_a_component_is_compiled_and_the_compiler_stops_with_it() {
     for signal in ["TERM", "INT", "KILL"] {
-        let (desk, up) = host(&compile_bombs::nested_loops(200).expect("a component"));
+        // This compilation lasts until its limit. From 1 MiB on, the equal functions would come from a cache.
+        let (desk, up) = host(&compile_bombs::nested_loops(100).expect("a component"));
         let swapping = swap(&desk).start();
         let compiler = until("a process that compiles", || compiler_of(up.process()));
         assert_host_works(&desk);

@@ -121,7 +121,8 @@ fn an_interrupted_write_becomes_a_question_if_its_grant_says_so() {
     let server = runtime.block_on(TestServer::start()).expect("a server");
     let script = components::path("script");
     let desk = Desk::new(&format!(
-        "[agent.a]\ncomponent = {:?}\nsubscribe = [\"a.do\"]\nhttp = [{{ request = \"POST {}/\", on-unknown = \"ask\" }}]\n",
+        "[agent.a]\ncomponent = {:?}\nsubscribe = [\"a.do\"]\nhttp = [{{ request = \"POST {}/\", on-unknown = \"ask\" }}]\n\
+         limits.deadline_ms = 600000\n",
         script.display().to_string(),
         server.authority()
     ));

@@ -134,7 +134,7 @@ fn killed_hosts_lose_nothing_and_do_nothing_twice() {
     let kills = scale(KILLS, KILLS_SOAK);
     let results = collect_results(&server, kills * EVENTS_PER_KILL);
     let ids = |kill: usize| (0..EVENTS_PER_KILL).map(move |event| format!("{kill}-{event}"));
-    let mut writer = server.client();
+    let mut writer = server.writer("orders");
     for kill in 0..kills {
         for id in ids(kill) {
             let payload = steps(&http, &id).to_string();

@@ -75,6 +75,11 @@ fn a_host_that_takes_over_keeps_the_agents_of_the_last_leader() {
     };
     let before = deployments();
     leader.terminate();
+    until("the new leader", || {
+        let hosts = manes(&first, &ledger).arg("hosts").json();
+        let is_new = |host: &Value| host["process"] == standby.process() && host["leads"] == true;
+        hosts.as_array()?.iter().any(is_new).then_some(())
+    });
     let steps = json!([["config", "mood"], ["report", "a.out"]]);
     let ran = run(&first, &ledger, &steps).json();
     assert!(ran["results"].to_string().contains("good"), "{ran}");
@@ -112,6 +117,12 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
     };
     let mut submitted = 0;
     let mut occupy = |standby: &Running| {
+        let attempts = || {
+            let hosts = manes(&first, &ledger).arg("hosts").json();
+            let is_standby = |host: &&Value| host["process"] == standby.process();
+            hosts.as_array()?.iter().find(is_standby)?["attempts"].as_u64()
+        };
+        until("the standby", attempts);
         until("an attempt on the standby", || {
             let event = manes(&first, &ledger).args(["emit", "a.do", &steps]).json();
             submitted += 1;
@@ -120,11 +131,7 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
                 let mut starts = records("start").into_iter();
                 starts.find(|start| start["flow"] == event["flow"])
             });
-            let hosts = manes(&first, &ledger).arg("hosts").json();
-            let is_busy = |host: &Value| {
-                host["process"] == standby.process() && host["attempts"].as_u64() > Some(0)
-            };
-            hosts.as_array()?.iter().any(is_busy).then_some(())
+            attempts().filter(|count| *count > 0)
         });
     };
     let standby = || manes(&second, &ledger).args(["up", "--json"]).start();
@@ -138,7 +145,10 @@ fn all_hosts_run_attempts_and_a_host_that_goes_loses_none() {
     occupy(&stopped);
     let before = resumed();
     stopped.signal("TERM");
-    // Meanwhile the host notices the signal and waits for its attempts.
+    until("the standby to notice the signal", || {
+        stopped.errors().contains("stopping:").then_some(())
+    });
+    // A host that did not wait for its attempts would end in this time.
     std::thread::sleep(Duration::from_secs(1));
     runtime.block_on(http.stop());
     assert_eq!(stopped.end("a standby with attempts").code, Some(0));
@@ -167,14 +177,7 @@ fn a_cloud_event_counts_once_and_loses_its_envelope_only_if_the_manifest_says_so
     let ledger = server.ledger("", "orders");
     let first = Desk::new(&format!("cloudevents = [\"shop.>\"]\n{}", manifest("")));
     let _up = Up::ready(manes(&first, &ledger).arg("up"));
-    // A message is lost if the first host has not created its stream yet.
-    until("the stream for messages", || {
-        let info = server
-            .client()
-            .request("$JS.API.STREAM.INFO.MANES_orders_in", &json!({}));
-        info.get("config").map(drop)
-    });
-    let (mut reader, mut writer) = (server.client(), server.client());
+    let (mut reader, mut writer) = (server.client(), server.writer("orders"));
     reader.subscribe("manes.orders.out.>");
     let event = |id: &str, n: u8| json!({ "specversion": "1.0", "id": id, "source": "/shop", "type": "order", "data": { "n": n } });
     for (topic, id, n) in [
@@ -210,7 +213,7 @@ fn other_programs_exchange_events_with_agents() {
     let (first, leader, second) = two_machines(&ledger, "");
     let mut reader = server.client();
     reader.subscribe("manes.orders.out.>");
-    let mut writer = server.client();
+    let mut writer = server.writer("orders");
     let steps = |answer: &str| json!([["emit", "a.out", answer]]).to_string();
     writer.publish("manes.orders.in.a.do", &steps("one"));
     let (subject, event) = reader.next();
@@ -317,7 +320,8 @@ fn an_agent_that_waits_for_tasks_continues_on_the_next_leader() {
     manes(&first, &ledger).args(["emit", "ask", &work]).ok();
     let flow = || manes(&second, &ledger).args(["flows"]).json()[0].clone();
     until("a task has ended", || {
-        (flow()["activations"] == 2).then_some(())
+        let events = manes(&second, &ledger).args(["log", "--kind", "event"]);
+        events.ok().stdout.contains("one.done").then_some(())
     });
     leader.kill();
     until("the flow has ended", || {
@@ -401,7 +405,7 @@ fn tokens_and_users_are_the_same_on_the_next_leader() {
         ("ce-manesuser", "ada"),
         ("ce-partitionkey", "t"),
     ];
-    let mut writer = server.client();
+    let mut writer = server.writer("orders");
     writer.publish_with(&headers, "manes.orders.in.a.do", &steps.to_string());
     let turns = |desk| {
         let flows = manes(desk, &ledger).args([

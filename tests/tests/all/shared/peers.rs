@@ -183,7 +183,7 @@ fn requests_streams_and_commands_outlast_the_leader() {
     let (first, leader, second) = two_machines(
         &ledger,
         &format!(
-            "http = [\"GET {}/\"]\n[role.slow]\nprompt = 'Wait.'\n{}",
+            "http = [\"GET {}/\"]\nlimits.deadline_ms = 600000\n[role.slow]\nprompt = 'Wait.'\n{}",
             http.authority(),
             silent.section("")
         ),

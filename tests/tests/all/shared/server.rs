@@ -73,6 +73,18 @@ impl NatsServer {
         client
     }
 
+    /// Connects a program that sends events to the ledger `name`. They would be lost until a host has created their stream.
+    pub(crate) fn writer(&self, name: &str) -> NatsClient {
+        let info = format!("$JS.API.STREAM.INFO.MANES_{name}_in");
+        until("the stream for messages", || {
+            self.client()
+                .request(&info, &json!({}))
+                .get("config")
+                .map(drop)
+        });
+        self.client()
+    }
+
     /// The folder with the messages.
     pub(crate) fn store(&self) -> PathBuf {
         self.folder.path().join("jetstream")
