@@ -1,5 +1,6 @@
 //! Agents that are existing programs: the key `function` of `[agent.NAME]`, and the keys that belong to it.
 
+mod order;
 pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
@@ -13,6 +14,7 @@ use manes_policy::classifier::DEFAULT_MODEL;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use toml::de::DeTable;
 
 /// The setting that tells the SDK which model of the manifest each name in the program means, as a JSON object.
 pub const MODELS_SETTING: &str = "manes.models";
@@ -181,6 +183,7 @@ impl Manifest {
         written: Option<&toml::Value>,
     ) -> Result<(), ([String; 3], String)> {
         let is_taken = self.has_server(own::SERVER);
+        let (in_order, _errors) = DeTable::parse_recoverable(&self.text);
         for (name, agent) in &mut self.agent {
             let key = |key: &str| written?.get("agent")?.get(name)?.get(key);
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
@@ -219,8 +222,15 @@ impl Manifest {
                 .map_err(|why| at(("outside", why)))?;
             let table = agent.model_table(&self.model).map_err(at)?;
             let embedder = table.get(EMBEDDINGS).and_then(|name| self.model.get(name));
+            let mut config = key("config").map(|config| serde_json::json!(config));
+            let config_fields = config.as_mut().and_then(serde_json::Value::as_object_mut);
+            for (key, fields) in [("input", agent.input.as_mut()), ("config", config_fields)] {
+                if let Some(fields) = fields {
+                    order::restore(fields, in_order.get_ref(), &["agent", name, key]);
+                }
+            }
             let setting =
-                ProgramSetting::new(name, agent, key("config"), &self.mcp, embedder).map_err(at)?;
+                ProgramSetting::new(name, agent, config, &self.mcp, embedder).map_err(at)?;
             if setting != ProgramSetting::default() {
                 let setting = serde_json::json!(setting).to_string();
                 Arc::make_mut(&mut agent.config).insert(PROGRAM_SETTING.to_owned(), setting);

@@ -82,7 +82,7 @@ impl ProgramSetting {
     pub(super) fn new(
         name: &str,
         agent: &AgentSection,
-        config: Option<&toml::Value>,
+        config: Option<Json>,
         servers: &BTreeMap<String, McpSection>,
         embedder: Option<&ModelSection>,
     ) -> Result<Self, Invalid> {
@@ -128,7 +128,7 @@ impl ProgramSetting {
             input: agent.input.clone(),
             env_file: agent.env_file.clone(),
             keep: agent.keep.clone(),
-            config: config.map(|config| json!(config)),
+            config,
             thread,
             user_store,
             store,
@@ -264,6 +264,17 @@ mod tests {
         ] {
             assert!(setting(wrong).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn tables_reach_the_program_in_the_order_of_the_manifest() {
+        let keys = "input = { topic = \"{text}\", shapes = [{ why = 1, answer = 2 }] }\n\
+                    config.z.why = 1\nconfig.a = 2\nconfig.z.answer = 3";
+        let setting = setting(keys).unwrap();
+        assert_eq!(
+            json!([setting["input"], setting["config"]]).to_string(),
+            r#"[{"topic":"{text}","shapes":[{"why":1,"answer":2}]},{"z":{"why":1,"answer":3},"a":2}]"#
+        );
     }
 
     #[test]
