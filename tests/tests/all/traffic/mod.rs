@@ -401,3 +401,10 @@ fn the_same_voters_win_and_a_loser_is_asked_only_if_needed() {
         ([0, 1, 0, 0], &json!(2))
     );
 }
+
+#[test]
+fn the_report_says_that_a_run_stopped_after_it_had_acted_differently() {
+    let report = Support::recorded(1).command("Refund twice.", "").exits(4);
+    let title = "stopped early, after acting differently\n    1 × ";
+    assert!(report.stdout.contains(title), "{}", report.stdout);
+}

@@ -172,13 +172,21 @@ impl Report {
             );
         }
         self.list("denials", denials);
-        self.list("not judged", |turn| {
-            turn.stopped
-                .iter()
-                .filter(|_| turn.verdict == TurnVerdict::Unjudged)
-                .map(|why| format!("× {why}"))
-                .collect()
-        });
+        for (title, verdict) in [
+            (
+                "stopped early, after acting differently",
+                TurnVerdict::Acted,
+            ),
+            ("not judged", TurnVerdict::Unjudged),
+        ] {
+            self.list(title, |turn| {
+                turn.stopped
+                    .iter()
+                    .filter(|_| turn.verdict == verdict)
+                    .map(|why| format!("× {why}"))
+                    .collect()
+            });
+        }
         self.print_usage();
         if let Some(again) = &self.again {
             print_line!("by chance, when the old version runs again");
