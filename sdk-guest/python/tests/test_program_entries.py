@@ -262,3 +262,19 @@ def test_a_graph_that_takes_no_text_names_its_fields(write):
     graphs = "graph = StateGraph(State, input=Given).compile()\nchat = StateGraph(State).compile()"
     entries = commands.list_entries(write({"main.py": GRAPH + classes + graphs}))
     assert {each["function"]: each["fields"] for each in entries} == {"graph": ("mail",), "chat": ()}
+
+
+@pytest.mark.parametrize(
+    ("head", "lacking"),
+    [
+        ("@dataclass(kw_only=True)\nclass Given:", ("schema",)),
+        ("class Base(BaseModel): ...\nclass Given(Base):", ("schema",)),
+        ("class Given(TypedDict):", ()),
+    ],
+)
+def test_a_graph_names_the_fields_that_it_needs_beside_the_text(write, head, lacking):
+    fields = ["topic: str", "schema: dict", "tries: int = 3", "notes: Annotated[list, add]"]
+    state = "\n    ".join([head, *fields])
+    project = write({"main.py": f"{GRAPH}{state}\ngraph = StateGraph(Given).compile()"})
+    [entry] = commands.list_entries(project)
+    assert (entry["input"], entry["fields"]) == ({"topic": "{text}"}, lacking)

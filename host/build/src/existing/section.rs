@@ -71,9 +71,12 @@ impl Draft {
         }
         if !entry.fields.is_empty() {
             let fields = entry.fields.join(", ");
-            draft.steps.push(format!(
-                "the graph takes no text: write its fields ({fields}) in `input`, or send them as a JSON object"
-            ));
+            draft.steps.push(match entry.input {
+                Some(_) => format!("the graph needs further fields ({fields}): add them to `input`"),
+                None => format!(
+                    "the graph takes no text: write its fields ({fields}) in `input`, or send them as a JSON object"
+                ),
+            });
         }
         let (settings, secrets) = variables.sort(survey);
         if !settings.is_empty() {

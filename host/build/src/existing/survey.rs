@@ -33,7 +33,7 @@ pub struct Entry {
     pub args: Option<Vec<String>>,
     /// The data that it gets for a text.
     pub input: Option<Map<String, Json>>,
-    /// The fields of its input, if none of them takes a text.
+    /// The fields that `input` lacks. If no field takes a text, these are all of them.
     pub fields: Vec<String>,
 }
 

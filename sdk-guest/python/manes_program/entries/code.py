@@ -48,7 +48,7 @@ class Entry:
     args: list[str] | None = None
     input: dict[str, Any] | None = None
     source: str = ""
-    #: The fields of its input, if none of them takes a text.
+    #: The fields that ``input`` lacks. If no field takes a text, these are all of them.
     fields: tuple[str, ...] = ()
 
 
@@ -92,6 +92,15 @@ class Code:
                     _is_needed(field.value),
                 )
         return found
+
+    def checks_fields(self, name: str) -> bool:
+        """Returns whether a class refuses to be made without its fields, unlike a ``TypedDict``."""
+        node = self.definitions.get(name)
+        if not isinstance(node, ast.ClassDef):
+            return name == "BaseModel"
+        bases = (base for base in map(last_name, node.bases) if base != name)
+        is_dataclass = "dataclass" in map(last_name, node.decorator_list)
+        return is_dataclass or any(map(self.checks_fields, bases))
 
     def _fields_in_library(self, name: str) -> dict[str, tuple[str, bool]]:
         module = self.origins.get(name, "").replace(".", "/")

@@ -169,7 +169,16 @@ def _entry(function: str, call: ast.Call, rank: Rank, code: Code) -> Entry:
     if "messages" in fields:
         return Entry(function, title, rank)
     given = template(fields)
-    return Entry(function, title, rank, input=given, fields=() if given else tuple(fields))
+    if not given:
+        return Entry(function, title, rank, fields=tuple(fields))
+    # LangGraph gives an empty value to a field with a reducer.
+    lacking = tuple(
+        name
+        for name, (kind, is_needed) in fields.items()
+        if is_needed and name not in given and not kind.startswith("Annotated[")
+    )
+    is_checked = code.checks_fields(last_name(state))
+    return Entry(function, title, rank, input=given, fields=lacking if is_checked else ())
 
 
 def _crews(node: ast.ClassDef, code: Code) -> Iterator[Entry]:
