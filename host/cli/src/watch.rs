@@ -72,6 +72,26 @@ impl ProjectState {
     }
 }
 
+/// The files from which a host starts. A start can take minutes, and nothing watches them in that time.
+pub(crate) struct StartingFiles {
+    manifest: Manifest,
+    state: ProjectState,
+}
+
+impl StartingFiles {
+    /// Notes the state of the files, and builds the outdated components.
+    pub(crate) async fn build(manifest: Manifest) -> anyhow::Result<Self> {
+        let mut state = ProjectState::of(&manifest);
+        build::refresh(&manifest).await?;
+        state.components = components(&manifest);
+        Ok(Self { manifest, state })
+    }
+
+    fn have_changed(self) -> bool {
+        ProjectState::of(&self.manifest).differs(&self.state)
+    }
+}
+
 fn components(manifest: &Manifest) -> ComponentTimes {
     manifest
         .components()
@@ -171,10 +191,16 @@ fn reason(error: &notify::Error) -> String {
 }
 
 /// Watches until it is dropped. After an error it prints the reason, and the active deployment
-/// stays.
-pub(crate) async fn watch(global: &Global, host: &Host, client: &HostClient) {
+/// stays. If the `starting` files have changed already, it begins with a reload.
+pub(crate) async fn watch(
+    global: &Global,
+    host: &Host,
+    client: &HostClient,
+    starting: Option<StartingFiles>,
+) {
     let mut manifest = host.manifest();
     let mut state = ProjectState::of(&manifest);
+    let mut is_behind = starting.is_some_and(StartingFiles::have_changed);
     let scan =
         |why: &str| print_note!("cannot watch files: {why}. The host checks them once per second");
     let is_shared = os::is_shared_file_system(&manifest.folder);
@@ -196,7 +222,7 @@ pub(crate) async fn watch(global: &Global, host: &Host, client: &HostClient) {
             has_reports = false;
             None
         });
-        if ProjectState::of(&manifest) == state {
+        if !is_behind && ProjectState::of(&manifest) == state {
             repeats = 0;
             let Some(watcher) = &watcher else {
                 tokio::time::sleep(SCAN_INTERVAL).await;
@@ -205,7 +231,7 @@ pub(crate) async fn watch(global: &Global, host: &Host, client: &HostClient) {
             watcher.changed.notified().await;
         }
         let now = ProjectState::settled(&manifest).await;
-        let is_changed = now.differs(&state);
+        let is_changed = std::mem::take(&mut is_behind) || now.differs(&state);
         state = now;
         if !is_changed {
             continue;

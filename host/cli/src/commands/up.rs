@@ -8,6 +8,7 @@ use crate::args::{Global, UpArgs};
 use crate::client::HostClient;
 use crate::exit::{CommandExit, coded};
 use crate::output::print_note;
+use crate::watch::StartingFiles;
 use crate::{build, context, paths, shared};
 use manes_ledger::LedgerError;
 use manes_runtime::host::{Host, HostError};
@@ -45,7 +46,12 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
     if args.wait {
         shared::wait_for_server(global).await?;
     }
-    build::refresh(&context::manifest(global)?).await?;
+    let manifest = context::manifest(global)?;
+    if args.watch {
+        process.starting = Some(StartingFiles::build(manifest).await?);
+    } else {
+        build::refresh(&manifest).await?;
+    }
     let mut signals = Signals::new()?;
     let mut is_first = true;
     loop {

@@ -110,6 +110,27 @@ fn with_watch_saved_sources_are_built() {
 }
 
 #[test]
+fn with_watch_an_edit_during_the_start_is_applied() {
+    let desk = Desk::new("");
+    let file = |name: &str| desk.folder().join(name);
+    std::fs::write(file("script.wasm"), script()).expect("a file");
+    std::fs::write(file("source"), [0, 2, 1, b'a']).expect("a source");
+    std::fs::write(file("edited"), [0, 2, 1, b'b']).expect("an edit");
+    // The edit is saved right after the first build has read the source.
+    desk.write_manifest(
+        "[agent.a]\ncomponent = \"a.wasm\"\nsubscribe = [\"a.do\"]\n\
+         build = \"cat script.wasm source > a.wasm && (cmp -s edited source || cp edited source)\"\n",
+    );
+    let up = desk.up_with(&["--watch"]);
+    until("the edit", || {
+        up.errors().contains("loaded: a").then_some(())
+    });
+    let component = std::fs::read(file("a.wasm")).expect("a component");
+    assert_eq!(component.last(), Some(&b'b'));
+    assert_eq!(up.terminate().code, Some(0));
+}
+
+#[test]
 fn with_watch_a_missing_component_is_loaded_when_it_appears() {
     let desk = Desk::new("");
     let up = desk.up_with(&["--watch"]);

@@ -8,6 +8,7 @@ use crate::exit::{CommandExit, coded};
 use crate::observers::{ObserverLinks, Observers};
 use crate::output::{self, print_note};
 use crate::peers::Standbys;
+use crate::watch::StartingFiles;
 use crate::{daily_verification, nats_events, paths};
 use anyhow::Context as _;
 use manes_cluster::{RemoteListener, SharedLedger};
@@ -100,11 +101,13 @@ pub(super) async fn run(
         .clone()
         .or_else(|| links.listen.clone());
     servers.extend(remote.map(|listener| ClientServer::start(listener, &api)));
-    let watching = args.watch.then(|| HostClient::Own(api, host.clone()));
+    let watching = args
+        .watch
+        .then(|| (HostClient::Own(api, host.clone()), process.starting.take()));
     let ended = match begun {
         Ok(()) => tokio::select! {
             served = serve(global, &host, &path, &links, process, signals) => served,
-            never = background_work(global, &host, watching.as_ref(), shared.as_ref(), public_url) => match never {},
+            never = background_work(global, &host, watching, shared.as_ref(), public_url) => match never {},
         },
         Err(error) => Err(error.into()),
     };
@@ -182,13 +185,13 @@ impl ClientListener for RemoteClients {
 async fn background_work(
     global: &Global,
     host: &Arc<Host>,
-    watching: Option<&HostClient>,
+    watching: Option<(HostClient, Option<StartingFiles>)>,
     shared: Option<&SharedLedger>,
     public_url: Option<String>,
 ) -> std::convert::Infallible {
     let watched = async {
-        if let Some(client) = watching {
-            crate::watch::watch(global, host, client).await;
+        if let Some((client, starting)) = watching {
+            crate::watch::watch(global, host, &client, starting).await;
         }
         std::future::pending().await
     };

@@ -4,6 +4,7 @@ use crate::args::{Global, UpArgs};
 use crate::context::{self, LastingParts};
 use crate::observers::ObserverLinks;
 use crate::standby::StandbyRole;
+use crate::watch::StartingFiles;
 use crate::{front_door, paths};
 use anyhow::Context as _;
 use manes_server::socket::{self, ClientListener};
@@ -28,6 +29,8 @@ pub(super) struct Process {
     pub(super) leaving: watch::Sender<bool>,
     pub(super) links: ObserverLinks,
     pub(super) metrics: Option<(MetricsPage, ClientServer)>,
+    /// With `--watch`, until the host begins to watch.
+    pub(super) starting: Option<StartingFiles>,
     door: Option<ClientServer>,
 }
 
@@ -78,6 +81,7 @@ impl Process {
             leaving,
             links,
             metrics,
+            starting: None,
             door,
         })
     }
