@@ -47,7 +47,8 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         shared::wait_for_server(global).await?;
     }
     let manifest = context::manifest(global)?;
-    if args.watch {
+    // A standby may lead much later, and then has to keep the agents of the last leader.
+    if args.watch && process.parts.role.is_none() {
         process.starting = Some(StartingFiles::build(manifest).await?);
     } else {
         build::refresh(&manifest).await?;
