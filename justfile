@@ -106,6 +106,10 @@ test-guests:
 test-interpreters:
     cd host/build/interpreters && PYTHONPATH=../../../sdk-guest/python python3 -B -m unittest --quiet && node --test
 
+# Test how `.ci/run` chooses the long tests.
+test-ci:
+    python3 -B .ci/test_long_tests.py --quiet
+
 # Run the unit tests of the second verifier.
 test-verifier:
     cd tests/verifier && python3 -m unittest --quiet
@@ -150,7 +154,7 @@ setup-languages: dev
     # The first build compiles the libraries of C and C++, which takes longer than a test may take.
     for language in c cpp; do tests/languages/first-build.sh $language; done
     python3 -m venv target/languages/venv
-    target/languages/venv/bin/pip install --quiet componentize-py==0.25.1 pytest==9.0.2 wasmtime==51.0.0
+    target/languages/venv/bin/pip install --quiet componentize-py==0.25.1 pytest==9.0.2 wasmtime==51.0.0 boto3==1.45.11 botocore==1.45.11
     target/languages/venv/bin/componentize-py -d wit/agent.wit -w agent componentize -p tests/languages/python app -o target/languages/python.wasm
 
 # Generate the reference pages, check all links, and build the manual with mdBook in target/docs.

@@ -63,6 +63,6 @@ save-libraries)
         -- ! -regex '.*/\(deps\|build\|\.fingerprint\)/\(lib\)?manes[-_].*' ! -regex '.*/deps/[^./]*'
     ;;
 save-tests) keep "$tests" target/tests/compiled* target/tmp/seeds -- ;;
-save-extensions) [ -f "$extensions" ] || keep "$extensions" target/languages/python-extensions -- ;;
+save-extensions) keep "$extensions" target/languages/python-extensions -- ;;
 *) exit 2 ;;
 esac

@@ -6,7 +6,8 @@ Only tests whose names contain one of the filters run. nextest runs them if it i
 otherwise. Neither runner lets a running test skip itself. So such a test passes, and `manes_tests::skip` notes it
 in a file. The last line of this script has the corrected totals.
 
-With nextest, MANES_TEST_PART selects a part: `short`, or a share of the tests that take minutes, such as `2/4`.
+With nextest, MANES_TEST_PART selects a part: `short`, or some of the tests that take minutes, as a share such as
+`2/4` or a filter such as `binary(sim)`.
 """
 
 import os
@@ -41,6 +42,8 @@ def selection(part: str) -> list[str]:
     [long] = re.findall(r"filter = '(.*)'\npriority", (ROOT / ".config/nextest.toml").read_text())
     if part == "short":
         return ["--filterset", f"not ({long})"]
+    if "(" in part:
+        return ["--filterset", f"({long}) and ({part})"]
     return ["--filterset", long, "--partition", f"hash:{part}"] if part else []
 
 
@@ -67,7 +70,10 @@ def cargo_test(totals: Totals, targets: str, filters: list[str]) -> None:
 
 
 def summary(totals: Totals, notes: str) -> str:
-    """Lists the skipped tests by what they need, and ends with the totals. Each note is `TEST<tab>NEED`."""
+    """Lists the skipped tests by what they need, and ends with the totals. Each note is `TEST<tab>NEED`.
+
+    A need that begins with `partly: ` is about some cases of a test, which still counts as passed.
+    """
     skipped = defaultdict(set)
     for note in notes.splitlines():
         test, need = note.split("\t")
@@ -75,7 +81,7 @@ def summary(totals: Totals, notes: str) -> str:
     lines = []
     for need, tests in sorted(skipped.items()):
         lines += [f"\nSKIPPED: {need}", *(f"    {test}" for test in sorted(tests))]
-    count = len(set().union(*skipped.values()))
+    count = len(set().union(*(tests for need, tests in skipped.items() if not need.startswith("partly: "))))
     return "\n".join([*lines, "", f"{totals.passed - count} passed, {totals.failed} failed, {count} skipped"])
 
 

@@ -22,7 +22,9 @@ from mock_server import serving
 from project import EXAMPLE, HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
 from running import Host
 
-WITH_LIBRARIES = [f"tests/test_program_{name}.py" for name in ("clients", "frameworks", "graphs", "mcp", "unfinished")]
+UNIT_TESTS = {"python/unit": PYTHON} | {
+    f"typescript/{file.stem}": TYPESCRIPT for file in sorted((HERE / TYPESCRIPT.name).glob("*.test.js"))
+}
 Plan = dict[Sample, dict[str, Check]]
 
 
@@ -39,7 +41,7 @@ def checks_of(sample: Sample, arguments: argparse.Namespace) -> dict[str, Check]
     return {name: check for name, check in checks.items() if matches(name, arguments.check)}
 
 
-def parse() -> tuple[argparse.Namespace, Plan]:
+def parse() -> tuple[argparse.Namespace, Plan, list[str]]:
     parser = argparse.ArgumentParser(description=__doc__)
     option = parser.add_argument
     home = os.environ.get("MANES_HOME", ROOT / "target/languages")
@@ -54,12 +56,14 @@ def parse() -> tuple[argparse.Namespace, Plan]:
     chosen = [sample for sample in samples() if matches(str(sample), arguments.names)]
     plan = {sample: checks for sample in chosen if (checks := checks_of(sample, arguments))}
     names = [name for checks in plan.values() for name in checks]
-    for filters, known in [(arguments.names, list(map(str, chosen))), (arguments.check, names)]:
+    is_whole_run = not (arguments.measure or arguments.check or arguments.sdk)
+    units = [name for name in UNIT_TESTS if is_whole_run and matches(name, arguments.names)]
+    for filters, known in [(arguments.names, [*map(str, chosen), *units]), (arguments.check, names)]:
         if unknown := [each for each in filters if not any(matches(name, [each]) for name in known)]:
             parser.error(f"nothing has the name {', '.join(unknown)}; see --list")
     if not arguments.list and not arguments.manes.is_file():
         parser.error(f"{arguments.manes} does not exist; run `./justw dev`")
-    return arguments, plan
+    return arguments, plan, units
 
 
 def report(text: str) -> None:
@@ -124,40 +128,42 @@ def run_sample(sample: Sample, checks: dict[str, Check], arguments: argparse.Nam
     return [f"{sample} {name}" for name in failed]
 
 
-def node_tests_pass(arguments: argparse.Namespace) -> bool:
+def node_tests_pass(name: str, arguments: argparse.Namespace) -> bool:
     variables = {"MANES_BINARY": str(arguments.manes), "MANES_HOME": str(arguments.home)}
-    tests = sorted((HERE / TYPESCRIPT.name).glob("*.test.js"))
-    return subprocess.call(["node", "--test", "--test-reporter=spec", *tests], env=os.environ | variables) == 0
+    test = HERE / f"{name}.js"
+    return subprocess.call(["node", "--test", "--test-reporter=spec", test], env=os.environ | variables) == 0
 
 
 def python_tests_pass() -> bool:
     """Runs the unit tests of the SDK that are skipped without the frameworks."""
-    command = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", *WITH_LIBRARIES]
+    files = sorted((ROOT / "sdk-guest/python/tests").rglob("test_*.py"))
+    with_libraries = [file for file in files if "importorskip" in file.read_text()]
+    command = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-rfEs", *with_libraries]
     variables = os.environ | {"LANGSMITH_TRACING_V2": "false", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.call([NATIVE_PYTHON, *command], cwd=ROOT / "sdk-guest/python", env=variables) == 0
 
 
 def main() -> None:
-    arguments, plan = parse()
+    arguments, plan, units = parse()
     if arguments.list:
         for sample, checks in plan.items():
             print(f"{sample}: {' '.join(checks)}")
+        for name in units:
+            print(f"{name}: unit tests")
         return
     # Stop the host also when this process is terminated.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    languages = {sample.language for sample in plan}
+    languages = {sample.language for sample in plan} | {UNIT_TESTS[name] for name in units}
     for language in languages:
         language.install()
     failed = []
     if arguments.measure:
         measure.print_head()
-    elif PYTHON in languages and not arguments.check and subprocess.call([NATIVE_PYTHON, HERE / "test_mock.py", "-q"]):
+    elif "python/unit" in units and subprocess.call([NATIVE_PYTHON, HERE / "test_mock.py", "-q"]):
         failed.append("test_mock.py")
-    is_whole_run = not (arguments.measure or arguments.check or arguments.sdk)
-    if PYTHON in languages and is_whole_run and not python_tests_pass():
-        failed.append("the unit tests of the SDK")
-    if TYPESCRIPT in languages and is_whole_run and not node_tests_pass(arguments):
-        failed.append("typescript/*.test.js")
+    for name in units:
+        if not (python_tests_pass() if UNIT_TESTS[name] == PYTHON else node_tests_pass(name, arguments)):
+            failed.append(name)
     for sample, checks in plan.items():
         # Another run may be using the folder of the project.
         with (WORK / f"{sample}.lock").open("w") as lock:
@@ -165,7 +171,7 @@ def main() -> None:
             failed += run_sample(sample, checks, arguments)
     if failed:
         sys.exit(f"failed: {', '.join(failed)}")
-    report(f"{sum(map(len, plan.values()))} passed")
+    report(f"{sum(map(len, plan.values())) + len(units)} passed")
 
 
 if __name__ == "__main__":

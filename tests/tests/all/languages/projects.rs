@@ -146,14 +146,14 @@ text  = "It has three words."
 
 /// Runs unit tests in a shell, with the installed compilers in `PATH`.
 #[track_caller]
-fn unit_tests(folder: &Path, command: &str) {
+fn unit_tests(folder: &Path, command: &str) -> Ran {
     let path = std::env::var("PATH").unwrap_or_default();
     let programs = tools::programs();
     Cmd::program("sh")
         .inside(folder)
         .env("PATH", format!("{programs}:{path}"))
         .args(["-c", command])
-        .ok();
+        .ok()
 }
 
 #[test]
@@ -213,8 +213,9 @@ fn a_rust_toolbox_has_tools() {
     a_toolbox_has_tools("rust", "cargo test --offline");
 }
 
-#[test]
-fn the_tests_of_each_sdk_pass() {
+/// Runs the unit tests of an SDK, and reports how many of them pytest has skipped.
+#[track_caller]
+fn the_tests_of_an_sdk_pass(folder: &str, command: &str) {
     let desk = Desk::new("");
     if !tools::install(&desk) {
         return;
@@ -223,16 +224,43 @@ fn the_tests_of_each_sdk_pass() {
     let sdks = desk.folder().join("sdk-guest");
     copy(&repository().join("sdk-guest"), &sdks);
     copy(&repository().join("wit"), &desk.folder().join("wit"));
-    for (folder, command) in [
-        ("python", "pytest --quiet"),
-        ("js", "npm test"),
-        ("go", "go test ./... && go vet ./..."),
-        ("c", "make test"),
-        ("cpp", "make test"),
-        ("zig", "zig test manes.zig"),
-    ] {
-        unit_tests(&sdks.join(folder), command);
+    let ran = unit_tests(&sdks.join(folder), command);
+    let totals = ran.stdout.lines().last().unwrap_or_default();
+    if totals.contains(" skipped") {
+        manes_tests::skip(&format!(
+            "partly: {totals}; `./justw frameworks python/unit` has more libraries"
+        ));
     }
+}
+
+#[test]
+fn sdk_python() {
+    the_tests_of_an_sdk_pass("python", "pytest --quiet");
+}
+
+#[test]
+fn sdk_javascript() {
+    the_tests_of_an_sdk_pass("js", "npm test");
+}
+
+#[test]
+fn sdk_go() {
+    the_tests_of_an_sdk_pass("go", "go test ./... && go vet ./...");
+}
+
+#[test]
+fn sdk_c() {
+    the_tests_of_an_sdk_pass("c", "make test");
+}
+
+#[test]
+fn sdk_cpp() {
+    the_tests_of_an_sdk_pass("cpp", "make test");
+}
+
+#[test]
+fn sdk_zig() {
+    the_tests_of_an_sdk_pass("zig", "zig test manes.zig");
 }
 
 /// The bytes of a component depend on the version of the compiler. So `just components` lists the hashes of the
