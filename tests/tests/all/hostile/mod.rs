@@ -21,10 +21,15 @@ use std::path::Path;
 const SHORT: &str = "deadline_ms = 300, recorded_mib = 8, fuel = 1_000_000_000_000";
 /// Limits for guests that end by themselves or by another limit, even on a slow machine.
 const LONG: &str = "deadline_ms = 100000, recorded_mib = 8";
+/// Limits for guests that call until a limit ends them. A slow machine needs minutes to reach the default ones.
+const FEW_CALLS: &str =
+    "deadline_ms = 100000, recorded_mib = 1, local_calls_max = 2500, calls_max = 500, log_kib = 64";
 
-const fn limits(guest: &HostileGuest) -> &'static str {
+fn limits(guest: &HostileGuest) -> &'static str {
+    let only_calls = catalogue::CALLING.iter().any(|own| own.name == guest.name);
     match guest.end {
         ExpectedEnd::Ends([EndStatus::Deadline, ..]) => SHORT,
+        ExpectedEnd::Ends([EndStatus::Limit]) if only_calls => FEW_CALLS,
         _ => LONG,
     }
 }
