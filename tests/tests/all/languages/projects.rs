@@ -19,10 +19,10 @@ struct Project {
 }
 
 impl Project {
-    /// Creates a project. `None` if the tools of the language are missing, or if this run leaves it out.
+    /// Creates a project. `None` if the tools of the language are missing.
     fn new(language: &str, arguments: &[&str]) -> Option<Self> {
         let desk = Desk::new("");
-        if tools::is_resting(language) || !tools::install(&desk) {
+        if !tools::install(&desk) {
             return None;
         }
         let name = arguments.first().expect("a name");

@@ -30,16 +30,6 @@ pub(crate) fn skip(file: &Path) {
     manes_tests::skip("run `./justw setup-languages`");
 }
 
-/// Whether `MANES_TEST_RESTING` lists a language. `.ci/run` lists those whose sources have passed before, in rotation.
-pub(crate) fn is_resting(language: &str) -> bool {
-    let resting = std::env::var("MANES_TEST_RESTING").unwrap_or_default();
-    let is_resting = resting.split_whitespace().any(|name| name == language);
-    if is_resting {
-        manes_tests::skip("unset MANES_TEST_RESTING");
-    }
-    is_resting
-}
-
 /// The folders with programs for the unit tests of a project.
 pub(crate) fn programs() -> String {
     let folders = ["bin", "venv/bin"].map(|name| folder().join(name).display().to_string());
