@@ -1,13 +1,10 @@
 // The variables that libraries need under Manes, in the sandbox and outside.
 
+import providers from './providers.cjs';
+
 export const PLACEHOLDER = 'manes-adds-the-key';
-const PROVIDERS =
-  'ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GOOGLE GOOGLE_GENERATIVE_AI GROQ MISTRAL OPENAI OPENROUTER TOGETHER XAI';
 /** The variables that have the placeholder. */
-export const KEYS = [
-  ...PROVIDERS.split(' ').map((name) => `${name}_API_KEY`),
-  'AWS_BEARER_TOKEN_BEDROCK',
-];
+export const KEYS = [...providers.key_variables, 'AWS_BEARER_TOKEN_BEDROCK'];
 /** Clients prefer the first variable, so its placeholder would hide a credential in the second. */
 export const PREFERRED = [
   ['GOOGLE_API_KEY', 'GEMINI_API_KEY'],

@@ -2,17 +2,16 @@
 
 import { PLACEHOLDER } from './defaults.js';
 import { getEnvironment } from './host.js';
+import providers from './providers.cjs';
 
 /** @typedef {import('./web/messages.js').Request} Request */
-
-const CREDENTIAL_HEADERS = ['api-key', 'authorization', 'x-api-key', 'x-goog-api-key'];
 
 /** @type {string[] | undefined} */
 let granted;
 
 /** @type {(request: Request) => boolean} True if it has a credential that the manifest has given to the program. */
 export const hasGrantedKey = ({ headers }) =>
-  CREDENTIAL_HEADERS.some((name) => {
+  providers.key_headers.some((name) => {
     const value = headers.get(name) ?? '';
     // A signature of AWS names its key.
     const key = value.match(/^AWS4.* Credential=([^/]+)/)?.[1] ?? value.split(' ').at(-1);

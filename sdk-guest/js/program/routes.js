@@ -4,6 +4,7 @@ import { config } from '../index.js';
 import { warnOnce } from './activation.js';
 import * as bedrock from './bedrock.js';
 import { withoutReferences } from './items.js';
+import providers from './providers.cjs';
 
 /**
  * A request for the host's models.
@@ -19,23 +20,13 @@ import { withoutReferences } from './items.js';
  * @property {(piece: string) => string | Uint8Array} encode Turns a piece of the host's answer into one of the body.
  */
 
-/** The end of a path for each format. The group is the model, unless the body names it. */
-const PATHS = Object.entries({
-  chat: /\/chat\/completions$/,
-  responses: /\/responses$/,
-  messages: /\/v1\/messages$/,
-  embeddings: /\/embeddings$/,
-  gemini: /\/models\/([^/]+):(?:generate|streamGenerate)Content$/,
-  'gemini-embeddings': /\/models\/([^/]+):(?:embedContent|batchEmbedContents)$/,
-  converse: /\/model\/(.+)\/converse(?:-stream)?$/,
-  invoke: /\/model\/(.+)\/invoke(?:-with-response-stream)?$/,
-});
-/** The field of an answer, and the end of a path that counts tokens. */
-const COUNTS = Object.entries({
-  input_tokens: /(\/responses\/input_tokens|\/v1\/messages\/count_tokens)$/,
-  totalTokens: /\/models\/[^/]+:countTokens$/,
-  inputTokens: /\/model\/.+\/count-tokens$/,
-});
+/** @type {(patterns: Record<string, string>) => Array<[string, RegExp]>} */
+const compiled = (patterns) => Object.entries(patterns).map(([key, end]) => [key, new RegExp(end)]);
+
+const PATHS = compiled(providers.paths);
+const COUNTS = compiled(providers.counting_paths);
+const DEPLOYMENT = new RegExp(providers.deployment_path);
+const STREAMED = new RegExp(providers.streamed_path);
 const OF_THE_INTERFACE = ['chat', 'responses', 'messages'];
 /** A picture in base64 takes about as many tokens as a text of this length. */
 const PICTURE_LENGTH = 6400;
@@ -70,14 +61,14 @@ export function routeOf(url, content, betas) {
   let json, name;
   try {
     json = JSON.parse(text);
-    const inPath = path.match(ending)?.[1] ?? path.match(/\/openai\/deployments\/([^/]+)\//)?.[1];
+    const inPath = path.match(ending)?.[1] ?? path.match(DEPLOYMENT)?.[1];
     name = inPath ? decodeURIComponent(inPath) : json.model;
   } catch {
     return undefined;
   }
   if (typeof name !== 'string' || (kind === 'invoke' && !json?.anthropic_version)) return undefined;
   const isOwn = OF_THE_INTERFACE.includes(kind);
-  const isStreamed = isOwn ? json?.stream === true : /(-stream|:streamGenerateContent)$/.test(path);
+  const isStreamed = isOwn ? json?.stream === true : STREAMED.test(path);
   const type = isStreamed ? 'text/event-stream' : 'application/json';
   const route = { name, kind, format: 'chat', betas: '', isStreamed, type, encode: String };
   if (isOwn) {

@@ -3,12 +3,14 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { dataFiles } from '../build/program/data.js';
-import { checkModule } from '../build/program/secrets.js';
+import { checkModule, mayHaveSecrets } from '../build/program/secrets.js';
 
+const EXAMPLES = createRequire(import.meta.url)('../../tests/providers.json');
 const RANDOM = 'q7Zr2LmV'.repeat(6);
 let project;
 
@@ -86,20 +88,16 @@ test('the paths of the host are neither data nor modules', () => {
 test('a module may have a placeholder, but no key', () => {
   const check = (text) => () =>
     checkModule(write('local.js', `\nconst key = '${text}';`), 'agent.js');
-  const header = '-----BEGIN PRIVATE KEY-----';
-  for (const key of [`sk-proj-${RANDOM}`, `AKIA${'Q7ZR'.repeat(4)}`, `${header}\\n${RANDOM}`]) {
+  for (const key of EXAMPLES.keys.map((parts) => parts.join(''))) {
     assert.throws(
       check(key),
       ({ message }) => message.startsWith('local.js:2 seems') && !message.includes(key),
     );
   }
-  for (const text of [
-    `sk-${'x'.repeat(48)}`,
-    'sk-ant-api03-put-the-key-here',
-    'sk-1234567890abcdefghijkl',
-    `task-${RANDOM}`,
-    header,
-  ]) {
-    assert.doesNotThrow(check(text));
-  }
+  for (const parts of EXAMPLES.not_keys) assert.doesNotThrow(check(parts.join('')));
+});
+
+test('a suspicion leaves out a data file', () => {
+  for (const [name, text, isSuspect] of EXAMPLES.data_files)
+    assert.equal(mayHaveSecrets(name, text), isSuspect, `${name}: ${text}`);
 });

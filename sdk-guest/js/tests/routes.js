@@ -1,7 +1,7 @@
 // The requests of a program to Gemini and Bedrock and for embeddings, and its placeholders for keys.
 
 import assert from 'node:assert/strict';
-import { register } from 'node:module';
+import { createRequire, register } from 'node:module';
 import { beforeEach, mock, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
@@ -13,8 +13,10 @@ import { answers, requests } from './program/host.js';
 register('./program/hooks.js', import.meta.url);
 const { step } = await import('../program/loop.js');
 const { fetch } = await import('../program/web/fetch.js');
+const { countOf, routeOf } = await import('../program/routes.js');
 endBuild();
 
+const EXAMPLES = createRequire(import.meta.url)('../../tests/providers.json');
 const warnings = [];
 mock.method(log, 'warn', (message) => warnings.push(message));
 beforeEach(() => [answers, requests, warnings].forEach((list) => list.splice(0)));
@@ -46,6 +48,18 @@ const post = (url, json, headers) =>
   );
 const plain = { result: { status: 200, headers: [], body: Buffer.from('ok') } };
 const placeholder = { authorization: 'Bearer manes-adds-the-key' };
+
+test('a path names its format, or at most counts tokens', () => {
+  const body = '{"model": "in-body", "anthropic_version": "1"}';
+  for (const [path, ...expected] of EXAMPLES.routes) {
+    const { kind, name, isStreamed } = routeOf(`https://a.test${path}`, body, '');
+    assert.deepEqual([kind, name, isStreamed], expected);
+  }
+  for (const [path, fields] of EXAMPLES.other_paths) {
+    assert.equal(routeOf(`https://a.test${path}`, body, ''), undefined);
+    assert.deepEqual(Object.keys(countOf(`https://a.test${path}`, body) ?? {}), fields);
+  }
+});
 
 test('a body names a further format', async () => {
   for (const [path, marks] of Object.entries({

@@ -10,6 +10,7 @@ from typing import Any
 
 import manes_build
 import manes_extensions
+from manes._program import providers
 
 from manes_program import Problem, interpreter, libraries, native, size
 from manes_program.outline import Import, Need
@@ -134,7 +135,7 @@ class Component:
 
     def _key(self, undeclared: set[str]) -> str:
         digest = hashlib.sha256(manes_build.TOOL.encode())
-        for file in [self._wit, *sorted(manes_build.SDK.glob("manes*/**/*.py"))]:
+        for file in [self._wit, providers.FILE, *sorted(manes_build.SDK.glob("manes*/**/*.py"))]:
             digest.update(file.read_bytes())
         for package in self._installed.closure(self._names | self._projects | undeclared):
             digest.update(package.digest.encode())

@@ -4,23 +4,17 @@ import os
 import re
 from pathlib import Path
 
+from manes._program.providers import PROVIDERS
+
 from manes_program import Problem
 from manes_program.sources import Sources
 
-_NAME = re.compile(
-    r"secret|credential|passw|service.?account|(?<![a-z])(env|(api)?keys?|tokens?)(?![a-z])", re.I
-)
-_CONTENT = re.compile(
-    rb"PRIVATE KEY-----|\bsk-[\w-]{20}|://[^\s/:@]*:[^\s/@]+@"
-    rb"|(api.?key|secret|password|token)[\"']? *[:=] *[\"']?[\w+/-]{8}",
-    re.I,
-)
+_NAME = re.compile(PROVIDERS["suspect_name"], re.I)
+_CONTENT = re.compile(PROVIDERS["suspect_content"].encode(), re.I)
 #: Forms that only keys have. A match in a module fails the build.
-_KEY = re.compile(
-    rb"\b(?:(?:sk-|[sr]k_live_|gh[opsu]_|github_pat_|xox[abp]-|AIza|gsk_|lsv2_|tvly-)[\w-]{24,}"
-    rb"|AKIA[A-Z0-9]{16}\b)|PRIVATE KEY-----(?:[\s\"']|\\[rn])+[A-Za-z0-9+/]{40}"
-)
-_PLACEHOLDER = re.compile(rb"your|example|placeholder|dummy|fake|xxxxx|000000|123456", re.I)
+_KEYS = [re.compile(form.encode()) for form in PROVIDERS["key_forms"]]
+_RANDOM = re.compile(PROVIDERS["random_part"].encode())
+_PLACEHOLDER = re.compile(PROVIDERS["dummy_key"].encode(), re.I)
 
 
 def of_the_host() -> set[Path]:
@@ -53,8 +47,7 @@ def check_modules(sources: Sources) -> None:
 
 
 def _line_of_key(content: bytes) -> int | None:
-    for found in _KEY.finditer(content):
-        is_words = re.fullmatch(rb"(([a-z]*|[A-Z]+)\d{0,2}[_-])+([a-z]*|[A-Z]+)", found[0])
-        if not is_words and not _PLACEHOLDER.search(found[0]):
+    for found in (each for form in _KEYS for each in form.finditer(content)):
+        if all(map(_RANDOM.search, found.groups())) and not _PLACEHOLDER.search(found[0]):
             return content.count(b"\n", 0, found.start()) + 1
     return None

@@ -1,6 +1,13 @@
 //! Recognises the names of models among the texts of a program.
 
 use manes_manifest::text::line;
+use serde_json::Value as Json;
+use std::sync::LazyLock;
+
+/// What the SDKs know about providers.
+static OF_THE_SDKS: LazyLock<Json> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("../../../../sdk-guest/providers.json")).unwrap_or_default()
+});
 
 /// A provider of `uses`, the names that frameworks have for it, and the beginnings of the names of its own models.
 const PROVIDERS: [(&str, &[&str], &[&str]); 11] = [
@@ -57,15 +64,19 @@ pub(super) fn key_of(provider: &str) -> String {
 
 /// True if the host holds this key, and gives the program a placeholder.
 pub(super) fn is_key(variable: &str) -> bool {
-    let others = ["azure_openai", "cerebras", "google", "google_generative_ai"];
-    let mut providers = PROVIDERS.iter().map(|(name, ..)| *name).chain(others);
+    let keys = OF_THE_SDKS.get("key_variables").and_then(Json::as_array);
     let of_aws = [
         "AWS_ACCESS_KEY_ID",
         "AWS_BEARER_TOKEN_BEDROCK",
         "AWS_SECRET_ACCESS_KEY",
         "AWS_SESSION_TOKEN",
     ];
-    of_aws.contains(&variable) || providers.any(|provider| variable == key_of(provider))
+    of_aws.contains(&variable)
+        || variable == key_of("ollama")
+        || keys
+            .into_iter()
+            .flatten()
+            .any(|key| key.as_str() == Some(variable))
 }
 
 /// The provider and the model that a text such as `gpt-5`, `openai:gpt-5` or `openai/gpt-5` names.
@@ -138,6 +149,12 @@ pub(super) fn named_in<'a>(texts: impl Iterator<Item = &'a String>) -> Vec<Model
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_host_holds_the_key_of_each_provider() {
+        assert!(PROVIDERS.iter().all(|(name, ..)| is_key(&key_of(name))));
+        assert!(!is_key("TAVILY_API_KEY"));
+    }
 
     #[test]
     fn models_are_found_in_the_spellings_of_the_frameworks() {

@@ -2,29 +2,22 @@
 
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
+import providers from '../../program/providers.cjs';
 
 // A suspicion is enough to leave out a data file.
-const SUSPECT_NAME =
-  /secret|credential|passw|service.?account|(?<![a-z])(env|keys?|tokens?)(?![a-z])|api(key|token)/i;
-const SUSPECT_CONTENT =
-  /PRIVATE KEY-----|\bsk-[\w-]{20}|:\/\/[^\s/:@"']*:[^\s/@"']+@|(api.?key|secret|password|token)["']? *[:=] *["']?[\w+/-]{8}/i;
+const SUSPECT_NAME = new RegExp(providers.suspect_name, 'i');
+const SUSPECT_CONTENT = new RegExp(providers.suspect_content, 'i');
 
-// A module cannot be left out, so only the known forms of keys count there. The group is the random part.
-const KEYS = [
-  /\b(?:sk-|[sr]k_live_|gsk_|xai-|tvly-|lsv2_|hf_|gh[opsu]_|github_pat_|xox[abp]-|AIza)([\w-]{20,})/g,
-  /\bAKIA([A-Z\d]{16})\b/g,
-  /PRIVATE KEY-----(?:\\[rn]|[\s"'`+,])+([A-Za-z\d/][A-Za-z\d+/]{39})/g,
-];
-const PLACEHOLDER = /example|placeholder|dummy|fake|your|xxxx|000000|123456/i;
-
-/** @type {(text: string) => boolean} Words and names lack a long run of letters mixed with digits. */
-const isRandom = (text) =>
-  !PLACEHOLDER.test(text) &&
-  text.split(/[-_]/).some((part) => part.length >= 16 && /\d[a-z]/i.test(part));
+// A module cannot be left out, so only the known forms of keys count there.
+const KEYS = providers.key_forms.map((form) => new RegExp(form, 'g'));
+const RANDOM = new RegExp(providers.random_part);
+const PLACEHOLDER = new RegExp(providers.dummy_key, 'i');
 
 /** @type {(text: string) => RegExpExecArray | undefined} */
 const keyIn = (text) =>
-  KEYS.flatMap((form) => [...text.matchAll(form)]).find(([, random]) => isRandom(random));
+  KEYS.flatMap((form) => [...text.matchAll(form)]).find(
+    ([key, ...parts]) => parts.every((part) => RANDOM.test(part)) && !PLACEHOLDER.test(key),
+  );
 
 /** @type {(name: string, text: string) => boolean} */
 export const mayHaveSecrets = (name, text) =>

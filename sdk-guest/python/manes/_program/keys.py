@@ -6,20 +6,15 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from manes._program.hooks import patch
+from manes._program.providers import PROVIDERS
 
 PLACEHOLDER = "held-by-the-host"
-
-_PROVIDERS = (
-    "ANTHROPIC AZURE_OPENAI CEREBRAS DEEPSEEK FIREWORKS GEMINI GOOGLE GROQ MISTRAL OPENAI "
-    "OPENROUTER TOGETHER XAI"
-)
-_CREDENTIAL_HEADERS = {"api-key", "authorization", "x-api-key", "x-goog-api-key"}
 
 
 def fill() -> None:
     """Sets the keys that are missing."""
-    for name in _PROVIDERS.split():
-        os.environ.setdefault(f"{name}_API_KEY", PLACEHOLDER)
+    for name in PROVIDERS["key_variables"]:
+        os.environ.setdefault(name, PLACEHOLDER)
     # Google's clients prefer this name, which must not hide a granted key.
     if os.environ["GEMINI_API_KEY"] != PLACEHOLDER == os.environ["GOOGLE_API_KEY"]:
         del os.environ["GOOGLE_API_KEY"]
@@ -69,7 +64,7 @@ def adapt_botocore(session: Any) -> None:
 
 def has_granted_key(headers: Iterable[tuple[str, str]]) -> bool:
     """True if a request has a credential that the manifest has given to the program."""
-    values = (value for name, value in headers if name.lower() in _CREDENTIAL_HEADERS)
+    values = (value for name, value in headers if name.lower() in PROVIDERS["key_headers"])
     # A signature of AWS names its key.
     keys = {
         value.partition("Credential=")[2].partition("/")[0] or value.rpartition(" ")[2]

@@ -10,28 +10,12 @@ from urllib.parse import unquote, urlsplit
 
 from manes import _host
 from manes._program import activation, bedrock
+from manes._program.providers import PROVIDERS
 from manes._relayed import Format
 
 #: The name of the model for the embeddings that no other name selects.
 EMBEDDINGS = "embeddings"
 
-#: The end of a path, and its format. The group is the model, unless the body names it.
-_PATHS = {
-    r"/chat/completions": "chat",
-    r"/responses": "responses",
-    r"/v1/messages": "messages",
-    r"/embeddings": "embeddings",
-    r"/models/([^/]+):(?:generate|streamGenerate)Content": "gemini",
-    r"/models/([^/]+):(?:embedContent|batchEmbedContents)": "gemini-embeddings",
-    r"/model/(.+)/converse(?:-stream)?": "converse",
-    r"/model/(.+)/invoke(?:-with-response-stream)?": "invoke",
-}
-#: The end of a path that counts tokens, and the field of its answer.
-_COUNTS = {
-    r"/responses/input_tokens|/v1/messages/count_tokens": "input_tokens",
-    r"/models/[^/]+:countTokens": "totalTokens",
-    r"/model/.+/count-tokens": "inputTokens",
-}
 #: The formats that the host's interface names. A body names any other one in `$format`.
 _OF_THE_INTERFACE: dict[str, Format] = {
     "chat": "chat",
@@ -100,7 +84,7 @@ class Route:
 def find(url: str, content: bytes, betas: str) -> Route | None:
     """Returns the route of a POST request, if it asks a model."""
     _, _, path, query, _ = urlsplit(url)
-    matches = ((kind, re.search(f"{end}$", path)) for end, kind in _PATHS.items())
+    matches = ((kind, re.search(end, path)) for kind, end in PROVIDERS["paths"].items())
     kind, match = next((each for each in matches if each[1]), ("", None))
     if not match:
         return None
@@ -111,13 +95,13 @@ def find(url: str, content: bytes, betas: str) -> Route | None:
         return None
     if not isinstance(body, dict):
         return None
-    in_path = match if match.groups() else re.search(r"/openai/deployments/([^/]+)/", path)
+    in_path = match if match.groups() else re.search(PROVIDERS["deployment_path"], path)
     name = unquote(in_path[1]) if in_path else body.get("model")
     if not isinstance(name, str):
         return None
     if kind in _OF_THE_INTERFACE:
         return Route(name, kind, text, betas, body.get("stream") is True)
-    is_streamed = path.endswith(("-stream", ":streamGenerateContent"))
+    is_streamed = bool(re.search(PROVIDERS["streamed_path"], path))
     if kind == "invoke":
         if body.pop("anthropic_version", None) is None:
             return None
@@ -142,8 +126,8 @@ def _with_texts(body: dict[str, Any]) -> dict[str, Any]:
 
 def count(url: str, content: bytes) -> dict[str, int] | None:
     """Answers a request that only counts tokens with an estimate, so that its prompt stays here."""
-    path = urlsplit(url).path
-    field = next((field for end, field in _COUNTS.items() if re.search(f"(?:{end})$", path)), None)
+    path, ends = urlsplit(url).path, PROVIDERS["counting_paths"]
+    field = next((field for field, end in ends.items() if re.search(end, path)), None)
     return {field: len(_FILE.sub(rb"\1", content)) // 4} if field else None
 
 

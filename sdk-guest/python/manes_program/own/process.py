@@ -24,7 +24,7 @@ from manes_program.packages import Installed, Package
 _SHARED = (
     "environment hooks keys clients/for_aiohttp clients/for_http_client clients/for_httpx "
     "clients/for_urllib3 clients/http1 clients/sockets own/crossing own/edits own/errors own/rules own/typed "
-    "patches/for_tiktoken"
+    "patches/for_tiktoken providers"
 ).split()
 _GLUE = {
     "run.py": (
@@ -59,7 +59,7 @@ def pack(division: Division, installed: Installed, abouts: list[dict[str, Any]])
     }
     sdk = manes_build.SDK
     parts = [sdk / "manes/_failure.py", *(sdk / f"manes/_program/{name}.py" for name in _SHARED)]
-    parts += sorted(sdk.glob("manes_outside/*.py"))
+    parts += [sdk / "manes/_program/providers.json", *sorted(sdk.glob("manes_outside/*.py"))]
     files = {file.relative_to(sdk).as_posix(): file.read_text("utf-8") for file in parts}
     files |= {f"project/{name}": decode_source(file.read_bytes()) for file, name in own.items()}
     packages = _packages(division, installed, own)
