@@ -1,5 +1,5 @@
 import { jsonSchema, tool } from 'ai';
-import { toolsForModels } from './tools.js';
+import { toolsForModels } from '../program/frameworks/tools.js';
 
 export const hostTools = () =>
   Object.fromEntries(

@@ -1,7 +1,7 @@
 import { tool } from '@langchain/core/tools';
 import { MemorySaver } from '@langchain/langgraph';
-import { threadSaverOf } from './saver.js';
-import { toolsForModels } from './tools.js';
+import { threadSaverOf } from '../program/frameworks/saver.js';
+import { toolsForModels } from '../program/frameworks/tools.js';
 
 export const ThreadSaver = threadSaverOf(MemorySaver);
 

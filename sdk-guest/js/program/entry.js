@@ -1,8 +1,8 @@
 // Gives an event to what the manifest's `function` names, unless that is a script.
 
 import { Reject } from '../errors.js';
-import { agentOf } from '../frameworks/agents/index.js';
-import { converse } from '../frameworks/turns.js';
+import { agentOf } from './frameworks/agents/index.js';
+import { converse } from './frameworks/turns.js';
 import { warnOnce } from './activation.js';
 import { askRoute } from './handler.js';
 import { filled, inputOf, messagesField, textOf } from './input.js';

@@ -1,7 +1,7 @@
 // Gives an event to a handler from `Request` to `Response`, or to an app with the method `fetch`.
 
 import { Reject } from '../errors.js';
-import { converse } from '../frameworks/turns.js';
+import { converse } from './frameworks/turns.js';
 import { messagesField, textOf } from './input.js';
 import { resultOf } from './response.js';
 import { settings } from './settings.js';

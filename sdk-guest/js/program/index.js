@@ -3,7 +3,7 @@
 import './globals.js';
 import { received, sent } from '../component/events.js';
 import { isFailure, Reject } from '../errors.js';
-import { hasStored } from '../frameworks/stored.js';
+import { hasStored } from './frameworks/stored.js';
 import { log } from '../index.js';
 import { activation } from './activation.js';
 import { lastSteps } from './ending.js';

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { withAccessors } from '../dispatch.js';
-import { ThreadSession } from '../frameworks/session.js';
+import { ThreadSession } from '../program/frameworks/session.js';
 import { Agent } from '../index.js';
 import { activation } from '../program/activation.js';
 import { answer, entryOf, tryLoading } from '../program/entry.js';

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { adaptGraphs } from '../frameworks/graphs.js';
-import { ThreadSession } from '../frameworks/session.js';
-import { toolsForModels } from '../frameworks/tools.js';
+import { adaptGraphs } from '../program/frameworks/graphs.js';
+import { ThreadSession } from '../program/frameworks/session.js';
+import { toolsForModels } from '../program/frameworks/tools.js';
 import { Agent, CallError } from '../index.js';
 import { scan } from '../memory.js';
 import { activation } from '../program/activation.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { beforeEach, test } from 'node:test';
 import { privateFields } from '../build/program/patches/streams.js';
 import { CallError } from '../errors.js';
-import { tablesOf } from '../frameworks/ranks.js';
+import { tablesOf } from '../program/frameworks/ranks.js';
 import { placeholder } from '../program/absent.js';
 import { lastSteps } from '../program/ending.js';
 import { answerOfServer } from '../program/mcp/http.js';

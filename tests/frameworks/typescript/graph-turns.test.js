@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { beforeEach, test } from 'node:test';
-import { adaptGraphs } from '../../../sdk-guest/js/frameworks/graphs.js';
+import { adaptGraphs } from '../../../sdk-guest/js/program/frameworks/graphs.js';
 import { activation } from '../../../sdk-guest/js/program/activation.js';
 import { logs, mock } from '../../../sdk-guest/js/testing/state.js';
 

@@ -1,6 +1,6 @@
 // `keep = ["files"]`: the files that a program has changed in its project come back in the next event of the thread.
 
-import { load, store } from '../../frameworks/stored.js';
+import { load, store } from '../frameworks/stored.js';
 import { atEnd } from '../ending.js';
 import { Folder } from '../files/memory.js';
 import { keptPrefix } from '../lending.js';

@@ -2,7 +2,7 @@
 // earlier answers again brings it back there. After that, only its variables can be kept.
 
 import { callCount } from '../../errors.js';
-import { load, store } from '../../frameworks/stored.js';
+import { load, store } from '../frameworks/stored.js';
 import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { keptPrefix } from '../lending.js';

@@ -1,6 +1,6 @@
 // `keep = ["variables"]`: repeats the changes of a program's objects in the next event of the thread.
 
-import { load, store } from '../../frameworks/stored.js';
+import { load, store } from '../frameworks/stored.js';
 import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { keptPrefix } from '../lending.js';

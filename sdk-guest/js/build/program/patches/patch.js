@@ -5,8 +5,8 @@ import { SDK } from '../toolchain.js';
 
 /** @typedef {(code: string, path: string) => string} Adapter */
 
-/** @type {(name: string) => string} Returns an expression for a module in `frameworks`. */
-export const ours = (name) => `require(${JSON.stringify(join(SDK, 'frameworks', name))})`;
+/** @type {(name: string) => string} Returns an expression for a module in `program/frameworks`. */
+export const ours = (name) => `require(${JSON.stringify(join(SDK, 'program/frameworks', name))})`;
 
 /** @type {(path: string, name: string, from: string) => string} Imports a module as the file would. */
 export const importing = (path, name, from) =>

@@ -1,8 +1,8 @@
 // JSON values that can be larger than an entry of the memory. Their text is cut into numbered entries, and
 // a conversation that grows at its end changes only a few of them.
 
-import { put, remove, scan } from '../memory.js';
-import { activation, warnOnce } from '../program/activation.js';
+import { put, remove, scan } from '../../memory.js';
+import { activation, warnOnce } from '../activation.js';
 
 /** A character takes at most six bytes in JSON, and an entry has 256 KiB. */
 const PART = 40_000;

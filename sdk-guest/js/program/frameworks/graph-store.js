@@ -1,8 +1,8 @@
 // Backs an `InMemoryStore` of LangGraph with the memory of the host. Each item is an entry. The store itself
 // still filters and ranks them, after it has got those that an operation needs.
 
-import { get, put, remove, scan } from '../memory.js';
-import { storePrefix } from '../program/lending.js';
+import { get, put, remove, scan } from '../../memory.js';
+import { storePrefix } from '../lending.js';
 import { checkSearch, fits, markOf } from './graph-store-index.js';
 
 /** @type {(labels: string[]) => string} */

@@ -1,4 +1,4 @@
-import { CallError } from '../errors.js';
+import { CallError } from '../../errors.js';
 
 /**
  * Returns whether the exception of a client says that repeating its request is of no use.

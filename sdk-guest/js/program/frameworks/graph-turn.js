@@ -1,9 +1,9 @@
 // A turn of a graph for a chat client, which gets an answer and can ask for the state.
 
-import { Reject } from '../errors.js';
-import { activation, warnOnce } from '../program/activation.js';
-import { graphRequest, isObject, shown, withClientInput } from '../program/graph-request.js';
-import { plain } from '../program/result.js';
+import { Reject } from '../../errors.js';
+import { activation, warnOnce } from '../activation.js';
+import { graphRequest, isObject, shown, withClientInput } from '../graph-request.js';
+import { plain } from '../result.js';
 import { people } from './people.js';
 
 const MAX_STATE_BYTES = 512 * 1024;

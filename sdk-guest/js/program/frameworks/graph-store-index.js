@@ -1,10 +1,10 @@
 // The index that the manifest's `store_index` gives to a lent store. Each item is marked with the fields and the
 // model of its vectors, because those of another index cannot be compared.
 
-import { warnOnce } from '../program/activation.js';
-import { PLACEHOLDER } from '../program/defaults.js';
-import { EMBEDDINGS } from '../program/routes.js';
-import { settings } from '../program/settings.js';
+import { warnOnce } from '../activation.js';
+import { PLACEHOLDER } from '../defaults.js';
+import { EMBEDDINGS } from '../routes.js';
+import { settings } from '../settings.js';
 
 /** @type {(input: string[]) => Promise<number[][]>} */
 async function embedDocuments(input) {

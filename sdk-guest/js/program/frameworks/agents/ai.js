@@ -1,6 +1,6 @@
 // A `ToolLoopAgent` of the AI SDK, or its `Experimental_Agent`.
 
-import { withoutItemIds } from '../../program/items.js';
+import { withoutItemIds } from '../../items.js';
 import { approves } from '../people.js';
 import { converseAbout } from '../turns.js';
 

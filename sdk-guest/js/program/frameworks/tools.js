@@ -1,7 +1,7 @@
 // The tools of the host, in the form that all frameworks need.
 
-import { CallError } from '../errors.js';
-import { available, callAsync } from '../tools.js';
+import { CallError } from '../../errors.js';
+import { available, callAsync } from '../../tools.js';
 
 /** Providers accept at most this many letters, digits, `_` and `-` as the name of a tool. */
 const NAME_MAX = 64;

@@ -1,5 +1,5 @@
-import { activation } from '../program/activation.js';
-import { unfinished } from '../program/unfinished.js';
+import { activation } from '../activation.js';
+import { unfinished } from '../unfinished.js';
 import { checkedPrefix, load, store } from './stored.js';
 
 /** A `Session` of the OpenAI Agents SDK in the memory. */

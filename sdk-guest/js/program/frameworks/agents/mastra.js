@@ -1,9 +1,9 @@
 // An `Agent` of Mastra, or a `Mastra` with one agent.
 
-import { Reject } from '../../errors.js';
-import { activation } from '../../program/activation.js';
-import { conversation, newMessages } from '../../program/input.js';
-import { program } from '../../program/source.js';
+import { Reject } from '../../../errors.js';
+import { activation } from '../../activation.js';
+import { conversation, newMessages } from '../../input.js';
+import { program } from '../../source.js';
 import { Store } from '../mastra-storage.js';
 import { approves } from '../people.js';
 import { converseAbout } from '../turns.js';

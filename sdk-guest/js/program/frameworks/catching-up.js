@@ -1,7 +1,7 @@
 // Puts the unfinished turns into the `messages` of the first graph that runs with a lasting checkpointer.
 
-import { activation, warnOnce } from '../program/activation.js';
-import { unfinished } from '../program/unfinished.js';
+import { activation, warnOnce } from '../activation.js';
+import { unfinished } from '../unfinished.js';
 
 /** @type {(graph: any) => boolean} Whether there are turns that this graph could keep. */
 export const isDue = ({ channels: { messages } }) =>
@@ -70,7 +70,7 @@ async function amended({ channels, checkpointer }, said, isInput) {
   return [...said.slice(0, at), ...turns, ...said.slice(at)];
 }
 
-/** @param {import('../program/unfinished.js').Message} message The serializer has the classes of the program's LangChain. */
+/** @param {import('../unfinished.js').Message} message The serializer has the classes of the program's LangChain. */
 const serialized = ({ role, content }) => ({
   lc: 1,
   type: 'constructor',

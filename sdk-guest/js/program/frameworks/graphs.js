@@ -1,10 +1,10 @@
 // Lends graphs what LangGraph's server would, lets them handle events, and lets `interrupt` ask people.
 
-import { warnOnce } from '../program/activation.js';
-import { graphRequest } from '../program/graph-request.js';
-import { conversation, newMessages, textOf } from '../program/input.js';
-import { runContext, threadPrefix } from '../program/lending.js';
-import { settings } from '../program/settings.js';
+import { warnOnce } from '../activation.js';
+import { graphRequest } from '../graph-request.js';
+import { conversation, newMessages, textOf } from '../input.js';
+import { runContext, threadPrefix } from '../lending.js';
+import { settings } from '../settings.js';
 import { caughtUp, isDue } from './catching-up.js';
 import { lendSaver } from './graph-saver.js';
 import { lendStore } from './graph-store.js';
@@ -134,7 +134,7 @@ export function adaptGraphs(
   /**
    * @param {any} runnable The graph, or an agent that wraps it.
    * @param {unknown} data
-   * @param {import('../index.js').Event} event
+   * @param {import('../../index.js').Event} event
    * @param {boolean} [isShaped] Whether the manifest's `input` has made the data of a text.
    */
   prototype.handleManesEvent = async function (runnable, data, event, isShaped) {

@@ -1,7 +1,7 @@
 // The questions of frameworks to the people of the host.
 
-import { CallError, Reject } from '../errors.js';
-import { available, call } from '../tools.js';
+import { CallError, Reject } from '../../errors.js';
+import { available, call } from '../../tools.js';
 
 export const TO_ASK = 'to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`';
 

@@ -1,14 +1,14 @@
 // Keeps the conversation of a thread for an entry that takes a list of messages.
 
-import { activation } from '../program/activation.js';
-import { conversation, newMessages } from '../program/input.js';
-import { threadPrefix } from '../program/lending.js';
+import { activation } from '../activation.js';
+import { conversation, newMessages } from '../input.js';
+import { threadPrefix } from '../lending.js';
 import { load, store } from './stored.js';
 
 /**
  * Asks with the earlier turns and a new text, and returns the result. The history of a chat client only begins a thread.
  *
- * @param {import('../index.js').Event} event
+ * @param {import('../../index.js').Event} event
  * @param {string} text
  * @param {(messages: any[]) => Promise<{ result: unknown, history?: unknown[] }>} ask Without a `history`, its
  *   result is kept as the answer.
@@ -24,7 +24,7 @@ export async function converse(event, text, ask) {
   return result;
 }
 
-/** @type {(data: any, event: import('../index.js').Event, ask: Parameters<typeof converse>[2]) => Promise<unknown>} */
+/** @type {(data: any, event: import('../../index.js').Event, ask: Parameters<typeof converse>[2]) => Promise<unknown>} */
 export async function converseAbout(data, event, ask) {
   const messages = Array.isArray(data) ? data : data?.messages;
   // Whoever sends a list of messages keeps the conversation.

@@ -5,7 +5,7 @@ import { langChainAgent } from './langchain.js';
 import { mastraAgent } from './mastra.js';
 import { openAiAgent } from './openai.js';
 
-/** @typedef {(data: unknown, event: import('../../index.js').Event) => Promise<unknown>} Ask */
+/** @typedef {(data: unknown, event: import('../../../index.js').Event) => Promise<unknown>} Ask */
 /** @typedef {(entry: any) => Ask | undefined} Recogniser It returns nothing for an object of another framework. */
 
 /** @type {Recogniser} */

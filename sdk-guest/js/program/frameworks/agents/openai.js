@@ -1,7 +1,7 @@
 // An `Agent` of the OpenAI Agents SDK.
 
-import { runContext } from '../../program/lending.js';
-import { loaded } from '../../program/libraries.js';
+import { runContext } from '../../lending.js';
+import { loaded } from '../../libraries.js';
 import { approves } from '../people.js';
 import { itemOf } from '../session.js';
 import { converseAbout } from '../turns.js';

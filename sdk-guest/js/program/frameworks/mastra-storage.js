@@ -2,9 +2,9 @@
 // Its other tables, such as those of traces and scores, last for one activation.
 
 import { atEnd } from '#ending';
-import { warnOnce } from '../program/activation.js';
-import { withoutItemIds } from '../program/items.js';
-import { storePrefix, threadPrefix } from '../program/lending.js';
+import { warnOnce } from '../activation.js';
+import { withoutItemIds } from '../items.js';
+import { storePrefix, threadPrefix } from '../lending.js';
 import { load, store } from './stored.js';
 
 /** What belongs to a resource outlasts the thread. */

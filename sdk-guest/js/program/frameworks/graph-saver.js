@@ -1,9 +1,9 @@
 // Backs a `MemorySaver` of LangGraph with the memory of the event's thread.
 
-import { get, put } from '../memory.js';
-import { activation, warnOnce } from '../program/activation.js';
-import { threadPrefix } from '../program/lending.js';
-import { program } from '../program/source.js';
+import { get, put } from '../../memory.js';
+import { activation, warnOnce } from '../activation.js';
+import { threadPrefix } from '../lending.js';
+import { program } from '../source.js';
 import { threadSaverOf } from './saver.js';
 
 const METHODS = ['getTuple', 'list', 'put', 'putWrites', 'deleteThread'];
