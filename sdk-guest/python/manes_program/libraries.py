@@ -4,41 +4,21 @@ import re
 import sys
 from collections.abc import Iterator
 
+from manes._program.frameworks import FRAMEWORKS
+
 from manes_program import Problem, native
 from manes_program.outline import Import, Need
 from manes_program.packages import Installed
 from manes_program.sources import Sources
 
-#: The packages whose graphs and agents can remember a thread.
-FRAMEWORKS = (
-    "agents autogen_agentchat crewai google.adk langgraph llama_index pydantic_ai smolagents strands"
-).split()
 #: Modules that another one loads late, although no metadata says so. The installed ones go into the snapshot.
 _NEEDS = {
-    "autogen_core.models.ChatCompletionClient": "autogen_ext.models.openai openai",
-    "autogen_ext.models.anthropic": "anthropic",
-    "autogen_ext.models.openai": "openai",
-    "crewai": "anthropic crewai.hooks crewai.skills google.genai instructor litellm openai",
-    "google.adk": "google.adk.models.google_llm google.adk.runners",
-    "google.adk.models.lite_llm": "litellm",
-    "llama_index.llms.openai": "openai",
-    "manes.frameworks.langgraph": "langgraph.graph",
-    "manes.frameworks.openai_agents": "agents",
-    "manes.frameworks.pydantic_ai": "pydantic_ai",
-    "pydantic_ai.models.anthropic": "anthropic",
-    "pydantic_ai.models.openai": "openai",
+    **{module: late for each in FRAMEWORKS for module, late in each.late_imports.items()},
     "pydantic.EmailStr": "email_validator",
-    "smolagents": "litellm openai",
-    "smolagents.InferenceClientModel": "huggingface_hub.inference._client",
     "zoneinfo": "tzdata",
 }
 #: The frameworks that import a provider for a text such as "openai:gpt-4o", and what they import.
-_LOADERS = {
-    "deepagents": "langchain_{}",
-    "langchain": "langchain_{}",
-    "langgraph.prebuilt.create_react_agent": "langchain_{}",
-    "pydantic_ai": "pydantic_ai.models.{}",
-}
+_LOADERS = {module: pattern for each in FRAMEWORKS for module, pattern in each.loaders.items()}
 _MODEL_NAMES = {
     "openai": r"(azure_)?openai\b|azure:|gpt-|o\d\b",
     "anthropic": r"anthropic\b|claude-",

@@ -5,6 +5,8 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from manes._program.frameworks import FRAMEWORKS
+
 from manes_program import bundle, libraries, state
 from manes_program.sources import Sources
 from manes_program.syntax import calls_in, keyword, last_name, literal
@@ -36,7 +38,9 @@ def of(sources: Sources) -> dict[str, object]:
     words = {last_name(node) or getattr(node, "arg", "") for node in used}
     packages = {each.module.partition(".")[0] for each in sources.imports}
     has_graph = any(name.startswith(("langgraph", "langchain", "deepagents")) for name in packages)
-    has_agent = any(libraries.uses(sources.imports, name) for name in libraries.FRAMEWORKS)
+    has_agent = any(
+        each.remembers and libraries.uses(sources.imports, each.module) for each in FRAMEWORKS
+    )
     # Some tools of libraries read the variable of their service.
     services = {word.lower() for name in words for word in re.findall("^[A-Z][a-z]+", name or "")}
     data = bundle.data_files(sources).get(bundle.PACKED, [])

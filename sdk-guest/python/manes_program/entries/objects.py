@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from manes._program.frameworks import FRAMEWORKS, GRAPH
+
 from manes_program.entries.code import Code, Entry, Rank, template, unlikeness, variables
 from manes_program.syntax import (
     Function,
@@ -18,27 +20,6 @@ from manes_program.syntax import (
     required,
 )
 
-_GRAPH = "a graph of LangGraph"
-#: The title of each framework, and what makes its agents, by the beginning of its module.
-_MAKERS = {
-    "agents": ("an agent of the OpenAI Agents SDK", "Agent"),
-    "autogen_agentchat": (
-        "an agent of AutoGen",
-        "AssistantAgent GraphFlow MagenticOneGroupChat RoundRobinGroupChat SelectorGroupChat Swarm",
-    ),
-    "crewai": ("a crew or an agent of CrewAI", "Agent Crew"),
-    "deepagents": (_GRAPH, "async_create_deep_agent create_deep_agent"),
-    "google.adk": ("an agent of ADK", "Agent App LlmAgent LoopAgent ParallelAgent SequentialAgent"),
-    "langchain.agents": (_GRAPH, "create_agent"),
-    "langgraph": (_GRAPH, "StateGraph create_react_agent create_supervisor create_swarm"),
-    "llama_index": (
-        "an agent of LlamaIndex",
-        "AgentWorkflow CodeActAgent FunctionAgent ReActAgent",
-    ),
-    "pydantic_ai": ("an agent of pydantic-ai", "Agent"),
-    "smolagents": ("an agent of smolagents", "CodeAgent ToolCallingAgent"),
-    "strands": ("an agent of Strands", "Agent"),
-}
 _USUAL_NAMES = ("graph", "root_agent")
 #: Methods that return their own object in another form.
 _PASSING = (
@@ -70,7 +51,7 @@ def find(tree: ast.Module, code: Code) -> Iterator[Entry]:
             yield from _crews(node, code)
         elif isinstance(node, Function) and not node.name.startswith("_"):
             if "entrypoint" in map(last_name, node.decorator_list):
-                yield Entry(node.name, _GRAPH, Rank.OBJECT)
+                yield Entry(node.name, GRAPH, Rank.OBJECT)
             elif _is_factory(node) and (product := _product(node, scope, code)):
                 is_part = node.name in parts or _needs_more(product, code)
                 yield _entry(
@@ -111,10 +92,10 @@ def _product(
 def _title(call: ast.Call, code: Code) -> str | None:
     names = ast.unparse(call.func).partition("[")[0].split(".")
     module = ".".join([code.origins.get(names[0], ""), *names])
-    for start, (title, makers) in _MAKERS.items():
-        is_maker = names[-1] in makers.split() or names[-1] == "from_tools_or_functions"
-        if is_maker and module.startswith(start):
-            return title
+    for each in FRAMEWORKS:
+        is_maker = names[-1] in each.makers.split() or names[-1] == "from_tools_or_functions"
+        if is_maker and module.startswith(each.module):
+            return each.title
     return None
 
 

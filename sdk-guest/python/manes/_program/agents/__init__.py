@@ -7,24 +7,11 @@ import importlib
 from typing import Any
 
 from manes._event import Event
+from manes._program.frameworks import FRAMEWORKS
 from manes._program.turn import Turn
 
 #: The module for each base class, by the package and the name of that class.
-_MODULES = {
-    "agents.Agent": "for_openai_agents",
-    "autogen_agentchat.TaskRunner": "for_autogen",
-    "crewai.BaseAgent": "for_crewai",
-    "crewai.Crew": "for_crewai",
-    "crewai.Flow": "for_crewai",
-    "google.BaseAgent": "for_adk",
-    "google.App": "for_adk",
-    "langchain_core.Runnable": "for_langchain",
-    "llama_index.AgentWorkflow": "for_llama_index",
-    "llama_index.BaseWorkflowAgent": "for_llama_index",
-    "pydantic_ai.AbstractAgent": "for_pydantic_ai",
-    "smolagents.MultiStepAgent": "for_smolagents",
-    "strands.Agent": "for_strands",
-}
+_MODULES = {base: each.runner for each in FRAMEWORKS for base in each.bases.split()}
 
 
 def _module(value: object) -> str | None:
