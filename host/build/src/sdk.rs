@@ -113,6 +113,8 @@ fn collect(root: &Path, folder: &Dir<'_>, files: &mut Vec<(PathBuf, Vec<u8>)>) {
         let path = entry.path().strip_prefix(root).unwrap_or(entry.path());
         match entry {
             DirEntry::Dir(_) if NO_SOURCES.iter().any(|folder| name == *folder) => {}
+            // The tests of the SDK itself. A deeper folder with this name can be a module.
+            DirEntry::Dir(_) if path == Path::new("tests") => {}
             DirEntry::Dir(inner) => collect(root, inner, files),
             DirEntry::File(file) if name == "Cargo.toml" => {
                 let manifest = standalone_manifest(file.contents());
@@ -138,4 +140,25 @@ fn standalone_manifest(manifest: &[u8]) -> String {
         }
     }
     kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_project_gets_the_shared_data_and_no_tests() {
+        let project = tempfile::tempdir().unwrap();
+        let shared = SDK.get_file("providers.json").unwrap().contents();
+        for (language, name, program) in [
+            (Language::Python, "python", "manes/_program"),
+            (Language::JavaScript, "js", "program"),
+        ] {
+            write(project.path(), language).unwrap();
+            let sdk = project.path().join(FOLDER).join(name);
+            let written = std::fs::read(sdk.join(program).join("providers.json"));
+            assert_eq!(written.unwrap(), shared);
+            assert!(!sdk.join("tests").exists());
+        }
+    }
 }
