@@ -3,6 +3,7 @@
 //! The SDK of each language parses the sources (`survey`). The other modules decide what is the same for all languages.
 
 mod models;
+mod secrecy;
 mod section;
 mod survey;
 mod variables;

@@ -78,13 +78,14 @@ impl Draft {
                 ),
             });
         }
-        let (settings, secrets) = variables.sort(survey);
-        if !settings.is_empty() {
+        let sorted = variables.sort(survey);
+        if !sorted.settings.is_empty() || !sorted.unknown.is_empty() {
             draft.agent += "# The values of these variables are recorded. A credential belongs in `secrets`.\n";
-            draft.agent += &line("env", &settings);
+            draft.agent += &line("env", &sorted.settings);
             draft.agent += &line("env_file", &relative(&dotenv::file(&project)));
         }
-        draft.add_secrets(&secrets, &variables);
+        draft.add_unknown(&sorted.unknown);
+        draft.add_secrets(&sorted.secrets, &variables);
         draft.agent += LIMITS;
         draft.agent += "# The program can do nothing else. If a run is denied something, `manes grants suggest` shows the lines to add.\n\
                         # budget = [\"200000 tokens per flow\"]\n";
@@ -161,6 +162,21 @@ impl Draft {
             self.steps
                 .push(format!("allow the MCP server in [mcp.{name}]"));
         }
+    }
+
+    fn add_unknown(&mut self, names: &[String]) {
+        if names.is_empty() {
+            return;
+        }
+        let names = names.join(", ");
+        self.agent += &commented(&format!(
+            "Not granted, because they may hold credentials: {names}\n\
+             Add the harmless ones to `env`. Give each other one a [secret.NAME], and add that name to `secrets`.\n\
+             For the address of a database, write VARIABLE = \"secret:NAME\" in the `env` of the outside code instead."
+        ));
+        self.steps.push(format!(
+            "add each of these variables to `env` if its value may be recorded, or else make it a [secret.NAME]: {names}"
+        ));
     }
 
     fn add_secrets(&mut self, secrets: &[Secret], variables: &Variables) {
@@ -256,6 +272,26 @@ mod tests {
         assert_eq!(own.agent["a"].store_index, ["text"]);
         assert!(obstacles[0].contains("./embed.py:embed"));
         assert!(with(json!(null)).0.agent["a"].store_index.is_empty());
+    }
+
+    #[test]
+    fn the_user_places_a_variable_that_may_be_a_credential() {
+        let files = [
+            (".env", "SHOP_LOGIN=canary"),
+            (".env.example", "SUPABASE_SERVICE_ROLE=\nCACHE_URL="),
+        ];
+        let survey = json!({
+            "variables": ["SUPABASE_SERVICE_ROLE", "SHOP_LOGIN"], "urls": ["https://api.shop.example/"],
+        });
+        let (manifest, draft) = drafted(&files, survey);
+        let agent = &manifest.agent["a"];
+        assert!(agent.env.is_empty() && agent.secrets.is_empty());
+        assert!(agent.env_file.is_some());
+        for text in [draft.steps.join("\n"), draft.text()] {
+            assert!(text.contains(": CACHE_URL, SHOP_LOGIN"), "{text}");
+            assert!(text.contains("[secret.supabase-service-role]"), "{text}");
+            assert!(!text.contains("canary"));
+        }
     }
 
     #[test]

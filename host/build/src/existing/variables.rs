@@ -1,6 +1,7 @@
-//! Sorts the variables of a program into settings, whose values are recorded, and credentials, which it never sees.
+//! Sorts the variables of a program into settings, whose values are recorded, credentials, which it never sees, and the rest.
 
 use super::models;
+use super::secrecy::Secrecy;
 use super::survey::Survey;
 use manes_manifest::dotenv;
 use manes_manifest::text::line;
@@ -16,23 +17,6 @@ const EXAMPLES: [&str; 7] = [
     ".env.sample",
     ".env.template",
     "env.example",
-];
-/// Words in the name of a credential.
-const SECRET_WORDS: [&str; 14] = [
-    "KEY",
-    "APIKEY",
-    "TOKEN",
-    "SECRET",
-    "PASSWORD",
-    "PASSWD",
-    "PASS",
-    "PWD",
-    "PAT",
-    "AUTH",
-    "CREDENTIAL",
-    "CREDENTIALS",
-    "DSN",
-    "WEBHOOK",
 ];
 /// The first words of variables that the SDK sets, or that only configure tracing.
 const OF_THE_SDK: [&str; 9] = [
@@ -83,6 +67,15 @@ impl Secret {
     }
 }
 
+/// The variables of a program, by their place in the manifest.
+#[derive(Debug)]
+pub(super) struct Sorted {
+    pub(super) settings: Vec<String>,
+    /// They may be credentials, so the user has to place them.
+    pub(super) unknown: Vec<String>,
+    pub(super) secrets: Vec<Secret>,
+}
+
 /// The variables that a project lists or sets.
 #[derive(Debug)]
 pub(super) struct Variables {
@@ -112,7 +105,7 @@ impl Variables {
         let examples = self.examples.iter();
         let examples = examples.filter(|(name, _)| !self.set.contains_key(*name));
         let all = self.set.iter().chain(examples);
-        all.filter(|(name, _)| name.contains("MODEL") && !self.is_secret(name))
+        all.filter(|(name, _)| name.contains("MODEL") && self.secrecy(name) != Secrecy::Credential)
             .map(|(_, value)| value)
     }
 
@@ -128,36 +121,15 @@ impl Variables {
         names.any(|name| ends.iter().any(|end| name.ends_with(end)))
     }
 
-    fn is_secret(&self, name: &str) -> bool {
-        let is_opaque =
-            |word: &str| word.len() >= 16 && word.contains(|c: char| c.is_ascii_digit());
-        let has_login = |value: &String| {
-            let mut words = value.split(|c: char| !c.is_ascii_alphanumeric());
-            (value.contains("://") && value.contains(['@', '?'])) || words.any(is_opaque)
-        };
-        let value = self.set.get(name).or(self.examples.get(name));
-        if value.is_some_and(|value| ["true", "false"].contains(&&*value.to_lowercase())) {
-            // A switch such as READ_API_KEYS_FROM_CONFIG only speaks of credentials.
-            return false;
-        }
-        let upper = name.to_uppercase();
-        upper.split('_').any(|word| SECRET_WORDS.contains(&word))
-            || ["APIKEY", "API_KEY", "COOKIE", "PASSWORD", "SECRET"]
-                .iter()
-                .any(|part| upper.contains(part))
-            || ["DATABASE_URL", "_URI", "CONNECTION_STRING"]
-                .iter()
-                .any(|end| upper.ends_with(end))
-            || self
-                .set
-                .get(name)
-                .into_iter()
-                .chain(self.examples.get(name))
-                .any(has_login)
+    fn secrecy(&self, name: &str) -> Secrecy {
+        let exported = std::env::var(name).ok();
+        let set = exported.iter().chain(self.set.get(name));
+        let set: Vec<&str> = set.map(String::as_str).collect();
+        Secrecy::of(name, &set, self.examples.get(name).map(String::as_str))
     }
 
-    /// The settings and the credentials of a program.
-    pub(super) fn sort(&self, survey: &Survey) -> (Vec<String>, Vec<Secret>) {
+    /// Sorts the variables that a program may need.
+    pub(super) fn sort(&self, survey: &Survey) -> Sorted {
         let first_word = |name: &str| name.split('_').next().unwrap_or_default().to_uppercase();
         let is_in = |name: &str, text: &str| {
             let mut words = text.split(|c: char| !c.is_ascii_alphanumeric());
@@ -178,12 +150,15 @@ impl Variables {
                     _ => first_word(name) == *own,
                 })
         });
-        let (secrets, settings): (Vec<_>, Vec<_>) = names.partition(|name| self.is_secret(name));
+        let (secrets, others): (Vec<_>, Vec<_>) =
+            names.partition(|name| self.secrecy(name) == Secrecy::Credential);
         let is_needed = |name: &&String| is_read(name) || is_of_library(name);
         // Nobody has vouched for a variable that only `.env` names. A run warns if the program misses it.
-        let settings = settings
+        let (settings, unknown): (Vec<String>, Vec<String>) = others
             .into_iter()
-            .filter(|name| is_needed(name) || self.examples.contains_key(*name));
+            .filter(|name| is_needed(name) || self.examples.contains_key(*name))
+            .cloned()
+            .partition(|name| self.secrecy(name) == Secrecy::Harmless);
         let secrets = secrets.into_iter().filter(is_needed);
         let secrets = secrets.map(|variable| {
             let service = SERVICES
@@ -207,7 +182,11 @@ impl Variables {
                     .filter(|header| *header != "authorization"),
             }
         });
-        (settings.cloned().collect(), secrets.collect())
+        Sorted {
+            settings,
+            unknown,
+            secrets: secrets.collect(),
+        }
     }
 }
 
