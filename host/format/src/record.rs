@@ -408,6 +408,30 @@ impl Envelope {
         RecordKind::from_number(self.kind)
     }
 
+    /// True if the grants have denied the call.
+    #[must_use]
+    pub fn is_denied(&self) -> bool {
+        self.decision == Some(1)
+    }
+
+    /// True if the call changes something outside of its attempt.
+    #[must_use]
+    pub fn is_write(&self) -> bool {
+        self.effect == Some(2)
+    }
+
+    /// How a call has ended, in its outcome.
+    #[must_use]
+    pub fn call_status(&self) -> Option<CallStatus> {
+        CallStatus::from_number(self.status.filter(|_| self.kind() == RecordKind::Outcome)?)
+    }
+
+    /// How an attempt has ended, in its end.
+    #[must_use]
+    pub fn end_status(&self) -> Option<EndStatus> {
+        EndStatus::from_number(self.status.filter(|_| self.kind() == RecordKind::End)?)
+    }
+
     /// Decodes an envelope.
     ///
     /// # Errors

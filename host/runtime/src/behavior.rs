@@ -297,7 +297,7 @@ fn read_traits(
     let mut found: HashMap<u64, ReadTraits> = HashMap::new();
     records.each_at(ends, |end| {
         let envelope = &end.envelope;
-        let status = envelope.status.and_then(EndStatus::from_number);
+        let status = envelope.end_status();
         if let (Some(flow), Some(start)) = (envelope.flow, envelope.cause) {
             flows.entry(flow).or_default().insert(start, end.index);
             let traits = found.entry(end.index).or_default();

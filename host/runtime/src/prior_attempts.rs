@@ -10,7 +10,6 @@ use manes_format::history::CallHistory;
 use manes_format::ids::ActivationId;
 use manes_format::record::{CallStatus, EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
-use manes_policy::classifier::Effect;
 use manes_policy::cursor::RecordedOutcome;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -52,7 +51,7 @@ pub(crate) fn calls(
     for (number, calls) in by_attempt {
         let start = start_of(&calls).unwrap_or_default();
         let has_note = |entry: &&Entry| {
-            let is_write = entry.envelope.effect == Some(Effect::Write.as_u64());
+            let is_write = entry.envelope.is_write();
             is_write && entry.envelope.parent.is_none() && doubts_error(entry)
         };
         let mut have_written: HashSet<u64> = calls
@@ -99,7 +98,7 @@ pub(crate) fn calls(
 fn is_progress(envelope: &Envelope) -> bool {
     envelope.status == Some(CallStatus::Returned.number())
         && envelope.kind() == RecordKind::Outcome
-        && envelope.effect == Some(Effect::Write.as_u64())
+        && envelope.is_write()
         && envelope.parent.is_none()
         && envelope.earlier.is_none()
 }

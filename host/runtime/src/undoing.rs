@@ -12,7 +12,7 @@ use manes_format::cbor::Item;
 use manes_format::record::{CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
 use manes_manifest::{WORKFLOW_SETTING, workflow_in};
-use manes_policy::classifier::{Effect, TOOLS};
+use manes_policy::classifier::TOOLS;
 use manes_policy::cursor::{RecordedCall, RecordedOutcome};
 use manes_policy::function::FunctionId;
 use manes_policy::host_package::HostPackage;
@@ -139,7 +139,7 @@ pub(crate) fn leave_to_original(copied: &mut [RecordedCall]) {
 /// Why the host has ended the workflow. It also names a write that was under way, because that write is not undone.
 fn reason(earlier: &[Entry], end: &Entry) -> String {
     let why = EndBody::decode(end.body.as_deref()).message;
-    let is_write = |entry: &&Entry| entry.envelope.effect == Some(Effect::Write.as_u64());
+    let is_write = |entry: &&Entry| entry.envelope.is_write();
     let writes: Vec<&Entry> = own_calls(earlier, end.envelope.attempt)
         .filter(is_write)
         .collect();
@@ -149,7 +149,7 @@ fn reason(earlier: &[Entry], end: &Entry) -> String {
     let was_begun = |entry: &&Entry| {
         entry.envelope.kind() == RecordKind::Intent && entry.envelope.call == last.call
     };
-    let status = last.status.and_then(CallStatus::from_number);
+    let status = last.call_status();
     match (status, last.call) {
         (None | Some(CallStatus::Unknown | CallStatus::Ended), Some(call))
             if writes.iter().any(was_begun) =>

@@ -24,8 +24,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The decision in the records of denied calls.
-const DENIED: u64 = 1;
 /// Maximum number of denied calls, and of refused calls, of each attempt in an outcome.
 const CALLS_MAX: usize = 5;
 /// The longest name of a thread. Each event of its flows repeats the name.
@@ -365,9 +363,7 @@ async fn outcome(
         let used = query::used(&record);
         for attempt in &mut record.attempts {
             let calls = attempt.calls.iter();
-            let denied = calls
-                .clone()
-                .filter(|call| call.envelope.decision == Some(DENIED));
+            let denied = calls.clone().filter(|call| call.envelope.is_denied());
             let refused =
                 calls.filter(|call| call.body.as_deref().is_some_and(CallBody::is_refusal));
             attempt.calls = denied

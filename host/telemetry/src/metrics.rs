@@ -254,7 +254,7 @@ impl Counters {
             open.agents.remove(&activation);
         }
         let agent = envelope.agent.clone().unwrap_or_default();
-        let status = envelope.status.and_then(EndStatus::from_number);
+        let status = envelope.end_status();
         let labels = AttemptLabels {
             agent: agent.clone(),
             status: status.map_or("", EndStatus::name),
@@ -270,7 +270,7 @@ impl Counters {
     fn count_call(&self, envelope: &Envelope, open: &mut OpenCalls) {
         let duration = open.since(envelope);
         let agent = open.agent(envelope);
-        if envelope.decision == Some(1) {
+        if envelope.is_denied() {
             let labels = AgentLabels {
                 agent: agent.clone(),
             };
@@ -282,7 +282,7 @@ impl Counters {
         }
         let provider = envelope.provider.clone().unwrap_or_default();
         let effect = envelope.effect.and_then(Effect::from_u64);
-        let status = envelope.status.and_then(CallStatus::from_number);
+        let status = envelope.call_status();
         if let Some(seconds) = duration {
             let labels = ProviderLabels {
                 provider: provider.clone(),

@@ -221,7 +221,7 @@ fn call_span(
     let body = decode(call).unwrap_or_default();
     let args = body.args.or_else(|| intent.and_then(decode)?.args);
     let function = envelope.function.clone().unwrap_or_default();
-    let status = envelope.status.and_then(CallStatus::from_number);
+    let status = envelope.call_status();
     let mut attributes = vec![
         text("manes.function", function.clone()),
         text(

@@ -11,7 +11,6 @@ use crate::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
 use manes_ledger::Entry;
-use manes_policy::classifier::Effect;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// A write of an earlier attempt.
@@ -137,7 +136,7 @@ impl PriorWrites {
             return;
         }
         if entry.envelope.kind() == RecordKind::End {
-            let status = entry.envelope.status.and_then(EndStatus::from_number);
+            let status = entry.envelope.end_status();
             if status.is_some_and(is_own_failure) {
                 self.failed.extend(self.by_key.keys());
             }
@@ -148,7 +147,7 @@ impl PriorWrites {
         if entry.envelope.kind() == RecordKind::Intent {
             // Data for the body of a request has an intent too. It is repeated if its request is
             // repeated.
-            if entry.envelope.effect != Some(Effect::Write.as_u64()) {
+            if !entry.envelope.is_write() {
                 return;
             }
             let Some(key) = body.key else {
@@ -175,7 +174,7 @@ impl PriorWrites {
         else {
             return;
         };
-        match entry.envelope.status.and_then(CallStatus::from_number) {
+        match entry.envelope.call_status() {
             Some(CallStatus::Returned) => {
                 self.failed.remove(&key);
                 self.by_key.insert(

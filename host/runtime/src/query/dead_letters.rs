@@ -270,11 +270,7 @@ fn letter(end: &Record) -> DeadLetter {
         request: None,
         time: manes_engine::content::time::rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
-        status: envelope
-            .status
-            .and_then(EndStatus::from_number)
-            .map_or("", EndStatus::name)
-            .to_owned(),
+        status: envelope.end_status().map_or("", EndStatus::name).to_owned(),
         message: body.message,
         stderr: body.stderr,
         record: end.index,

@@ -89,7 +89,7 @@ fn difference(
     }
     if is_draft(&function.interface)
         && envelope.provider.as_deref() == Some("none")
-        && envelope.decision == Some(1)
+        && envelope.is_denied()
     {
         // Version 0.2 did not provide this interface, and denied its calls.
         return None;
@@ -136,7 +136,7 @@ fn recorded_decisions(entry: &Entry, asked: &ObservedCall) -> Vec<bool> {
     if envelope.kind() == RecordKind::Intent {
         return vec![true];
     }
-    let allowed = match envelope.status.and_then(CallStatus::from_number) {
+    let allowed = match envelope.call_status() {
         Some(CallStatus::Denied) => false,
         Some(CallStatus::Ended) => {
             let denied = ending(entry) == Some(EndStatus::Denied);

@@ -375,7 +375,7 @@ fn result(call: &RecordedCall, returned: Option<Value>, entry: &Entry) -> Option
 }
 
 fn is_denial(call: &Entry) -> bool {
-    call.envelope.decision == Some(1)
+    call.envelope.is_denied()
         || call.envelope.status == Some(CallStatus::Denied.number())
         || call.body.as_deref().is_some_and(CallBody::is_refusal)
 }

@@ -26,7 +26,7 @@ pub struct RecentAttempts {
 impl RecentAttempts {
     /// Adds the end of an attempt. Ends that say nothing about the agent do not count.
     pub fn add(&mut self, end: &Entry) {
-        let status = end.envelope.status.and_then(EndStatus::from_number);
+        let status = end.envelope.end_status();
         match status {
             None | Some(EndStatus::Cancelled | EndStatus::Interrupted) => return,
             Some(EndStatus::Done) => self.failures = 0,
