@@ -4,6 +4,7 @@ pub mod bodies;
 pub mod calls;
 pub mod ends;
 pub mod kept;
+pub mod model_call;
 pub mod prior_calls;
 pub mod prior_writes;
 pub mod writes;

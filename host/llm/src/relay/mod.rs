@@ -25,6 +25,8 @@ mod events;
 mod fitted;
 mod gemini;
 mod settings;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use answer::RelayedAnswer;
 pub(crate) use embeddings::EmbeddingRequest;

@@ -3,8 +3,8 @@
 //! Arguments often repeat those of earlier calls, for example all earlier messages of a conversation. A
 //! view of the flow has each item once. A short text takes the place of the repeated ones.
 
-use super::relayed::is_relayed;
 use manes_engine::recorded::bodies::CallBody;
+use manes_engine::recorded::model_call::ModelCall;
 use manes_format::cbor::{CborError, CborReader, Item};
 use manes_format::history::{CallHistory, RepeatedArgs};
 use manes_ledger::Entry;
@@ -62,7 +62,7 @@ impl ArgumentReader {
                         return Some(Item::decode(&expanded.args).ok()?.to_json());
                     }
                     let mut json = without_repeated(&expanded).ok()?;
-                    if is_relayed(function)
+                    if ModelCall::new(function, body, None).is_some_and(|call| call.is_relayed())
                         && let Some(Json::String(body)) = json.pointer_mut("/0/body")
                     {
                         shorten(body, &expanded);

@@ -9,7 +9,6 @@ mod gather;
 mod open_work;
 mod progress;
 mod questions;
-mod relayed;
 mod scores;
 mod search;
 mod select;

@@ -15,6 +15,7 @@ use manes_api::RunEvent;
 use manes_engine::content::own::{self, Step};
 use manes_engine::content::snippet::{self, Continuation, Pause};
 use manes_engine::recorded::bodies::{AnswerBody, CallBody, EndBody};
+use manes_engine::recorded::model_call::{ModelCall, Said, Usage};
 use manes_engine::shared::live_text::Draft;
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest};
@@ -207,6 +208,8 @@ impl FlowProgress {
                 let attempt = Attempt {
                     agent: agent(),
                     number: record.attempt?,
+                    // A shortened request could lack its schema.
+                    arguments: ArgumentReader::whole(),
                     ..Attempt::default()
                 };
                 self.attempts.insert(record.activation?, attempt);
@@ -269,15 +272,9 @@ impl FlowProgress {
         let attempt = self.attempts.get_mut(&record.activation?)?;
         let body = CallBody::of(entry)?;
         let args = attempt.arguments.read(entry, &body);
-        if let Some(usage) = body
-            .notes
-            .as_ref()
-            .and_then(|notes| notes.get("usage"))
-            .map(Item::to_json)
-        {
-            for (sum, name) in self.tokens.iter_mut().zip(["input", "output"]) {
-                *sum += usage.get(name).and_then(Json::as_u64).unwrap_or_default();
-            }
+        let Usage { input, output } = Usage::of(&body);
+        for (sum, used) in self.tokens.iter_mut().zip([input, output]) {
+            *sum += used;
         }
         if self.unstreamed.contains(&attempt.agent) {
             return None;
@@ -290,7 +287,10 @@ impl FlowProgress {
         };
         let (interface, function) = record.function.as_deref()?.split_once('#')?;
         match (unversioned(interface), function) {
-            (MODELS, _) => self.model(entry, args.as_ref(), outcome().as_ref()),
+            (MODELS, _) => self.model(
+                entry,
+                ModelCall::new(record.function.as_deref()?, &body, args.as_ref())?,
+            ),
             // The client has seen this call in an earlier attempt, and it is not made again.
             (TOOLS, _)
                 if attempt.number > 1 && record.status == Some(CallStatus::Reused.number()) =>
@@ -302,12 +302,7 @@ impl FlowProgress {
         }
     }
 
-    fn model(
-        &mut self,
-        entry: &Entry,
-        args: Option<&Json>,
-        outcome: Option<&Json>,
-    ) -> Option<RunEvent> {
+    fn model(&mut self, entry: &Entry, model: ModelCall<'_>) -> Option<RunEvent> {
         let record = &*entry.envelope;
         let (activation, call) = (record.activation?, record.call?);
         let attempt = self.attempts.get(&activation)?;
@@ -317,18 +312,9 @@ impl FlowProgress {
             .iter()
             .find(|(_, message)| (message.activation, message.call) == (activation, call));
         let id = known.map_or(entry.index, |(id, _)| *id);
-        let has_schema = args
-            .and_then(|args| args.pointer("/0/schema"))
-            .is_some_and(|schema| !schema.is_null());
-        let body = args.and_then(|args| args.pointer("/0/body")?.as_str());
-        // In a message, these quotes would be escaped.
-        let has_schema = has_schema
-            || body.is_some_and(|body| {
-                body.contains("\"json_schema\"") || body.contains("\"json_object\"")
-            });
         let is_reply = self.first == Some(activation)
             && self.reply.is_none()
-            && !has_schema
+            && !model.is_structured()
             && !self.messages.values().any(|message| message.is_reply);
         let sent = self.begun.remove(&id).unwrap_or_default();
         self.messages.entry(id).or_insert_with(|| Message {
@@ -343,26 +329,14 @@ impl FlowProgress {
         if record.kind() == RecordKind::Intent {
             return None;
         }
-        let answer = outcome.and_then(|outcome| outcome.get("ok"));
-        let text = answer
-            .and_then(|answer| answer.pointer("/turn/text").unwrap_or(answer).as_str())
-            .unwrap_or_default();
-        let said =
-            outcome.and_then(|outcome| super::relayed::said(record.function.as_deref()?, outcome));
-        let (text, has_calls) = match &said {
-            Some(said) => (&*said.text, !said.tools.is_empty()),
-            None => (
-                text,
-                answer.is_some_and(|answer| answer.pointer("/turn/calls/0").is_some()),
-            ),
-        };
-        self.show(id, text, None);
+        let Said { text, tools } = model.said().unwrap_or_default();
+        self.show(id, &text, None);
         let is_reply = self.messages.remove(&id)?.is_reply;
         if text.is_empty() {
             return None;
         }
-        if is_reply && !has_calls {
-            self.reply = Some((id, text.to_owned()));
+        if is_reply && tools.is_empty() {
+            self.reply = Some((id, text));
         }
         self.attempts.get_mut(&activation)?.messages.push(id);
         Some(RunEvent::Message { message: id })

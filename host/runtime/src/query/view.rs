@@ -7,10 +7,11 @@ use super::questions;
 use super::scores::{is_score, lowest, scores};
 use crate::attempt_record::AttemptRecord;
 use crate::versions::AttemptVersions;
-use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView};
+use manes_api::{ActivationView, CallView, EventView, FlowSummary, FlowView, ForkView, SaidView};
 use manes_engine::content::event::{Event, EventData};
 use manes_engine::content::pictures::without_content;
 use manes_engine::recorded::bodies::{CallBody, EndBody};
+use manes_engine::recorded::model_call::{ModelCall, Said};
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::next_step::{ActivationState, NextStep};
@@ -143,7 +144,7 @@ impl FlowCounter {
                 summary.activations += u64::from(envelope.attempt.unwrap_or(1) <= 1)
             }
             RecordKind::Outcome => {
-                let is_denied = envelope.decision == Some(1);
+                let is_denied = envelope.is_denied();
                 summary.denied += u64::from(is_denied);
                 summary.cost += envelope.cost.unwrap_or_default();
                 // The calls of a capability are a part of the agent's call.
@@ -433,6 +434,15 @@ fn calls(attempt: &AttemptRecord, begin: u64) -> Vec<CallView> {
 }
 
 fn call(entry: &Entry, body: CallBody, args: Option<Json>, begin: u64) -> CallView {
+    let relayed = ModelCall::new(
+        entry.envelope.function.as_deref().unwrap_or_default(),
+        &body,
+        None,
+    )
+    .filter(ModelCall::is_relayed);
+    let said = relayed
+        .and_then(|call| call.said())
+        .map(|Said { text, tools }| SaidView { text, tools });
     let outcome = body
         .outcome
         .and_then(|bytes| Item::decode(&bytes).ok())
@@ -449,18 +459,15 @@ fn call(entry: &Entry, body: CallBody, args: Option<Json>, begin: u64) -> CallVi
             .map(|e| e.to_string())
             .unwrap_or_default(),
         rule: envelope.rule.clone().unwrap_or_default(),
-        denied: envelope.decision == Some(1),
+        denied: envelope.is_denied(),
         status: envelope
-            .status
-            .and_then(CallStatus::from_number)
+            .call_status()
             .map_or("", CallStatus::name)
             .to_owned(),
         denial: body.denied,
         bytes: envelope.body.map(|body| body.length).unwrap_or_default(),
         args,
-        said: outcome
-            .as_ref()
-            .and_then(|outcome| super::relayed::said(envelope.function.as_deref()?, outcome)),
+        said,
         outcome,
         ended: body.ended,
         notes: body.notes.map(|notes| without_content(notes.to_json())),

@@ -3,16 +3,16 @@
 
 use super::requests::new_results;
 use crate::query::arguments::ArgumentReader;
-use crate::query::relayed::{is_relayed, said};
 use crate::turns::Turn;
 use manes_engine::content::event::Event;
 use manes_engine::recorded::bodies::CallBody;
+use manes_engine::recorded::model_call::ModelCall;
 use manes_format::cbor::Item;
 use manes_format::ids::{ActivationId, FlowId};
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery, RecordRanges};
-use manes_policy::classifier::{MODELS, REQUESTS, TOOLS};
+use manes_policy::classifier::{REQUESTS, TOOLS};
 use manes_policy::function::unversioned;
 use serde_json::Value as Json;
 use std::collections::HashMap;
@@ -116,14 +116,16 @@ impl Calls {
         let outcome = || Item::decode(body.outcome.as_ref()?).ok();
         let mut texts = Vec::new();
         match unversioned(interface) {
-            MODELS => {
+            _ if let Some(call) = ModelCall::new(function, &body, args.as_ref()) => {
                 texts.extend(
-                    args.and_then(|args| self.results(function, &args))
-                        .unwrap_or_default(),
+                    call.request()
+                        .iter()
+                        .flat_map(|request| new_results(request, self.has_called)),
                 );
-                texts.extend(
-                    outcome().and_then(|outcome| self.remark(function, &outcome.to_json())),
-                );
+                // The other texts of a model are either an event too, or internal, like a summary of earlier turns.
+                let beside_calls = call.said().filter(|said| !said.tools.is_empty());
+                self.has_called |= beside_calls.is_some();
+                texts.extend(beside_calls.map(|said| said.text));
             }
             TOOLS if name == "call" => add(&outcome()?, &mut texts),
             REQUESTS => {
@@ -140,31 +142,6 @@ impl Calls {
             _ => add(&outcome()?, &mut texts),
         }
         Some(texts)
-    }
-
-    fn results(&self, function: &str, args: &Json) -> Option<Vec<String>> {
-        let request = args.get(0)?;
-        Some(match is_relayed(function) {
-            true => new_results(
-                &serde_json::from_str(request.get("body")?.as_str()?).ok()?,
-                self.has_called,
-            ),
-            false => new_results(request, self.has_called),
-        })
-    }
-
-    /// What a model says beside its calls. Its other texts are either an event too, or internal, like a summary of earlier turns.
-    fn remark(&mut self, function: &str, outcome: &Json) -> Option<String> {
-        let text = match said(function, outcome) {
-            Some(said) => (!said.tools.is_empty()).then_some(said.text)?,
-            None => outcome
-                .pointer("/ok/turn/calls/0")
-                .and(outcome.pointer("/ok/turn/text"))?
-                .as_str()?
-                .to_owned(),
-        };
-        self.has_called = true;
-        Some(text)
     }
 }
 
