@@ -98,6 +98,7 @@ impl Manifest {
             let secret = SendableSecret {
                 value,
                 header: section.header()?,
+                query: section.query.clone(),
                 to: section.places()?,
             };
             secrets.insert(name.clone(), secret);

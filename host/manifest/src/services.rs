@@ -378,6 +378,10 @@ pub struct SecretSection {
     /// The only header of such a request that can have the credential.
     #[schemars(extend("default" = AUTHORIZATION.as_str()), extend("examples" = ["x-api-key"]))]
     pub header: Option<String>,
+    /// The only parameter of the query that can contain the credential. No header can then, unless `header` names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("examples" = ["api_key"]))]
+    pub query: Option<String>,
 }
 
 /// A credential. Its debug text does not contain it.
@@ -445,11 +449,12 @@ impl SecretSection {
     ///
     /// # Errors
     /// The name is invalid.
-    pub(super) fn header(&self) -> Result<HeaderName, String> {
+    pub(super) fn header(&self) -> Result<Option<HeaderName>, String> {
         match &self.header {
-            None => Ok(AUTHORIZATION),
+            None => Ok(self.query.is_none().then_some(AUTHORIZATION)),
             Some(name) => name
                 .parse()
+                .map(Some)
                 .map_err(|_| format!("{name:?} is not the name of a header")),
         }
     }

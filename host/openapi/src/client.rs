@@ -8,6 +8,7 @@ use crate::routes::Routes;
 use crate::spec::Spec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use manes_engine::provider;
 use manes_engine::provider::per_user::ActingUser;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::provider::user_secret::NoCredential;
@@ -85,28 +86,10 @@ fn basic(key: &str) -> String {
 
 /// A credential as requests have it, and as libraries for addresses and for JSON write it.
 fn spellings(credential: &str) -> Vec<String> {
-    let mut all = vec![
-        credential.to_owned(),
-        basic(credential),
-        encoded(credential),
-    ];
-    let escapes = [
-        ("/", "\\/"),
-        ("+", "\\u002B"),
-        ("=", "\\u003d"),
-        ("%2F", "%2f"),
-        ("%2B", "%2b"),
-        ("%3D", "%3d"),
-    ];
-    for (plain, escaped) in escapes {
-        let more: Vec<_> = all
-            .iter()
-            .filter(|text| text.contains(plain))
-            .map(|text| text.replace(plain, escaped))
-            .collect();
-        all.extend(more);
-    }
-    all
+    let mut all = provider::spellings(credential);
+    all.extend(provider::spellings(&basic(credential)));
+    all.insert(encoded(credential));
+    Vec::from_iter(all)
 }
 
 impl Credentials {

@@ -35,11 +35,13 @@ export function withholdPlaceholder({ method, url, headers }, content) {
   const body = typeof content === 'string' ? content : new TextDecoder().decode(content);
   if (names.length === 0 && !url.includes(PLACEHOLDER) && !body.includes(PLACEHOLDER))
     return undefined;
-  const { origin, host, pathname } = new URL(url);
+  const { origin, host, pathname, searchParams } = new URL(url);
   const text = `${method} ${host}${pathname} is no model call, so the host has no key for it; grant it with \`http\`, and `;
-  // The host can put a secret only into a header.
-  return names.length === 0
+  const [parameter] = [...searchParams].find(([, value]) => value === PLACEHOLDER) ?? [];
+  const place = names.length === 0 ? `query = "${parameter}"` : `header = "${names[0]}"`;
+  // The host can put a secret only into a header or the query.
+  return names.length === 0 && !parameter
     ? `${text}grant the variables of its credential with \`env\`, which records their values`
     : `${text}grant a [secret.NAME] with \`secrets\`; it needs the variable of the key in \`env\`, ` +
-        `to = ["${origin}/"] and header = "${names[0]}"`;
+        `to = ["${origin}/"] and ${place}`;
 }

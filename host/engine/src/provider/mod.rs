@@ -23,7 +23,7 @@ pub use command::CommandRun;
 pub use environment::{ComponentConfig, GuestContext, GuestEnvironment, GuestOutput};
 pub use folders::{FolderError, FolderLocation, GrantedFolder, GrantedFolders};
 pub use native::{NativeCapability, NativeInterfaces};
-pub use secrets::{SendableSecret, SendableSecrets, SendableValue};
+pub use secrets::{SendableSecret, SendableSecrets, SendableValue, spellings};
 pub use set::{HostProviders, ProviderSet};
 
 use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};

@@ -1,7 +1,11 @@
 //! Credentials in requests.
 //!
-//! An agent writes the reference `secret:NAME` into a header. The host puts the credential there when the request
+//! An agent writes the reference `secret:NAME` into a header or the query. The host puts the credential there when the request
 //! leaves, and hides it in responses. So the agent and the records never have the credential.
+
+mod query;
+
+pub use query::spellings;
 
 use super::per_user::ActingUser;
 use super::renewable::Renewable;
@@ -39,7 +43,9 @@ pub(crate) type UserTokens = BTreeMap<String, UserToken>;
 pub struct SendableSecret {
     pub value: SendableValue,
     /// The only header that can have it. In another header, a server could store it for later readers.
-    pub header: HeaderName,
+    pub header: Option<HeaderName>,
+    /// The only parameter of the query that can contain it.
+    pub query: Option<String>,
     /// The requests that can have it.
     pub to: Vec<HttpGrant>,
 }
@@ -106,6 +112,7 @@ impl SendableSecrets {
             let SendableSecret {
                 value: SendableValue::PerUser(secret),
                 header,
+                query,
                 to,
             } = secrets.get(name)?
             else {
@@ -116,7 +123,13 @@ impl SendableSecrets {
                 with_value(value.to_str().unwrap_or_default(), &reference, "").is_some()
             };
             let is_sent = to.iter().any(|to| to.matches(&facts))
-                && request.headers().get_all(header).iter().any(refers);
+                && (header
+                    .iter()
+                    .flat_map(|header| request.headers().get_all(header))
+                    .any(refers)
+                    || query.as_ref().is_some_and(|name| {
+                        query::with_value(request.uri(), name, &reference, "").is_some()
+                    }));
             to.iter()
                 .any(|to| to.names_host(&facts))
                 .then(|| (name.clone(), secret.clone(), is_sent))
@@ -135,7 +148,7 @@ impl SendableSecrets {
         })
     }
 
-    /// Replaces the references in the headers of a request. A reference that stays would reach the server as a text.
+    /// Replaces the references in a request. A reference that stays would reach the server as a text.
     ///
     /// Returns the granted credentials that the server may know, from this request or from another one. Responses of other
     /// servers stay unchanged: an agent could guess a credential and see what is hidden.
@@ -156,7 +169,7 @@ impl SendableSecrets {
         let mut values = Vec::new();
         for (name, secret) in granted {
             let is_allowed = secret.to.iter().any(|to| to.matches(&facts));
-            let (credential, used) = match &secret.value {
+            let (credential, used): (_, Vec<String>) = match &secret.value {
                 SendableValue::Shared(shared) => (
                     Some(String::clone(&shared.get())),
                     shared
@@ -172,17 +185,18 @@ impl SendableSecrets {
                     .unwrap_or_default(),
             };
             if secret.to.iter().any(|to| to.names_host(&facts)) {
-                values.extend(used.into_iter().map(Bytes::from));
+                match secret.query {
+                    // A server may repeat the address of the request, as in a link to the next page.
+                    Some(_) => values.extend(
+                        used.iter()
+                            .flat_map(|used| spellings(used))
+                            .map(Bytes::from),
+                    ),
+                    None => values.extend(used.into_iter().map(Bytes::from)),
+                }
             }
             let reference = format!("{REFERENCE}{name}");
-            let headers = request.headers_mut().iter_mut();
-            for (_, value) in headers.filter(|(name, _)| **name == secret.header) {
-                let text = value.to_str().unwrap_or_default();
-                let Some(revealed) =
-                    with_value(text, &reference, credential.as_deref().unwrap_or_default())
-                else {
-                    continue;
-                };
+            let check = || {
                 if !is_allowed {
                     return Err(format!(
                         "{facts} may not have the secret {name}; allow it with `to` in [secret.{name}]"
@@ -191,6 +205,28 @@ impl SendableSecrets {
                 if credential.is_none() {
                     return Err(format!("[secret.{name}] has just been changed"));
                 }
+                Ok(())
+            };
+            if let Some(parameter) = &secret.query
+                && let Some(revealed) = query::with_value(
+                    request.uri(),
+                    parameter,
+                    &reference,
+                    credential.as_deref().unwrap_or_default(),
+                )
+            {
+                check()?;
+                *request.uri_mut() = revealed;
+            }
+            let headers = request.headers_mut().iter_mut();
+            for (_, value) in headers.filter(|(name, _)| Some(*name) == secret.header.as_ref()) {
+                let text = value.to_str().unwrap_or_default();
+                let Some(revealed) =
+                    with_value(text, &reference, credential.as_deref().unwrap_or_default())
+                else {
+                    continue;
+                };
+                check()?;
                 let mut header = HeaderValue::from_str(&revealed)
                     .map_err(|_| format!("no header can have the secret {name}"))?;
                 header.set_sensitive(true);
@@ -205,9 +241,12 @@ impl SendableSecrets {
             };
             return Err(match secrets.get(name) {
                 Some(secret) if grants.secrets.iter().any(|granted| granted == name) => format!(
-                    "the secret {name} can be only in the header {}, not in {header}; change `header` in \
+                    "the secret {name} can be only in {}, not in {header}; change `header` in \
                      [secret.{name}]",
-                    secret.header
+                    secret
+                        .header
+                        .as_ref()
+                        .map_or_else(|| "the query".to_owned(), |own| format!("the header {own}"))
                 ),
                 _ => format!(
                     "the header {header} has a reference to the secret {name}, which is not granted; allow it with: \
@@ -215,6 +254,9 @@ impl SendableSecrets {
                 ),
             });
         }
+        secrets
+            .keys()
+            .try_for_each(|name| query::check_absent(request.uri(), name))?;
         if !values.is_empty() {
             // The credential could not be found in a compressed response or in a part of one.
             let headers = request.headers_mut();
@@ -376,7 +418,8 @@ mod tests {
         let secrets = SendableSecrets::default();
         let secret = SendableSecret {
             value: SendableValue::Shared(Arc::new(Renewable::fixed("canary-4711".to_owned()))),
-            header: http::header::AUTHORIZATION,
+            header: Some(http::header::AUTHORIZATION),
+            query: None,
             to: vec!["* https://api.example.com/v1/".parse().expect("a place")],
         };
         secrets.replace([("api".to_owned(), secret)].into());

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Iterable
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import parse_qsl, urlsplit
 
 from manes._program.hooks import patch
 from manes._program.providers import PROVIDERS
@@ -77,13 +77,15 @@ def has_granted_key(headers: Iterable[tuple[str, str]]) -> bool:
 
 def advice(method: str, url: str, headers: Iterable[tuple[str, str]]) -> str:
     """Says how a plain request with a placeholder can get a real credential."""
-    scheme, host, path, _, _ = urlsplit(url)
+    scheme, host, path, query, _ = urlsplit(url)
     text = f"{method} {host}{path} is no model call, so the host has no key for it; grant it with `http`, and "
     name, value = next((each for each in headers if PLACEHOLDER in each[1]), ("", ""))
-    # The host can put a secret only into a header, and cannot sign a request.
-    if not name or value.startswith("AWS4"):
+    parameter = next((key for key, given in parse_qsl(query) if given == PLACEHOLDER), "")
+    place = f'header = "{name.lower()}"' if name else f'query = "{parameter}"'
+    # The host can put a secret only into a header or the query, and cannot sign a request.
+    if not (name or parameter) or value.startswith("AWS4"):
         return text + "grant the variables of its credential with `env`, which records their values"
     return text + (
         "grant a [secret.NAME] with `secrets`; it needs the variable of the key in `env`, "
-        f'to = ["{scheme}://{host}/"] and header = "{name.lower()}"'
+        f'to = ["{scheme}://{host}/"] and {place}'
     )

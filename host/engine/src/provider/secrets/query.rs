@@ -1,0 +1,93 @@
+//! Credentials in the query of a request.
+
+use super::REFERENCE;
+use http::Uri;
+use std::collections::BTreeSet;
+
+fn encoded(value: &str) -> String {
+    form_urlencoded::byte_serialize(value.as_bytes()).collect()
+}
+
+/// A credential as it is, and as libraries for addresses and for JSON write it.
+#[must_use]
+pub fn spellings(value: &str) -> BTreeSet<String> {
+    let sent = encoded(value);
+    let lower = |(at, c): (usize, char)| match sent
+        .get(at.saturating_sub(2)..at)
+        .is_some_and(|before| before.contains('%'))
+    {
+        true => c.to_ascii_lowercase(),
+        false => c,
+    };
+    let mut all = BTreeSet::from([
+        sent.char_indices().map(lower).collect(),
+        encoded(&sent),
+        value.to_owned(),
+        sent.clone(),
+    ]);
+    // Encoders differ in these characters.
+    for (one, other) in [
+        ("%7E", "~"),
+        ("%2F", "/"),
+        ("*", "%2A"),
+        ("+", "%20"),
+        ("+", "\\u002B"),
+        ("=", "\\u003d"),
+        ("/", "\\/"),
+    ] {
+        all.extend(Vec::from_iter(
+            all.iter().map(|known: &String| known.replace(one, other)),
+        ));
+    }
+    all
+}
+
+/// The address with `value` in the first parameter `name` that consists of `reference`. All other bytes stay as they are.
+pub(super) fn with_value(address: &Uri, name: &str, reference: &str, value: &str) -> Option<Uri> {
+    let mut pairs: Vec<String> = address.query()?.split('&').map(str::to_owned).collect();
+    let refers = |pair: &&mut String| {
+        form_urlencoded::parse(pair.as_bytes()).any(|(own, text)| own == name && text == reference)
+    };
+    *pairs.iter_mut().find(refers)? = format!("{}={}", encoded(name), encoded(value));
+    let mut parts = address.clone().into_parts();
+    parts.path_and_query = Some(
+        format!("{}?{}", address.path(), pairs.join("&"))
+            .parse()
+            .ok()?,
+    );
+    Uri::from_parts(parts).ok()
+}
+
+/// Fails if an address still refers to a secret, because the server would take the reference for the credential.
+pub(super) fn check_absent(address: &Uri, secret: &str) -> Result<(), String> {
+    let reference = format!("{REFERENCE}{secret}");
+    let refers = |text: &str| super::with_value(text, &reference, "").is_some();
+    let mut parameters = form_urlencoded::parse(address.query().unwrap_or_default().as_bytes());
+    match parameters.find(|(name, text)| refers(text) || refers(name)) {
+        Some((name, _)) => Err(format!(
+            "the query refers to the secret {secret} in a place that is not granted; if the service takes its key as the whole value of \
+             this parameter, add to [secret.{secret}]: query = {name:?}"
+        )),
+        None if address
+            .path()
+            .replace("%3A", ":")
+            .replace("%3a", ":")
+            .contains(&reference) =>
+        {
+            Err(format!(
+                "the path refers to the secret {secret}, which can be only in a header or in the query"
+            ))
+        }
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_spellings_of_common_encoders_are_known() {
+        for echoed in ["Ab%2f47%7e11%3d%2b", "Ab%2F47~11%3D%2B", "Ab\\/47~11=+"] {
+            assert!(super::spellings("Ab/47~11=+").contains(echoed), "{echoed}");
+        }
+    }
+}
