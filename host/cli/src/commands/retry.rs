@@ -9,7 +9,8 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, render};
 use manes_api::{DeadLetter, FlowView};
-use manes_runtime::query;
+use manes_format::record::CallStatus;
+use manes_runtime::query::{self, FlowRecord};
 use serde_json::json;
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::{Instant, sleep};
@@ -52,6 +53,15 @@ pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<C
         drop(waiting);
         host.close().await?;
         fates = retried?;
+        let reader = context::reader(global)?;
+        for letter in &letters {
+            if let Some(note) = earlier_version(
+                &query::gather_activation(&reader, letter.activation)?,
+                letter,
+            ) {
+                print_note!("{} {note}", letter.id.short());
+            }
+        }
     }
     let rows = letters.iter().zip(&fates);
     if global.json {
@@ -82,6 +92,38 @@ pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<C
             CommandExit::Done
         },
     )
+}
+
+/// Says what an earlier version still decides in a retry under a newer one.
+fn earlier_version(record: &FlowRecord, letter: &DeadLetter) -> Option<&'static str> {
+    let (last, before) = record
+        .attempts
+        .split_last()
+        .filter(|(last, _)| last.start.index > letter.record)?;
+    before
+        .iter()
+        .find(|attempt| attempt.start.envelope.deployment != last.start.envelope.deployment)?;
+    let reused = last
+        .calls
+        .iter()
+        .filter(|call| call.envelope.call_status() == Some(CallStatus::Reused));
+    let keeps_settings = reused
+        .map(|call| {
+            call.envelope
+                .function
+                .as_ref()
+                .is_some_and(|name| name.ends_with("#config"))
+        })
+        .max()?;
+    Some(match keeps_settings {
+        true => {
+            "had already written, so it keeps the prompt with which it wrote. The new version supplies only its model, tools and rules. \
+                 `manes requeue` uses the new prompt, and may repeat the write"
+        }
+        false => {
+            "reuses results that an earlier version has recorded. The new version decides only what comes after them"
+        }
+    })
 }
 
 /// The letters that meet all conditions of the command line.

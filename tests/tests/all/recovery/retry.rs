@@ -177,3 +177,17 @@ fn the_dashboard_shows_the_writes_of_a_letter_and_retries_it() {
     assert_eq!(service.refunds(), 1);
     check_console(&mut browser);
 }
+
+#[test]
+fn a_retry_says_when_it_keeps_the_old_prompt() {
+    let service = Service::new("shop/refund");
+    service.after_refund.set(401);
+    service.manes("run clerk A1").exits(3);
+    service.after_refund.set(0);
+    service.edit("Help.", "Be brief.");
+    service.manes("deploy").ok();
+    let said = service.manes("retry --all").ok().stderr;
+    assert!(said.contains("keeps the prompt"), "{said}");
+    assert!(service.last_prompt().contains("Help."));
+    assert_eq!(service.refunds(), 1);
+}
