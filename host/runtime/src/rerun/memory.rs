@@ -1,12 +1,13 @@
 //! The memory of agents as it was at an earlier position of the ledger.
 
+use crate::once;
 use manes_engine::content::event::Audience;
 use manes_engine::content::memory_keys;
 use manes_engine::recorded::bodies::MemoryBody;
-use manes_format::ids::UserId;
+use manes_format::ids::{FlowId, UserId};
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
-use manes_ledger::{LedgerError, RecordQuery};
+use manes_ledger::{Entry, LedgerError, RecordQuery};
 use manes_memory::{ONCE, SCHEDULES};
 use std::collections::{BTreeMap, HashMap};
 
@@ -25,6 +26,38 @@ pub(super) struct Moment {
     pub(super) records: Vec<u64>,
     /// The keys whose value of that time may have been erased.
     pub(super) lost: Vec<String>,
+}
+
+/// The values that runs have used for rules with `once`, by their keys. The real ledger lacks them if the rule is new.
+#[derive(Debug, Default)]
+pub struct UsedValues(pub(super) BTreeMap<String, Entry>);
+
+impl UsedValues {
+    /// The values that a flow holds in the ledger of its run.
+    pub(super) fn read(records: &impl Records, flow: FlowId) -> Result<Self, LedgerError> {
+        let mut last = BTreeMap::new();
+        records.each_at(&records.positions(&RecordQuery::Memory)?, |entry| {
+            last.extend(
+                entry
+                    .body
+                    .as_deref()
+                    .and_then(MemoryBody::decode)
+                    .map(|body| (body.key, entry)),
+            );
+        })?;
+        last.retain(|_, entry| once::taker(entry) == Some(flow));
+        Ok(Self(last))
+    }
+
+    #[must_use]
+    pub fn overlap(&self, other: &Self) -> bool {
+        self.0.keys().any(|key| other.0.contains_key(key))
+    }
+
+    /// Moves the values of a later run to these.
+    pub fn append(&mut self, later: &mut Self) {
+        self.0.append(&mut later.0);
+    }
 }
 
 impl MemoryHistory {
@@ -49,6 +82,14 @@ impl MemoryHistory {
             },
         )?;
         Ok(history)
+    }
+
+    /// Whether an entry was changed before `position`.
+    pub(super) fn knows(&self, key: &str, position: u64) -> bool {
+        self.changes
+            .get(key)
+            .and_then(|changes| changes.first())
+            .is_some_and(|(changed, _)| *changed < position)
     }
 
     /// The entries before `position`, and the values that rules with `once` have used before `once`.

@@ -23,6 +23,7 @@ mod tools;
 mod version;
 mod world;
 
+pub use memory::UsedValues;
 pub use purse::{Purse, Spent};
 pub use recorded::RecordedTurn;
 pub use services::Services;
@@ -70,6 +71,7 @@ pub struct Rerun {
     pub stopped: Option<String>,
     /// True if the record has answered calls although a web API, an MCP server or a folder of documents has changed.
     pub has_other_servers: bool,
+    pub used: UsedValues,
 }
 
 impl Rerun {
@@ -192,12 +194,15 @@ impl<'a, R: Records> Rerunner<'a, R> {
         RecordedTurn::read(self.records, &self.components, flow).map(Arc::new)
     }
 
+    /// Runs a turn as if earlier turns had used the values `earlier`.
+    ///
     /// # Errors
     /// No host can start with this version.
     pub async fn run(
         &self,
         version: &Arc<Version>,
         turn: &Arc<RecordedTurn>,
+        earlier: &UsedValues,
     ) -> Result<Rerun, HostError> {
         let root = turn.flow.events.first().ok_or(HostError::Stopped)?;
         let moment = self.memory.before(
@@ -212,6 +217,15 @@ impl<'a, R: Records> Rerunner<'a, R> {
         self.records
             .each_at(&moment.records, |entry| memory.push(entry))?;
         memory.retain(|entry| once::taker(entry) != root.envelope.flow);
+        // Where the real ledger knows a value, it decides: an operator may have freed it.
+        let is_new = |key: &str| !self.memory.knows(key, turn.began.0);
+        memory.extend(
+            earlier
+                .0
+                .iter()
+                .filter(|(key, _)| is_new(key))
+                .map(|(_, entry)| entry.clone()),
+        );
         let deployments = self
             .deployments
             .iter()
@@ -234,13 +248,15 @@ impl<'a, R: Records> Rerunner<'a, R> {
             &self.components.wasm,
         )
         .await?;
-        let flow = Box::pin(scratch.run(root)).await?;
+        let (flow, mut used) = Box::pin(scratch.run(root)).await?;
+        used.0.retain(|key, _| is_new(key));
         let (stopped, model_ms) = (world.stopped.get().cloned(), world.state().model_ms);
         let actions = world.actions(&recorded::published(&flow));
         let mut outcome = recorded::outcome(flow, model_ms);
         outcome.error.take_if(|_| stopped.is_some());
         let has_other_servers = world.state().has_other_servers;
         Ok(Rerun {
+            used,
             has_other_servers,
             outcome,
             actions,
@@ -287,6 +303,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
             leaf: Digest::default(),
             body: Some(event.body().into()),
         });
-        self.run(version, &Arc::new(turn)).await
+        self.run(version, &Arc::new(turn), &UsedValues::default())
+            .await
     }
 }

@@ -1,6 +1,7 @@
 //! The host of one run. Its ledger is in memory, and begins with the memory and the event of the recorded turn.
 
 use super::call::Call;
+use super::memory::UsedValues;
 use super::world::World;
 use crate::host::{Host, HostError, SubmissionReceipt};
 use crate::query::{self, FlowRecord};
@@ -116,7 +117,7 @@ impl Scratch {
     }
 
     /// Runs the flow of an event to its end, or until it is stopped.
-    pub(super) async fn run(self, root: &Entry) -> Result<FlowRecord, HostError> {
+    pub(super) async fn run(self, root: &Entry) -> Result<(FlowRecord, UsedValues), HostError> {
         let flow = self.follow(root).await;
         let _may_have_ended = self
             .host
@@ -125,7 +126,7 @@ impl Scratch {
         self.host.stop().await.and(flow)
     }
 
-    async fn follow(&self, root: &Entry) -> Result<FlowRecord, HostError> {
+    async fn follow(&self, root: &Entry) -> Result<(FlowRecord, UsedValues), HostError> {
         let Self { host, world, .. } = self;
         host.begin().await?;
         let event = with_body(&self.system, Envelope::clone(&root.envelope), Some(root));
@@ -141,7 +142,10 @@ impl Scratch {
             _ = world.stopped.wait() => {}
             () = tokio::time::sleep(world.options.time_max) => drop(world.stop("it did not end within --timeout")),
         }
-        Ok(query::gather(host.ledger(), receipt.flow)?)
+        Ok((
+            query::gather(host.ledger(), receipt.flow)?,
+            UsedValues::read(host.ledger(), receipt.flow)?,
+        ))
     }
 
     /// Answers as people did then. A new question is reported, and gets a yes, so that the run shows what would follow.

@@ -18,7 +18,7 @@ use manes_ledger::LedgerReader;
 use manes_policy::budget::dollars;
 use manes_policy::likeness::Likeness;
 use manes_runtime::manifest::Manifest;
-use manes_runtime::rerun::{Options, Purse, RecordedTurn, Rerunner, Services, Version};
+use manes_runtime::rerun::{Options, Purse, RecordedTurn, Rerunner, Services, UsedValues, Version};
 use manes_runtime::turns::Turn;
 use manes_runtime::{comparisons, query};
 use manes_system::System;
@@ -70,20 +70,24 @@ pub(crate) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
         .untried(&trial.new, flows.iter().map(|flow| flow.record))?;
 
     let progress = Progress::with_parts("running the turns", flows.len());
-    let running = stream::iter(&flows).map(|flow| async {
-        let tried = match trial.compare(flow.flow).await {
+    let compare = async |flow, earlier: &UsedValues| {
+        anyhow::Ok(match trial.compare(flow, earlier).await {
             // The results that were paid for must not get lost.
             Err(error) if options.purse.spent().requests > 0 => Tried {
                 turn: ComparedTurn {
-                    flow: flow.flow,
+                    flow,
                     stopped: Some(format!("{error:#}")),
                     ..ComparedTurn::default()
                 },
                 has_run: true,
                 again_stopped: None,
+                used: UsedValues::default(),
             },
             tried => tried?,
-        };
+        })
+    };
+    let running = stream::iter(&flows).map(|flow| async {
+        let tried = compare(flow.flow, &UsedValues::default()).await?;
         anyhow::Ok((flow.record, tried))
     });
     let running = running.buffer_unordered(TURNS_AT_ONCE).inspect_ok(|_| {
@@ -94,8 +98,16 @@ pub(crate) async fn eval(global: &Global, args: &EvalArgs) -> anyhow::Result<Com
         progress.step();
     });
     let mut tried: Vec<(u64, Tried)> = running.try_collect().await?;
-    drop(progress);
     tried.sort_by_key(|(position, _)| *position);
+    // The turns ran side by side. One that has used the same value of `once` as an earlier one runs again, and finds it used.
+    let mut used = UsedValues::default();
+    for (_, tried) in &mut tried {
+        if tried.used.overlap(&used) {
+            *tried = compare(tried.turn.flow, &used).await?;
+        }
+        used.append(&mut tried.used);
+    }
+    drop(progress);
     if trial.has_other_servers.load(Ordering::Relaxed) {
         untried.insert("the definition of a tool server".to_owned());
     }
@@ -239,7 +251,7 @@ impl<'a> Trial<'a> {
         })
     }
 
-    async fn compare(&self, flow: FlowId) -> anyhow::Result<Tried> {
+    async fn compare(&self, flow: FlowId, earlier: &UsedValues) -> anyhow::Result<Tried> {
         let record = query::gather(self.reader, flow)?;
         let root = record.events.first().and_then(Turn::of);
         let mut turn = ComparedTurn {
@@ -257,10 +269,11 @@ impl<'a> Trial<'a> {
                     },
                     has_run: false,
                     again_stopped: None,
+                    used: UsedValues::default(),
                 });
             }
         };
-        let run = self.runner.run(&self.new, &recorded).await?;
+        let run = self.runner.run(&self.new, &recorded, earlier).await?;
         self.has_other_servers
             .fetch_or(run.has_other_servers, Ordering::Relaxed);
         turn.before = recorded.outcome();
@@ -284,6 +297,7 @@ impl<'a> Trial<'a> {
             turn,
             has_run: true,
             again_stopped,
+            used: run.used,
         })
     }
 
@@ -295,7 +309,7 @@ impl<'a> Trial<'a> {
         let old = self.runner.version_of(recorded, self.files)?;
         let run = self
             .runner
-            .run(&old, recorded)
+            .run(&old, recorded, &UsedValues::default())
             .await
             .map_err(|error| error.to_string())?;
         match run.verdict(&turn.before) {

@@ -9,6 +9,7 @@ use manes_api::{
 };
 use manes_format::ids::FlowId;
 use manes_policy::budget::dollars;
+use manes_runtime::rerun::UsedValues;
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,7 @@ pub(super) struct Tried {
     pub(super) has_run: bool,
     /// Why the old version did not reach its end.
     pub(super) again_stopped: Option<String>,
+    pub(super) used: UsedValues,
 }
 
 #[derive(Debug, Default, Serialize)]
