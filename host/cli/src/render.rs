@@ -478,11 +478,12 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         (None, false) => match call.outcome.as_ref().and_then(tool_result) {
             Some(Ok(text)) if tool(call).is_some() => format!("→ {}", excerpt(&plain(text))),
             Some(Err(why)) if tool(call).is_some() => {
-                let is_refused = call
+                // The note can contain advice that the agent has not got.
+                let refusal = call
                     .notes
                     .as_ref()
-                    .is_some_and(|notes| notes.get(REFUSED).is_some());
-                let result = if is_refused { "refused" } else { "failed" };
+                    .and_then(|notes| notes.get(REFUSED)?.as_str());
+                let (result, why) = refusal.map_or(("failed", why), |refusal| ("refused", refusal));
                 style.bad(&format!("{result}: {}", plain(why)))
             }
             _ => format!("→ {}", json(&call.outcome)),

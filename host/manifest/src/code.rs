@@ -4,6 +4,7 @@ use super::{CapabilitySection, Manifest, built_component};
 use manes_engine::content::snippet::{LANGUAGES, SERVER, SETTING};
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::{LimitKey, Limits};
+use manes_policy::wildcard::matches_text;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -54,6 +55,24 @@ impl Manifest {
         let mut used = BTreeSet::new();
         for (name, agent) in &mut self.agent {
             let mut own = BTreeSet::new();
+            let mut restricted = agent
+                .restrict
+                .iter()
+                .filter_map(|line| line.tool()?.strip_prefix("code/"));
+            if let Some(tool) = restricted.find(|tool| {
+                !LANGUAGES
+                    .iter()
+                    .any(|language| matches_text(tool, language))
+            }) {
+                let section = agent
+                    .config
+                    .get(SECTION_SETTING)
+                    .map_or("agent", String::as_str);
+                return invalid(
+                    [section, name, "restrict"],
+                    format!("there is no tool code/{tool}; write code/python or code/javascript"),
+                );
+            }
             for rule in agent
                 .tools
                 .iter()

@@ -8,7 +8,6 @@ mod code;
 mod component;
 mod confinement;
 mod credentials;
-pub mod did_you_mean;
 mod documents;
 pub mod dotenv;
 mod front_door;
@@ -47,6 +46,7 @@ pub use chat::ChatSection;
 pub use code::CodeSection;
 pub use confinement::ProgramDirectory;
 pub use documents::DocumentsSection;
+pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
 pub use model::{ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
@@ -74,7 +74,7 @@ use manes_policy::budget::{Budget, Budgets};
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{
     ANSWER_SECONDS_MAX, Approvers, CapabilityGrant, DirectoryGrant, FlowRules, Grants, HttpGrant,
-    PEOPLE, PublishGrant, Rule, distinct_directories, variable_names,
+    PEOPLE, PublishGrant, Restriction, Rule, distinct_directories, variable_names,
 };
 use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
@@ -367,6 +367,10 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["files/*", "bank/pay if iban from event and amount <= 1000"]]))]
     pub tools: Vec<Rule>,
+    /// [Restrictions](rules.md#restrictions) on tools, requests and functions of capabilities. They grant nothing, and no other line cancels them.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["bank/pay only if amount > 0", "bank/pay ask if amount > 50"]]))]
+    pub restrict: Vec<Restriction>,
     /// Keys in the [memory](memory.md) that the agent may use, with `*` as a wildcard.
     #[serde(default)]
     #[schemars(extend("examples" = [["agent/*", "shared/team/* if access = read"]]))]
@@ -445,6 +449,10 @@ pub struct CapabilitySection {
     /// Interfaces of other capabilities that the capability may call.
     #[serde(default)]
     pub capabilities: Vec<CapabilityGrant>,
+    /// [Restrictions](rules.md#restrictions) on the capability's own calls, without `ask`.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["DELETE api.example.com/ never"]]))]
+    pub restrict: Vec<Restriction>,
     /// Credentials that the capability may send in requests, without reading them.
     #[serde(default)]
     pub secrets: Vec<String>,
@@ -516,6 +524,7 @@ impl AgentSection {
             capabilities: Vec::new(),
             models: Vec::new(),
             tools: Vec::new(),
+            restrict: Vec::new(),
             memory: Vec::new(),
             secrets: Vec::new(),
             budget: Vec::new(),
@@ -927,6 +936,7 @@ impl Manifest {
             capabilities: agent.capabilities.clone(),
             models: agent.models.clone(),
             tools: agent.tools.clone(),
+            restrict: agent.restrict.clone(),
             memory: agent.memory.clone(),
             flows: self.flow.clone(),
             budgets: Budgets {
@@ -1090,6 +1100,7 @@ impl Manifest {
         Grants {
             publish: Vec::new(),
             http: capability.http.clone(),
+            restrict: capability.restrict.clone(),
             directories: self.directories(&capability.directories),
             env: capability.env.clone(),
             capabilities: capability.capabilities.clone(),

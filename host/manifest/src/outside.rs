@@ -96,7 +96,13 @@ impl AgentSection {
                 );
             }
             Some(outside) => outside.check()?,
-            None if is_taken || own::rules(&self.tools).next().is_none() => return Ok(()),
+            None if is_taken
+                || Wanted::new(&self.tools, &self.restrict, Vec::new())
+                    .rules
+                    .is_empty() =>
+            {
+                return Ok(());
+            }
             None => {}
         }
         let setting = serde_json::json!(self.outside).to_string();
@@ -112,6 +118,6 @@ impl AgentSection {
             .names;
         self.config
             .contains_key(own::SETTING)
-            .then(|| Wanted::new(&self.tools, names))
+            .then(|| Wanted::new(&self.tools, &self.restrict, names))
     }
 }

@@ -7,7 +7,7 @@ use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
 use manes_policy::classifier::DEFAULT_MODEL;
-use manes_policy::grants::Rule;
+use manes_policy::grants::{Restriction, Rule};
 use manes_policy::topic::Pattern;
 use manes_workflow::AnswerShape;
 use schemars::JsonSchema;
@@ -36,6 +36,9 @@ pub struct RoleSection {
     /// Tools that the model may call.
     #[serde(default)]
     pub tools: Vec<Rule>,
+    /// [Restrictions](rules.md#restrictions) on these tools, which no other line cancels.
+    #[serde(default)]
+    pub restrict: Vec<Restriction>,
     /// The form of the answer: `text`, `bool` or `number`, a list of one of these, or a table of fields. Without it,
     /// the answer is a text.
     #[serde(default)]
@@ -141,6 +144,7 @@ impl RoleSection {
         Ok(AgentSection {
             models: vec![self.model.parse().map_err(|error| format!("{error}"))?],
             tools: self.tools.clone(),
+            restrict: self.restrict.clone(),
             memory: memory
                 .iter()
                 .map(|rule| rule.parse())

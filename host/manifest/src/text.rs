@@ -104,6 +104,7 @@ pub fn lines(grants: &Grants) -> String {
         models,
         tools,
         memory,
+        restrict,
         budgets,
         flows: _,
         people: _,
@@ -112,7 +113,7 @@ pub fn lines(grants: &Grants) -> String {
     let first = list("publish", publish) + &list("http", http) + &list("directories", directories);
     let capabilities = list("capabilities", capabilities);
     let tools = list("models", models) + &list("tools", tools) + &list("memory", memory);
-    let secrets = list("secrets", secrets);
+    let secrets = list("restrict", restrict) + &list("secrets", secrets);
     first + &list("env", env) + &capabilities + &tools + &secrets + &list("budget", &budgets.own)
 }
 

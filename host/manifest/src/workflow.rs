@@ -8,7 +8,7 @@ use crate::did_you_mean::suggest;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
 use manes_policy::budget::Budget;
-use manes_policy::grants::PEOPLE;
+use manes_policy::grants::{PEOPLE, Restriction};
 use manes_policy::topic::Topic;
 use manes_workflow::{Names, Recipient, Step, Target, Workflow};
 use schemars::JsonSchema;
@@ -41,6 +41,9 @@ pub struct WorkflowSection {
     #[serde(default)]
     #[schemars(extend("examples" = [["1000 events per flow", "3 calls of bank/pay per flow"]]))]
     pub budget: Vec<Budget>,
+    /// [Restrictions](rules.md#restrictions) on the tools that its steps call.
+    #[serde(default)]
+    pub restrict: Vec<Restriction>,
     /// Limits of one attempt.
     #[serde(default)]
     pub limits: Limits,
@@ -84,6 +87,7 @@ impl WorkflowSection {
                 .collect::<Result<_, _>>()
                 .map_err(|error| format!("{error}"))?,
             budget: self.budget.clone(),
+            restrict: self.restrict.clone(),
             limits: self.limits.clone(),
             hosts: self.hosts,
             ..AgentSection::of_program(

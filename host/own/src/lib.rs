@@ -41,7 +41,11 @@ pub struct Machine<'a> {
 /// The component was built for other rules, a rule is misspelt, or the machine lacks the environment of the outside code.
 pub fn server(agent: Agent<'_>, machine: Option<Machine<'_>>) -> Result<NativeCapability, String> {
     let section = OutsideSection::in_settings(agent.config).unwrap_or_default();
-    let wanted = Wanted::new(&agent.grants.tools, section.names.clone());
+    let wanted = Wanted::new(
+        &agent.grants.tools,
+        &agent.grants.restrict,
+        section.names.clone(),
+    );
     // Its tools would run without their rules.
     let built = agent
         .component
@@ -65,7 +69,8 @@ pub fn server(agent: Agent<'_>, machine: Option<Machine<'_>>) -> Result<NativeCa
     let is_decided = |name: &str| {
         own::rules(&agent.grants.tools).any(|(rule_name, rule)| {
             matches_text(rule_name, name) && (rule.needs_approval() || rule.once().is_some())
-        })
+        }) || own::restrictions(&agent.grants.restrict)
+            .any(|(own, line)| matches_text(own, name) && line.asks_or_counts())
     };
     let inside = built
         .tools

@@ -19,14 +19,21 @@ pub(crate) fn check(
             .any(|rule| matches_text(rule, name))
     };
     let names = || built.tools.iter().map(|tool| tool.name.as_str());
-    for (name, rule) in own::rules(&grants.tools).filter(|(name, _)| !name.contains('*')) {
+    let granted =
+        own::rules(&grants.tools).map(|(name, rule)| (name, Vec::from_iter(rule.argument_names())));
+    let restricted = own::restrictions(&grants.restrict)
+        .map(|(name, line)| (name, Vec::from_iter(line.argument_names())));
+    for (name, arguments) in granted
+        .chain(restricted)
+        .filter(|(name, _)| !name.contains('*'))
+    {
         let Some(tool) = built.tools.iter().find(|tool| tool.name == name) else {
             // The build has checked the name. A library may create the tool at run time.
             continue;
         };
         if let Some(known) = &tool.parameters
-            && let Some(unknown) = rule
-                .argument_names()
+            && let Some(unknown) = arguments
+                .into_iter()
                 .find(|argument| known.iter().all(|known| known != argument))
         {
             return Err(format!(

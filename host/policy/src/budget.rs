@@ -327,6 +327,15 @@ impl Budget {
         self.target.as_deref()
     }
 
+    /// Whether this budget counts the same as another one, and allows no more.
+    pub(crate) fn is_within(&self, other: &Self) -> bool {
+        self.amount <= other.amount
+            && Self {
+                amount: other.amount,
+                ..self.clone()
+            } == *other
+    }
+
     /// True for money and tokens, which only calls of models use.
     #[must_use]
     pub const fn is_for_models(&self) -> bool {

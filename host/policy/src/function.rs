@@ -51,6 +51,12 @@ impl fmt::Display for FunctionId {
     }
 }
 
+/// The name of a function without a prefix such as `[method]`: `cart.add`. A constructor has the name of its resource.
+#[must_use]
+pub fn plain_name(function: &str) -> &str {
+    function.split_once(']').map_or(function, |(_, name)| name)
+}
+
 /// An interface id without its version.
 #[must_use]
 pub fn unversioned(interface: &str) -> &str {

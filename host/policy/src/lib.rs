@@ -9,6 +9,7 @@
 pub mod budget;
 pub mod classifier;
 pub mod cursor;
+pub mod did_you_mean;
 pub mod diff;
 pub mod function;
 pub mod grants;

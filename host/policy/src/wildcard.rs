@@ -23,3 +23,17 @@ pub fn matches_text(pattern: &str, text: &str) -> bool {
     }
     left.ends_with(end)
 }
+
+/// Whether some text matches both patterns.
+pub(crate) fn overlap(one: &str, other: &str) -> bool {
+    fn ends(pattern: &str) -> Option<(&str, &str)> {
+        Some((pattern.split_once('*')?.0, pattern.rsplit_once('*')?.1))
+    }
+    match (ends(one), ends(other)) {
+        (Some((start, end)), Some((other_start, other_end))) => {
+            (start.starts_with(other_start) || other_start.starts_with(start))
+                && (end.ends_with(other_end) || other_end.ends_with(end))
+        }
+        _ => matches_text(one, other) || matches_text(other, one),
+    }
+}

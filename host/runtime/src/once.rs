@@ -17,6 +17,9 @@ use std::collections::BTreeMap;
 struct FirstCall {
     flow: FlowId,
     call: Digest,
+    /// True in the second entry of a value, under its spelling. Only a host of version 0.4.0 needs it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_copy: bool,
 }
 
 /// The flow that has used a value, if this record notes that.
@@ -57,35 +60,42 @@ async fn changes(
 ) -> Result<BTreeMap<String, MemoryChange>, OnceError> {
     let entries = context.memory.entries().await.map_err(failed)?;
     let mut changes = BTreeMap::new();
-    for (value, rule) in &claim.values {
+    let hashes = claim
+        .values
+        .iter()
+        .flat_map(|value| [(value, value.identity), (value, value.spelling)]);
+    for (value, digest) in hashes {
         let key = format!(
             "{ONCE}{}",
-            Digest(hash("once", &[&context.ledger.id().0, &value.0]))
+            Digest(hash("once", &[&context.ledger.id().0, &digest.0]))
         );
         let entry = entries.get(&key).map_err(failed)?;
-        if let Some(entry) = &entry {
-            let first: FirstCall = serde_json::from_str(&entry.value).map_err(failed)?;
-            if first.call != claim.call {
-                return Err(OnceError::Used(format!(
-                    "{rule}, and flow {} has already called it with this value. An operator can allow one more call with `manes memory remove {key}`",
-                    first.flow.short()
-                )));
-            }
+        let first = entry
+            .as_ref()
+            .map(|entry| serde_json::from_str::<FirstCall>(&entry.value))
+            .transpose()
+            .map_err(failed)?;
+        let is_own = first.as_ref().is_some_and(|first| first.call == claim.call);
+        // A copy does not count, so that an operator has to remove only one entry.
+        if let Some(first) = first.filter(|first| !is_own && !first.is_copy) {
+            let why = format!(
+                "{}, and flow {} has already called it with this value",
+                value.rule,
+                first.flow.short()
+            );
+            return Err(OnceError::Used { why, key });
         }
-        let (value, version) = match (step, entry) {
-            (OnceStep::Take, None) => (
-                Some(
-                    serde_json::json!(FirstCall {
-                        flow,
-                        call: claim.call
-                    })
-                    .to_string(),
-                ),
-                0,
-            ),
-            (OnceStep::GiveBack, Some(entry)) => (None, entry.version),
+        let own = FirstCall {
+            flow,
+            call: claim.call,
+            is_copy: digest != value.identity,
+        };
+        let value = match (step, is_own) {
+            (OnceStep::Take, false) => Some(serde_json::json!(own).to_string()),
+            (OnceStep::GiveBack, true) => None,
             _ => continue,
         };
+        let version = entry.map_or(0, |entry| entry.version);
         changes.insert(
             key,
             MemoryChange {

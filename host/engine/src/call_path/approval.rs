@@ -7,6 +7,7 @@
 use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
+use crate::content::shown_request::shown_request;
 use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
 use crate::journal::scope::CallScope;
@@ -71,10 +72,18 @@ pub fn change_arguments(
     args: &mut Vec<Value>,
 ) -> Result<(), String> {
     if !is_tool {
-        let value = |(name, shape): &(String, _)| {
-            Value::from_json(shape, arguments.get(name).unwrap_or(&Json::Null))
+        let value = |((name, shape), before): (&(String, _), &Value)| match before {
+            // A person cannot choose another resource.
+            Value::Handle(_) => Ok(before.clone()),
+            _ => Value::from_json(shape, arguments.get(name).unwrap_or(&Json::Null)),
         };
-        let changed: Result<_, _> = function.signature.params.iter().map(value).collect();
+        let changed: Result<_, _> = function
+            .signature
+            .params
+            .iter()
+            .zip(&*args)
+            .map(value)
+            .collect();
         *args = changed.map_err(|error| error.to_string())?;
     } else if let Some(last) = args.last_mut() {
         *last = Value::String(arguments.to_string());
@@ -113,9 +122,8 @@ impl CallPath {
             let facts = &classification.facts;
             self.check_user_budgets(call, facts, args).await?;
             let arguments = match facts {
-                CallFacts::Tool { arguments, .. } | CallFacts::Capability { arguments, .. } => {
-                    arguments.clone()
-                }
+                CallFacts::Tool { arguments, .. } => arguments.clone(),
+                CallFacts::Http { .. } => shown_request(facts, args.first()),
                 // The facts do not have the messages.
                 _ => named(function, args),
             };

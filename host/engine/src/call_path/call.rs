@@ -22,7 +22,9 @@ use crate::scheduling::quota::QuotaShare;
 use manes_format::cbor::CborReader;
 use manes_format::ids::Digest;
 use manes_format::value::{Shape, Value};
-use manes_policy::classifier::{CallClassifier, CallFacts, Classification, Effect, TOOLS};
+use manes_policy::classifier::{
+    CallClassifier, CallFacts, Classification, Effect, TOOLS, body_fields,
+};
 use manes_policy::cursor::{CallText, Divergence, RecordedCall, RecordedOutcome, encode_args};
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
@@ -499,11 +501,16 @@ impl CallPath {
         let is_needed = self.journal.is_observed()
             || self
                 .grants()
+                .chain(&self.newer_grants)
                 .any(|grants| grants.need_arguments(&classification.facts));
-        if let (true, CallFacts::Capability { arguments, .. }) =
-            (is_needed, &mut classification.facts)
-        {
-            *arguments = named(function, args);
+        match &mut classification.facts {
+            CallFacts::Capability { arguments, .. } if is_needed => {
+                *arguments = named(function, args)
+            }
+            CallFacts::Http { body, .. } if is_needed => {
+                *body = args.first().and_then(body_fields).map(Box::new)
+            }
+            _ => {}
         }
         let function = &function.id;
         // Dropping a handle only frees memory, for every provider.

@@ -3,9 +3,10 @@
 use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
+use crate::interface::InterfaceFunction;
 use crate::journal::scope::CallScope;
+use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
-use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, Grants, denial_message};
 
 impl CallPath {
@@ -23,8 +24,8 @@ impl CallPath {
     /// The decision of the active deployment, if it has other grants than the attempt and allows the call.
     pub(super) async fn decide_newer(
         &mut self,
-        function: &FunctionId,
-        call: &Classification,
+        function: &InterfaceFunction,
+        args: &[Value],
     ) -> Result<Option<Decision>, Refusal> {
         if let Some(arbiter) = &self.journal.subject().shared.arbiter {
             self.newer_grants = self.journal.without_deadline(arbiter.newer_grants()).await;
@@ -32,7 +33,8 @@ impl CallPath {
         let Some(newer) = &self.newer_grants else {
             return Ok(None);
         };
-        let decision = newer.decide(call, &self.evidence());
+        // The newer rules may need arguments that the older ones did not.
+        let decision = newer.decide(&self.classify(function, args), &self.evidence());
         let is_denied = matches!(decision, Decision::Deny { .. });
         let lacks_evidence = newer.need_evidence() && self.evidence.is_none();
         if lacks_evidence && (is_denied || !newer.flows.is_empty()) {
@@ -42,7 +44,8 @@ impl CallPath {
         }
         match is_denied {
             true => Err(Refusal::Deny(AbortReason::Denied(denial_message(
-                function, &decision,
+                &function.id,
+                &decision,
             )))),
             false => Ok(Some(decision)),
         }

@@ -8,9 +8,8 @@ use super::refuse::Refusal;
 use crate::abort::AbortReason;
 use crate::journal::Journal;
 use crate::shared::arbiter::{OnceClaim, OnceError, OnceStep};
-use manes_format::ids::{Digest, hash};
+use manes_format::ids::Digest;
 use manes_policy::classifier::CallFacts;
-use serde_json::json;
 
 impl CallPath {
     /// Takes a step for the values of a call. Returns `None` if no rule with `once` covers the call.
@@ -20,29 +19,14 @@ impl CallPath {
         facts: &CallFacts,
         key: Option<Digest>,
     ) -> Result<Option<OnceClaim>, Refusal> {
-        let (CallFacts::Tool { name, arguments }, Some(call), false) =
-            (facts, key, self.journal.is_replaying())
-        else {
+        let (Some(call), false) = (key, self.journal.is_replaying()) else {
             return Ok(None);
         };
-        let denied = |why: String| {
-            Refusal::Deny(AbortReason::Denied(format!("{name} is allowed only {why}")))
-        };
-        let mut values = Vec::new();
-        let rules = self
+        let denied = |why: String| AbortReason::Denied(format!("{facts} is allowed only {why}"));
+        let values = self
             .newest_grants()
-            .tools
-            .iter()
-            .filter(|rule| rule.matches(name));
-        for once in rules.filter_map(|rule| rule.once()) {
-            for value in once
-                .values(arguments)
-                .map_err(|why| denied(format!("{once}, but {why}")))?
-            {
-                let text = json!([name, once.to_string(), value]).to_string();
-                values.push((Digest(hash("once", &[text.as_bytes()])), once.to_string()));
-            }
-        }
+            .used_once(facts)
+            .map_err(|why| Refusal::Deny(denied(why)))?;
         if values.is_empty() {
             return Ok(None);
         }
@@ -53,9 +37,12 @@ impl CallPath {
         let claim = OnceClaim { call, values };
         match take_step(&self.journal, step, claim.clone()).await {
             Ok(()) => Ok(Some(claim)),
-            Err(OnceError::Used(why)) => Err(denied(why)),
+            Err(OnceError::Used { why, key }) => Err(Refusal::DenyWithAdvice(
+                denied(why),
+                format!("An operator can allow one more call with `manes memory remove {key}`"),
+            )),
             Err(OnceError::Failed(why)) => Err(Refusal::End(AbortReason::Interrupted(format!(
-                "cannot check the rule `once` of {name}: {why}"
+                "cannot check the rule `once` of {facts}: {why}"
             )))),
         }
     }

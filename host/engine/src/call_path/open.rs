@@ -140,6 +140,16 @@ impl OpenCalls {
         calls.filter(|(_, call)| call.is_running())
     }
 
+    /// The results of the calls with this digest that have ended, in the order of their starts.
+    pub(super) fn results_of(&self, digest: Digest) -> impl Iterator<Item = &Value> {
+        self.calls
+            .values()
+            .filter_map(move |call| match &call.state {
+                CallState::Ended(outcome, _) if call.digest == Some(digest) => outcome.as_ref(),
+                _ => None,
+            })
+    }
+
     /// The number of running calls, and the size of their arguments.
     pub(super) fn load(&self) -> (usize, usize) {
         let sizes = self.calls.values().filter_map(|call| match call.state {

@@ -130,9 +130,15 @@ impl CallPath {
             checked.map_err(|failure| blame(failure, &call.provider))?;
         }
         let mut claim = None;
-        if let CallFacts::Tool { .. } = classification.facts {
-            // A person may have changed the arguments.
-            let approved = approval.as_ref().map(|_| self.classify(function, &args));
+        if key.is_some()
+            && matches!(
+                classification.facts,
+                CallFacts::Tool { .. } | CallFacts::Capability { .. } | CallFacts::Http { .. }
+            )
+        {
+            // A person may have changed the arguments, and newer rules may need more of them.
+            let approved = (approval.is_some() || self.newer_grants.is_some())
+                .then(|| self.classify(function, &args));
             let facts = &approved.as_ref().unwrap_or(classification).facts;
             match boxed(|| self.once(OnceStep::Take, facts, key)).await {
                 Ok(taken) => claim = taken,
@@ -188,7 +194,7 @@ impl CallPath {
         args: &mut Vec<Value>,
     ) -> Result<Option<CallApproval>, Refusal> {
         let newer = match self.is_restrictable(classification) {
-            true => self.decide_newer(&function.id, classification).await?,
+            true => self.decide_newer(function, args).await?,
             false => None,
         };
         let both = newer.map(|newer| decision.clone().and(newer));
@@ -197,8 +203,8 @@ impl CallPath {
         };
         if self.journal.answer(&key).is_none() {
             // People are not asked in vain.
-            self.once(OnceStep::Check, &classification.facts, Some(key))
-                .await?;
+            let facts = self.classify(function, args).facts;
+            self.once(OnceStep::Check, &facts, Some(key)).await?;
         }
         self.approval(function, call, (classification, groups), key, args)
             .await

@@ -9,7 +9,7 @@ use crate::limits::LimitKey;
 use crate::recorded::ends::refusal_notes;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::{Classification, Effect};
+use manes_policy::classifier::{CallFacts, Classification, Effect};
 use manes_policy::grants::{budget_value, denied_value};
 use std::collections::HashMap;
 
@@ -42,6 +42,8 @@ pub(super) enum Refusal {
     Answer(AbortReason),
     /// Like [`Refusal::Answer`], with the error for a denied call.
     Deny(AbortReason),
+    /// Like [`Refusal::Deny`], with advice that only the record gets. A model could repeat it to a customer.
+    DenyWithAdvice(AbortReason, String),
     /// The attempt ends.
     End(AbortReason),
 }
@@ -67,12 +69,24 @@ impl CallPath {
         classification: &Classification,
     ) -> Result<(), Refusal> {
         let max = self.limits().repeats_max;
-        if self.equal_calls.highest < max {
+        // A write has waited for the earlier calls of its server, so their results count before the guest takes them.
+        let counts_open = classification.effect == Effect::Write
+            && matches!(classification.facts, CallFacts::Tool { .. })
+            && !self.open.is_idle();
+        if self.equal_calls.highest < max && !counts_open {
             return Ok(());
         }
-        let digest = self.call_digest(classification, &call.args);
-        let known = digest.and_then(|digest| self.equal_calls.counts.get(&digest));
-        let count = known.map_or(0, |(_, count)| *count);
+        let Some(digest) = self.call_digest(classification, &call.args) else {
+            return Ok(());
+        };
+        let mut equal = EqualCalls::default();
+        equal
+            .counts
+            .extend(self.equal_calls.counts.get_key_value(&digest));
+        for outcome in self.open.results_of(digest).filter(|_| counts_open) {
+            equal.count(digest, Digest::of(&outcome.to_bytes()), max);
+        }
+        let count = equal.counts.get(&digest).map_or(0, |(_, count)| *count);
         if count < max {
             return Ok(());
         }
@@ -107,7 +121,10 @@ impl CallPath {
         mut call: CallRecord<'_>,
         refusal: Refusal,
     ) -> Result<Option<Value>, AbortReason> {
-        let (Refusal::Answer(reason) | Refusal::Deny(reason) | Refusal::End(reason)) = &refusal;
+        let (Refusal::Answer(reason)
+        | Refusal::Deny(reason)
+        | Refusal::DenyWithAdvice(reason, _)
+        | Refusal::End(reason)) = &refusal;
         if let AbortReason::Parked | AbortReason::Dropped = reason {
             return Err(reason.clone());
         }
@@ -115,10 +132,17 @@ impl CallPath {
         tracing::warn!(agent = self.journal().subject().agent, function = %function.id, "{text}");
         let value = match &refusal {
             Refusal::Answer(_) => budget_value(function.signature.result.as_ref(), &text),
-            Refusal::Deny(_) => denied_value(function.signature.result.as_ref(), &text),
+            Refusal::Deny(_) | Refusal::DenyWithAdvice(..) => {
+                denied_value(function.signature.result.as_ref(), &text)
+            }
             Refusal::End(_) => None,
         };
-        call.notes = Some(refusal_notes(reason));
+        call.notes = Some(match &refusal {
+            Refusal::DenyWithAdvice(_, advice) => {
+                refusal_notes(&AbortReason::Denied(format!("{text}. {advice}")))
+            }
+            _ => refusal_notes(reason),
+        });
         let end = match &value {
             Some(value) => CallEnd::Returned(Some(value)),
             None => CallEnd::Ended(reason),

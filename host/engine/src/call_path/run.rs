@@ -9,7 +9,7 @@ use crate::abort::AbortReason;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord, Journal};
 use crate::provider::{PieceSender, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
-use crate::recorded::ends::{HAS_WRITTEN, MAY_HAVE_WRITTEN, NOT_MADE};
+use crate::recorded::ends::{HAS_WRITTEN, MAY_HAVE_WRITTEN, NOT_MADE, is_refusal};
 use crate::recorded::prior_calls::is_effect;
 use crate::scheduling::gate::GatePass;
 use crate::scheduling::slots::WaitEnd;
@@ -90,6 +90,15 @@ fn is_waiting(call: &CallRecord<'_>) -> bool {
         "[method]input-stream.blocking-read",
     ];
     call.provider == WASI && names.contains(&call.function.name.as_str())
+}
+
+/// True if a server has answered a request with a status from 400 to 499.
+fn is_refused_request(facts: &CallFacts, result: &Result<Option<Value>, ProviderFailure>) -> bool {
+    let (CallFacts::Http { .. }, Ok(Some(Value::Result(Ok(Some(response)))))) = (facts, result)
+    else {
+        return false;
+    };
+    matches!(response.field("status"), Some(Value::U16(status)) if is_refusal((*status).into()))
 }
 
 impl CallPath {
@@ -334,11 +343,12 @@ impl AnnouncedCall<'_> {
         let has_failed = matches!(result, Ok(Some(Value::Result(Err(_)))));
         if has_failed && attempt.effects.of(call.agent_call()) > effects {
             call.notes = Some(json!({ HAS_WRITTEN: true }));
-        } else if let Some(claim) = claim.filter(|_| has_failed && call.earlier.is_none())
-            && call
-                .notes
-                .as_ref()
-                .is_none_or(|notes| notes.get(MAY_HAVE_WRITTEN).is_none())
+        } else if let Some(claim) = claim.filter(|_| {
+            (has_failed || is_refused_request(&facts, &result)) && call.earlier.is_none()
+        }) && call
+            .notes
+            .as_ref()
+            .is_none_or(|notes| notes.get(MAY_HAVE_WRITTEN).is_none())
         {
             boxed(|| once::give_back(journal, claim)).await;
         }

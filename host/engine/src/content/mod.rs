@@ -6,6 +6,7 @@ pub mod memory_keys;
 pub mod own;
 pub mod pictures;
 pub(crate) mod printed;
+pub(crate) mod shown_request;
 pub mod snippet;
 pub mod thoughts;
 pub mod time;

@@ -5,7 +5,7 @@
 //! rule, because they can only report on a call or continue one that a rule has allowed.
 
 use manes_format::ids::Digest;
-use manes_policy::grants::Rule;
+use manes_policy::grants::{Restriction, Rule};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +46,12 @@ pub fn is_step(tool: &str) -> bool {
 pub fn rules(all: &[Rule]) -> impl Iterator<Item = (&str, &Rule)> {
     all.iter()
         .filter_map(|rule| Some((unprefixed(rule.name())?, rule)))
+}
+
+/// The same for restrictions.
+pub fn restrictions(all: &[Restriction]) -> impl Iterator<Item = (&str, &Restriction)> {
+    all.iter()
+        .filter_map(|line| Some((unprefixed(line.tool()?)?, line)))
 }
 
 /// The fields that the host reads in the arguments of a step, and in the data of an output.
@@ -104,9 +110,13 @@ pub struct Wanted {
 
 impl Wanted {
     #[must_use]
-    pub fn new(tools: &[Rule], outside: Vec<String>) -> Self {
+    pub fn new(tools: &[Rule], restrict: &[Restriction], outside: Vec<String>) -> Self {
         Self {
-            rules: rules(tools).map(|(name, _)| name.to_owned()).collect(),
+            rules: rules(tools)
+                .map(|(name, _)| name)
+                .chain(restrictions(restrict).map(|(name, _)| name))
+                .map(str::to_owned)
+                .collect(),
             outside,
         }
     }

@@ -22,6 +22,8 @@ use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
+use manes_policy::cursor::{ReplayCursor, Strictness};
+use manes_policy::function::plain_name;
 use manes_policy::grants::{EffectClaims, Grants};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -95,7 +97,25 @@ impl ComponentCapability {
     #[must_use]
     pub fn with_tool_claims(mut self, repeats: Vec<String>) -> Self {
         let reads: Vec<String> = self.setting(READS_SETTING);
-        let reads: Vec<String> = reads.iter().map(|name| format!("toolbox.{name}")).collect();
+        // A wildcard was written for tools, so a typed function has to be named exactly.
+        let functions = self
+            .component
+            .exports
+            .values()
+            .flat_map(|interface| interface.functions.values());
+        let typed = functions.map(|function| &function.id).filter(|id| {
+            let is_named = |name: &String| match self.component.functions.tools.get(name) {
+                Some(tool) => tool.function.id == **id,
+                None => name == plain_name(&id.name),
+            };
+            reads.iter().any(is_named) && self.claims.claimed(id).is_none()
+        });
+        let typed = typed.map(|id| format!("{}.{}", id.unversioned(), id.name));
+        let reads: Vec<String> = reads
+            .iter()
+            .map(|name| format!("toolbox.{name}"))
+            .chain(typed)
+            .collect();
         let reads = EffectClaims::new(reads.iter().map(|name| (name.as_str(), Effect::Read)));
         self.claims = self.claims.and(reads).with_idempotent(repeats);
         self

@@ -301,7 +301,7 @@ impl ToolInstance {
                 let Value::Record(fields) = &mut tool else {
                     continue;
                 };
-                if !grants.tools.iter().any(|rule| rule.matches(&name)) {
+                if !grants.offer_tool(&name) {
                     continue;
                 }
                 for (_, value) in fields.iter_mut().filter(|(field, _)| field == "name") {

@@ -74,7 +74,7 @@ pub fn is_safe(method: &str) -> bool {
 }
 
 /// True if a server answers with this HTTP status instead of performing a request.
-pub(super) fn is_refusal(status: u64) -> bool {
+pub(crate) fn is_refusal(status: u64) -> bool {
     (400..500).contains(&status)
 }
 

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
-use manes_policy::grants::Grants;
+use manes_policy::grants::{Grants, UsedValue};
 use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -16,13 +16,12 @@ pub trait Arbiter: Send + Sync + Debug {
     fn once(&self, step: OnceStep, claim: OnceClaim) -> BoxFuture<'_, Result<(), OnceError>>;
 }
 
-/// The values that a call of a tool uses up.
+/// The values that a call uses up.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct OnceClaim {
     /// The idempotency key of the call, which is the same in all attempts.
     pub call: Digest,
-    /// The hashes of the values, each with the words of its rule.
-    pub values: Vec<(Digest, String)>,
+    pub values: Vec<UsedValue>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,8 +34,13 @@ pub enum OnceStep {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum OnceError {
-    /// Another call has used a value. The text names the rule and that call.
-    Used(String),
+    /// Another call has used a value.
+    Used {
+        /// Names the rule and that call.
+        why: String,
+        /// The entry of the memory that marks the value as used.
+        key: String,
+    },
     /// The host cannot tell.
     Failed(String),
 }

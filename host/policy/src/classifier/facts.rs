@@ -97,6 +97,8 @@ pub enum CallFacts {
         port: u16,
         /// Normalised path, with the unchanged query.
         path: String,
+        /// The fields of the body, for restrictions. `None` if the body is not known, or has no single clear reading.
+        body: Option<Box<Json>>,
     },
     /// A file or directory.
     File {
@@ -121,6 +123,8 @@ pub enum CallFacts {
     Capability {
         /// The interface with its compatible version.
         interface: String,
+        /// The name of the function, as [`crate::function::plain_name`] writes it.
+        function: String,
         /// The arguments by their names. Null if no grant has conditions on them.
         arguments: Json,
     },
@@ -214,6 +218,7 @@ impl CallFacts {
                 host,
                 port,
                 path,
+                ..
             } => (
                 "http",
                 vec![
@@ -278,6 +283,7 @@ impl fmt::Display for CallFacts {
                 host,
                 port,
                 path,
+                ..
             } => {
                 let path = path.split('?').next().unwrap_or_default();
                 write!(
@@ -308,7 +314,14 @@ impl fmt::Display for CallFacts {
             Self::Preopens => f.write_str("the list of directories"),
             Self::Timer => f.write_str("a timer"),
             Self::Socket { operation } => write!(f, "socket call {}", excerpt(operation)),
-            Self::Capability { interface, .. } => f.write_str(&excerpt(interface)),
+            Self::Capability {
+                interface,
+                function,
+                ..
+            } => match function.as_str() {
+                "" => f.write_str(&excerpt(interface)),
+                function => write!(f, "{}#{}", excerpt(interface), excerpt(function)),
+            },
             Self::Event { topic, .. } => write!(f, "publishing on {}", excerpt(topic)),
             Self::Model { name, .. } => write!(f, "the model {}", excerpt(name)),
             Self::Tool { name, .. } => f.write_str(&excerpt(name)),
@@ -428,6 +441,7 @@ mod tests {
     #[test]
     fn a_message_hides_the_query_and_escapes_what_a_guest_wrote() {
         let http = |scheme: &str, port| CallFacts::Http {
+            body: None,
             method: "GET".into(),
             scheme: scheme.into(),
             host: "example.com".into(),
@@ -456,6 +470,7 @@ mod tests {
             CallFacts::Preopens,
             CallFacts::Timer,
             CallFacts::Capability {
+                function: String::new(),
                 interface: "a:b/c".into(),
                 arguments: Json::Null,
             },

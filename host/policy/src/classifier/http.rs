@@ -49,6 +49,7 @@ fn plain_facts(request: &RequestFacts) -> RequestPart<CallFacts> {
         host,
         port,
         path,
+        body: None,
     })
 }
 
@@ -324,6 +325,7 @@ mod tests {
 
     fn http(method: &str, scheme: &str, host: &str, port: u16, path: &str) -> CallFacts {
         CallFacts::Http {
+            body: None,
             method: method.into(),
             scheme: scheme.into(),
             host: host.into(),

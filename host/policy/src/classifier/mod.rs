@@ -19,6 +19,7 @@
 //! both sides of a comparison have the same normal form.
 
 mod authority;
+mod body;
 mod call;
 mod calls;
 mod cli;
@@ -46,6 +47,8 @@ mod coverage;
 mod script;
 
 pub(crate) use authority::{UrlHost, host_of, port_of};
+pub use body::body_fields;
+pub(crate) use body::{form_fields, nested_fields};
 pub use calls::{REQUESTS, url_parts};
 pub use facts::{CallFacts, Classification, Effect, FileAccess};
 pub(crate) use facts::{excerpt, origin};

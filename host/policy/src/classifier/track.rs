@@ -7,7 +7,7 @@ use super::handle::HandleFacts;
 use super::{
     calls, cli, clocks, filesystem, http, io, manes, memory, random, sockets, tasks, tools,
 };
-use crate::function::{FunctionId, unversioned};
+use crate::function::{FunctionId, plain_name, unversioned};
 use crate::host_package::HostPackage;
 use manes_format::value::{Handle, Value};
 use serde_json::Value as Json;
@@ -59,6 +59,7 @@ impl CallClassifier {
                         effect: Effect::Write,
                         facts: CallFacts::Capability {
                             interface: function.interface.clone(),
+                            function: plain_name(&function.name).to_owned(),
                             arguments: Json::Null,
                         },
                     })
@@ -244,6 +245,7 @@ mod tests {
         }
         for interface in ["manes:table/table@0.1", "wasi:keyvalue/store@0.2", "odd"] {
             let facts = CallFacts::Capability {
+                function: "get".into(),
                 interface: interface.into(),
                 arguments: Json::Null,
             };

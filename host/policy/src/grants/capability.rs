@@ -4,11 +4,12 @@
 //! `"manes:table/table@0.1"` grants one version. The table can also raise effects and set the
 //! handling of writes with an unknown outcome.
 //!
-//! Conditions on the arguments can follow the interface: `"my:shop/orders if amount? <= 5"`.
+//! Conditions on the arguments can follow the interface: `"my:shop/orders if amount? <= 5"`. `"my:shop/orders#buy"` grants one function.
 
-use crate::classifier::Effect;
+use crate::classifier::{Effect, SCHEDULES};
 use crate::function::{FunctionId, compatible, unversioned};
 use crate::host_package::HostPackage;
+use crate::wildcard::matches_text;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -52,6 +53,8 @@ impl OnUnknown {
 pub struct CapabilityGrant {
     /// With its compatible version, or without a version to grant every version.
     interface: String,
+    /// A name that may contain wildcards. `None` for all functions.
+    function: Option<String>,
     conditions: Conditions,
     effects: BTreeMap<String, Effect>,
     on_unknown: OnUnknown,
@@ -62,7 +65,7 @@ pub struct CapabilityGrant {
 pub enum CapabilityGrantError {
     /// The text is not `namespace:package/interface`.
     #[error(
-        "{text:?} is not an interface; write namespace:package/interface, as in manes:table/table or manes:table/table@0.1"
+        "{text:?} is not an interface; write namespace:package/interface, as in manes:table/table or manes:table/table@0.1, and add #FUNCTION for one function"
     )]
     Form {
         /// The text.
@@ -102,6 +105,18 @@ impl CapabilityGrant {
         } else {
             self.interface == unversioned(interface)
         }
+    }
+
+    /// Whether this grant covers a function, if its conditions hold.
+    #[must_use]
+    pub fn matches_function(&self, interface: &str, function: &str) -> bool {
+        self.matches(interface) && matches_text(self.function(), function)
+    }
+
+    /// The name of the granted functions, with wildcards.
+    #[must_use]
+    pub fn function(&self) -> &str {
+        self.function.as_deref().unwrap_or("*")
     }
 
     /// The smallest effect that the operator sets for a function; [`Effect::Local`] without a
@@ -156,7 +171,11 @@ impl ConditionalGrant for CapabilityGrant {
 
 impl fmt::Display for CapabilityGrant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.interface, self.conditions)
+        f.write_str(&self.interface)?;
+        self.function
+            .iter()
+            .try_for_each(|name| write!(f, "#{name}"))?;
+        write!(f, "{}", self.conditions)
     }
 }
 
@@ -164,10 +183,25 @@ impl FromStr for CapabilityGrant {
     type Err = CapabilityGrantError;
 
     fn from_str(text: &str) -> Result<Self, CapabilityGrantError> {
-        let (text, conditions) = Conditions::split(text)?;
-        if !is_interface(text) {
+        let (whole, conditions) = Conditions::split(text)?;
+        let (text, function) = whole
+            .split_once('#')
+            .map_or((whole, None), |(text, name)| (text, Some(name)));
+        let is_name = |name: &str| {
+            !name.is_empty()
+                && name
+                    .bytes()
+                    .all(|b| b.is_ascii_alphanumeric() || b"-_.*".contains(&b))
+        };
+        if !is_interface(text) || !function.is_none_or(is_name) {
             return Err(CapabilityGrantError::Form {
-                text: text.to_owned(),
+                text: whole.to_owned(),
+            });
+        }
+        if function.is_some() && unversioned(text) == SCHEDULES {
+            return Err(CapabilityGrantError::Native {
+                text: whole.to_owned(),
+                instead: "grant schedules as a whole",
             });
         }
         if let Some(instead) = native_grant_hint(text) {
@@ -178,6 +212,7 @@ impl FromStr for CapabilityGrant {
         }
         Ok(Self {
             interface: compatible(text),
+            function: function.map(str::to_owned),
             conditions,
             effects: BTreeMap::new(),
             on_unknown: OnUnknown::default(),

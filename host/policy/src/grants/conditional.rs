@@ -4,7 +4,7 @@ use super::conditions::{Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::{Evidence, Spelling};
 use super::http::origin_with_scheme;
-use crate::classifier::{CallFacts, FileAccess};
+use crate::classifier::{CallFacts, FileAccess, form_fields};
 use crate::percent;
 use crate::toml::quoted;
 use serde_json::{Value as Json, json};
@@ -95,18 +95,7 @@ pub(super) fn request_arguments(facts: &CallFacts) -> Json {
         return Json::Null;
     };
     let (only_path, query) = path.split_once('?').unwrap_or((path, ""));
-    let mut fields = serde_json::Map::new();
-    for (name, value) in form_urlencoded::parse(query.as_bytes()) {
-        let values = fields
-            .entry(name)
-            .or_insert_with(|| Json::Array(Vec::new()));
-        if let Json::Array(values) = values {
-            // A number without needless characters has only one meaning.
-            let number = value.parse::<u64>().ok();
-            let number = number.filter(|number| number.to_string() == value);
-            values.push(number.map_or_else(|| Json::from(value), Json::from));
-        }
-    }
+    let fields = form_fields(query.as_bytes());
     // Some servers ignore the part of a segment after a semicolon.
     let decoded = |segment: &str| percent::decoded(segment).filter(|_| !segment.contains(';'));
     let segment = numbered(only_path.split('/').skip(1).map(decoded));
@@ -124,7 +113,7 @@ pub(super) fn memory_arguments(key: &str, access: FileAccess, value: Option<&str
 }
 
 /// Segments by their numbers, from 1. An ambiguous segment is an empty object, which meets no comparison.
-fn numbered(segments: impl Iterator<Item = Option<String>>) -> Json {
+pub(super) fn numbered(segments: impl Iterator<Item = Option<String>>) -> Json {
     let values = segments.map(|segment| segment.map_or_else(|| json!({}), Json::from));
     (1..=SEGMENTS_MAX)
         .map(|number| number.to_string())
@@ -134,7 +123,8 @@ fn numbered(segments: impl Iterator<Item = Option<String>>) -> Json {
 
 /// The address of a request in its normal form. It has no slash if the path and the query are empty, as people
 /// write it.
-pub(super) fn request_url(facts: &CallFacts) -> Option<String> {
+#[must_use]
+pub fn request_url(facts: &CallFacts) -> Option<String> {
     let CallFacts::Http {
         scheme,
         host,

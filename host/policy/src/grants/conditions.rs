@@ -18,6 +18,9 @@
 //!
 //! Some programs ignore the case of names. So no condition holds if `IBAN` is an argument beside or instead of `iban`.
 
+mod logic;
+mod trigger;
+
 use super::evidence::{Evidence, EvidenceSource, SourceText, Spelling, come_from};
 use crate::classifier::excerpt;
 use crate::wildcard::matches_text;
@@ -140,7 +143,7 @@ impl Conditions {
             None => Ok((target, conditions)),
             Some(_) => Err(ConditionError {
                 at: "ask".to_owned(),
-                expected: "people can approve calls of tools, models and capabilities, and nothing else",
+                expected: "people can approve requests and calls of tools, models and capabilities, and nothing else",
             }),
         }
     }
@@ -522,16 +525,10 @@ impl FromStr for Conditions {
 
     fn from_str(text: &str) -> Result<Self, ConditionError> {
         let mut reader = ConditionReader { rest: text };
-        let mut conditions = vec![reader.condition()?];
-        while reader.word("and") {
-            conditions.push(reader.condition()?);
-        }
+        let all = reader.conditions()?.all;
         let approval = reader.approval();
         reader.end()?;
-        Ok(Self {
-            all: conditions,
-            approval,
-        })
+        Ok(Self { all, approval })
     }
 }
 
@@ -547,8 +544,20 @@ impl ConditionReader<'_> {
         }
     }
 
+    /// Reads conditions with `and` between them.
+    pub(super) fn conditions(&mut self) -> Result<Conditions, ConditionError> {
+        let mut all = vec![self.condition()?];
+        while self.word("and") {
+            all.push(self.condition()?);
+        }
+        Ok(Conditions {
+            all,
+            approval: None,
+        })
+    }
+
     /// Reads `ask`, and the name of the group, if they come next.
-    fn approval(&mut self) -> Option<Approval> {
+    pub(super) fn approval(&mut self) -> Option<Approval> {
         self.word("ask").then(|| {
             let text = self.rest.trim_start();
             let is_name = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
@@ -579,7 +588,7 @@ impl ConditionReader<'_> {
     }
 
     /// Reads a word that ends with a space or with the text.
-    fn word(&mut self, word: &str) -> bool {
+    pub(super) fn word(&mut self, word: &str) -> bool {
         let rest = self.rest.trim_start().strip_prefix(word);
         let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace));
         self.rest = rest.unwrap_or(self.rest);

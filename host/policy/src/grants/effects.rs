@@ -118,6 +118,12 @@ impl EffectClaims {
     /// effect counts.
     #[must_use]
     pub fn effect(&self, function: &FunctionId) -> Effect {
+        self.claimed(function).unwrap_or(Effect::Write)
+    }
+
+    /// Like [`EffectClaims::effect`], with `None` if the component claims nothing about the function.
+    #[must_use]
+    pub fn claimed(&self, function: &FunctionId) -> Option<Effect> {
         let id = function.unversioned();
         let last = id.rsplit('/').next().unwrap_or(id);
         let is_for_interface =
@@ -131,7 +137,7 @@ impl EffectClaims {
             .filter(|c| c.function == "*")
             .map(|c| c.effect)
             .max();
-        for_function.or(for_interface).unwrap_or(Effect::Write)
+        for_function.or(for_interface)
     }
 }
 

@@ -344,6 +344,15 @@ fn is_code(value: &str) -> bool {
         && chars.iter().all(|c| c.is_ascii_alphanumeric())
 }
 
+/// The form that all spellings of one value share, for `from`, for `once` and for restrictions.
+pub(super) fn identity(value: &str) -> String {
+    let mut normal = normal(value);
+    if is_code(value) {
+        normal.retain(|c| !is_separator(c));
+    }
+    normal
+}
+
 /// A text in lower case, with single spaces.
 fn normal(text: &str) -> String {
     let mut normal = String::with_capacity(text.len());
@@ -364,10 +373,7 @@ fn occurs(value: &str, text: &str, spelling: Spelling) -> bool {
         return false;
     }
     if spelling == Spelling::Loose && is_code(value) {
-        let code: String = normal(value)
-            .chars()
-            .filter(|c| !is_separator(*c))
-            .collect();
+        let code = identity(value);
         let first = code.chars().next().unwrap_or_default();
         return text.match_indices(first).any(|(start, _)| {
             let (before, rest) = text.split_at(start);

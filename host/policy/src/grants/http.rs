@@ -19,6 +19,10 @@
 //! The table form `{ request = "POST example.com/v1", on-unknown = "repeat" }` also sets the
 //! handling of a request with an unknown outcome. Without this setting, the method decides.
 
+mod reach;
+
+pub(super) use reach::readings;
+
 use super::capability::OnUnknown;
 use super::conditional::ConditionalGrant;
 use super::conditions::{ConditionError, Conditions};
@@ -152,6 +156,7 @@ impl HttpGrant {
             host,
             port,
             path,
+            ..
         } = facts
         else {
             return false;
@@ -203,7 +208,7 @@ impl FromStr for HttpGrant {
     type Err = HttpGrantError;
 
     fn from_str(text: &str) -> Result<Self, HttpGrantError> {
-        let (text, conditions) = Conditions::split_without_approval(text)?;
+        let (text, conditions) = Conditions::split(text)?;
         let (method, url) = text.split_once(' ').ok_or(HttpGrantError::Form)?;
         let (scheme, target) = match url.split_once("://") {
             Some((scheme, target)) if !scheme.contains('/') => (Some(scheme), target),
@@ -596,7 +601,7 @@ mod tests {
             path in "(/[a-zA-Z*%20:;@=-]{0,6}){0,4}(\\?[a-z*]{0,4})?",
         ) {
             let facts = request_facts(&method, Some(&scheme), Some(&authority), Some(&path));
-            if let CallFacts::Http { method, scheme, host, port, path } = &facts {
+            if let CallFacts::Http { method, scheme, host, port, path, .. } = &facts {
                 let grant: HttpGrant = suggestion(method, scheme, host, *port, path).parse().unwrap();
                 prop_assert!(grant.matches(&facts), "{} {:?}", grant, facts);
                 let elsewhere = request_facts(method, Some(scheme), Some("other.example"), Some(path));

@@ -36,6 +36,7 @@ impl MinimalGrants {
                 host,
                 port,
                 path,
+                ..
             } => {
                 let text = suggestion(method, scheme, host, *port, path);
                 let narrow = text.parse::<HttpGrant>().ok();
@@ -73,9 +74,14 @@ impl MinimalGrants {
                     original.with_access(required_access(needed)),
                 );
             }
-            CallFacts::Capability { interface, .. } => {
-                for (_, grant) in covering(&granted.capabilities, |grant| grant.matches(interface))
-                {
+            CallFacts::Capability {
+                interface,
+                function,
+                ..
+            } => {
+                for (_, grant) in covering(&granted.capabilities, |grant| {
+                    grant.matches_function(interface, function)
+                }) {
                     self.capabilities.insert(grant.to_string(), grant.clone());
                 }
             }
@@ -184,6 +190,7 @@ mod tests {
             file("/out", FileAccess::Read),
             file("/out", FileAccess::Write),
             CallFacts::Capability {
+                function: "f".into(),
                 interface: "manes:table/table@0.1".into(),
                 arguments: serde_json::Value::Null,
             },

@@ -1,7 +1,7 @@
 //! The policy: it decides whether a call is allowed, only from the facts of the call and the
 //! grants.
 //!
-//! A call without a matching grant is denied, and a grant can only add permissions. Each decision
+//! A call without a matching grant is denied, and a grant can only add permissions. A restriction can only take them away. Each decision
 //! names its rule. A denial also names the narrowest manifest line that would allow the call, or
 //! says that no line could.
 //!
@@ -31,15 +31,18 @@ mod http;
 mod minimal;
 mod once;
 mod publish;
+mod restriction;
 mod rule;
 #[cfg(feature = "schema")]
 mod schema;
 mod set;
+mod target;
 
 pub use approval::{
     ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, may_answer, verdict,
 };
 pub use capability::{CapabilityGrant, CapabilityGrantError, OnUnknown};
+pub use conditional::request_url;
 pub use conditions::{ConditionError, Conditions};
 pub use decision::Decision;
 pub use denial::{budget_value, denial_message, denial_message_in, denied_value};
@@ -50,7 +53,8 @@ pub use evidence::Evidence;
 pub use flow::FlowRules;
 pub use http::{HttpGrant, HttpGrantError};
 pub use minimal::MinimalGrants;
-pub use once::Once;
+pub use once::{Once, UsedValue};
 pub use publish::{PublishGrant, PublishGrantError};
+pub use restriction::{RESTRICT, Restriction, RestrictionError};
 pub use rule::{Rule, RuleError};
 pub use set::{Grants, PEOPLE, distinct_directories, variable_names};

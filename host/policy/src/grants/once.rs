@@ -1,7 +1,10 @@
 //! `once per order`: a tool may be called only once with the same values of these arguments.
 
 use super::conditions::{Argument, ConditionError, ConditionReader, other_case, text_of, values};
-use serde_json::Value as Json;
+use super::evidence::identity;
+use manes_format::ids::{Digest, hash};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -13,6 +16,17 @@ const VALUES_MAX: usize = 100;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Once(BTreeSet<Vec<String>>);
 
+/// A value that only one call may use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsedValue {
+    /// The words of its rule.
+    pub rule: String,
+    /// The hash that all spellings of the value share.
+    pub identity: Digest,
+    /// The hash of this spelling, which is the only one that version 0.4.0 reads and writes.
+    pub spelling: Digest,
+}
+
 impl Once {
     /// Takes `once per …` out of a rule, and returns it with the rest. It may stand before or after `if` and `ask`.
     pub(super) fn split(rule: &str) -> Result<Option<(Self, String)>, ConditionError> {
@@ -20,22 +34,45 @@ impl Once {
             return Ok(None);
         };
         let mut reader = ConditionReader { rest };
+        let once = Self::read(&mut reader)?;
+        Ok(Some((once, format!("{before}{}", reader.rest))))
+    }
+
+    /// Reads the names after `once per`.
+    pub(super) fn read(reader: &mut ConditionReader<'_>) -> Result<Self, ConditionError> {
         let mut paths = BTreeSet::from([reader.path()?]);
         while reader.symbol(",") {
             paths.insert(reader.path()?);
         }
-        Ok(Some((Self(paths), format!("{before}{}", reader.rest))))
+        Ok(Self(paths))
     }
 
     pub(super) fn paths(&self) -> impl Iterator<Item = &[String]> {
         self.0.iter().map(Vec::as_slice)
     }
 
-    /// The combinations of values that a call uses, in their normal form. Each item of a list counts by itself.
-    ///
-    /// # Errors
-    /// The arguments do not identify the call.
-    pub fn values(&self, arguments: &Json) -> Result<Vec<Vec<String>>, String> {
+    /// The values that a call of `name` uses up. An error says why the arguments do not identify the call.
+    pub(super) fn used(&self, name: &str, arguments: &Json) -> Result<Vec<UsedValue>, String> {
+        let rule = self.to_string();
+        let digest = |values: &[String]| {
+            Digest(hash(
+                "once",
+                &[json!([name, rule, values]).to_string().as_bytes()],
+            ))
+        };
+        let used = |spelled: &Vec<String>| UsedValue {
+            rule: rule.clone(),
+            identity: digest(&Vec::from_iter(spelled.iter().map(|value| identity(value)))),
+            spelling: digest(spelled),
+        };
+        let values = self
+            .values(arguments)
+            .map_err(|why| format!("{rule}, but {why}"))?;
+        Ok(values.iter().map(used).collect())
+    }
+
+    /// The combinations of values that a call uses, as it spells them. Each item of a list counts by itself.
+    fn values(&self, arguments: &Json) -> Result<Vec<Vec<String>>, String> {
         let mut combinations = vec![Vec::new()];
         for path in &self.0 {
             let name = path.join(".");
@@ -44,7 +81,8 @@ impl Once {
                 .map(|value| normal(value, &name))
                 .collect::<Result<_, _>>()?;
             let distinct = BTreeSet::from_iter(&found);
-            if self.0.len() == 1 && distinct.len() < found.len() {
+            let identities: BTreeSet<String> = found.iter().map(|value| identity(value)).collect();
+            if self.0.len() == 1 && identities.len() < found.len() {
                 return Err(format!("{name} contains the same value twice"));
             }
             if combinations.len() * distinct.len() > VALUES_MAX {
@@ -137,6 +175,7 @@ mod tests {
             json!([]),
             json!({ "id": 7 }),
             json!(["a", "A"]),
+            json!(["112-4481920", "1124481920"]),
         ] {
             assert!(values(unclear).is_err());
         }

@@ -8,6 +8,7 @@ use super::conditions::{ConditionError, Conditions, UnmetCondition};
 use super::decision::Decision;
 use super::evidence::Evidence;
 use super::once::Once;
+use super::restriction::Restriction;
 use crate::classifier::excerpt;
 use crate::classifier::{CallFacts, extras};
 use crate::toml::quoted;
@@ -34,6 +35,11 @@ pub enum RuleError {
         "{0:?} is not a name; write a name, as in \"files/read\", or with a wildcard, as in \"files/*\""
     )]
     Name(String),
+    /// The text belongs into another list.
+    #[error(
+        "{0:?} is a restriction; move it to the list `restrict`, and grant the tool here by its name"
+    )]
+    Restriction(String),
     /// The conditions are invalid.
     #[error(transparent)]
     Condition(#[from] ConditionError),
@@ -184,10 +190,15 @@ impl FromStr for Rule {
 
     fn from_str(text: &str) -> Result<Self, RuleError> {
         // The words may also be a part of a quoted value.
-        Self::parse(text, None).or_else(|error| {
-            let (once, rest) = Once::split(text)?.ok_or(error)?;
-            Self::parse(&rest, Some(once))
-        })
+        Self::parse(text, None)
+            .or_else(|error| {
+                let (once, rest) = Once::split(text)?.ok_or(error)?;
+                Self::parse(&rest, Some(once))
+            })
+            .map_err(|error| match text.parse::<Restriction>() {
+                Ok(_) => RuleError::Restriction(text.to_owned()),
+                Err(_) => error,
+            })
     }
 }
 

@@ -2,14 +2,14 @@
 
 use super::capability::CapabilityGrantTable;
 use super::http::HttpGrantTable;
-use super::{CapabilityGrant, HttpGrant, PublishGrant, Rule};
+use super::{CapabilityGrant, HttpGrant, PublishGrant, Restriction, Rule};
 use crate::budget::Budget;
 use crate::topic::Pattern;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use std::borrow::Cow;
 
-pub(super) const REQUEST: &str = r"^[^ ]+ [^ ]*/[^ ]*( +if .+)?$";
-pub(super) const INTERFACE: &str = r"^[A-Za-z][A-Za-z0-9-]*:[A-Za-z][A-Za-z0-9-]*/[A-Za-z][A-Za-z0-9-]*(@[0-9][A-Za-z0-9.+-]*)?( +if .+| +ask( +[A-Za-z0-9_-]+)?)?$";
+pub(super) const REQUEST: &str = r"^[^ ]+ [^ ]*/[^ ]*( +if .+| +ask( +[A-Za-z0-9_-]+)?)?$";
+pub(super) const INTERFACE: &str = r"^[A-Za-z][A-Za-z0-9-]*:[A-Za-z][A-Za-z0-9-]*/[A-Za-z][A-Za-z0-9-]*(@[0-9][A-Za-z0-9.+-]*)?(#[A-Za-z0-9_.*-]+)?( +if .+| +ask( +[A-Za-z0-9_-]+)?)?$";
 
 /// Implements `JsonSchema` for a text with these keywords. After `or`, a table can stand for the text.
 macro_rules! text {
@@ -41,6 +41,7 @@ text!(Budget, {
     "pattern": r"^ *([$][0-9]+([.][0-9]+)?|[0-9]+ +(tokens?|calls?|events?|minutes?))( of [^ ]+)? per (activation|flow|(user per )?(hour|day|month)) *$"
 });
 text!(Rule, { "pattern": r"^[^ ]+( +if .+| +ask( +[A-Za-z0-9_-]+)?)?( +once per .+)?$" });
+text!(Restriction, { "pattern": r"^([A-Z*_-]+ +)?[^ ]+/[^ ]* +(only +if .+|once +per .+|(never|ask( +[A-Za-z0-9_-]+)?)( +(if|unless) .+)?)$" });
 text!(HttpGrant, { "pattern": REQUEST } or HttpGrantTable);
 text!(CapabilityGrant, { "pattern": INTERFACE } or CapabilityGrantTable);
 

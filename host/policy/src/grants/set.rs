@@ -6,14 +6,18 @@
 use super::approval::{ApproverGroup, Approvers};
 use super::capability::{CapabilityGrant, OnUnknown};
 use super::conditional::{self, ConditionalGrant, covering, memory_arguments, request_arguments};
+use super::conditions::{Approval, Conditions};
 use super::decision::Decision;
 use super::directory::{DirectoryGrant, required_access};
 use super::effects::EffectClaims;
 use super::evidence::Evidence;
 use super::flow::FlowRules;
 use super::http::{HttpGrant, suggestion};
+use super::once::UsedValue;
 use super::publish::PublishGrant;
+use super::restriction::Restriction;
 use super::rule::{self, Rule};
+use super::target::Target;
 use crate::budget::Budgets;
 use crate::classifier::{
     CallFacts, Classification, Effect, FileAccess, MEMORY, MODELS, PEERS, PROOFS, SCHEDULES, TASKS,
@@ -22,6 +26,7 @@ use crate::classifier::{
 use crate::function::{FunctionId, unversioned};
 use crate::toml::quoted;
 use crate::topic::{Pattern, Topic};
+use crate::wildcard::matches_text;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
@@ -52,6 +57,9 @@ pub struct Grants {
     /// Keys in the memory that the agent may use.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub memory: Vec<Rule>,
+    /// What a call has to pass, whichever grant allows it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restrict: Vec<Restriction>,
     /// Rules for flows, by the topic of the event that starts them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub flows: BTreeMap<Pattern, FlowRules>,
@@ -85,9 +93,67 @@ impl Grants {
             let why = "a scheduled event would begin a flow without the rules of";
             return Decision::never(format!("{why} [flow.{}]", quoted(topic.as_str())));
         }
-        rules
+        let granted = rules
             .filter_map(|(topic, rules)| rules.decide(topic, facts, evidence))
-            .fold(self.decide_facts(facts, evidence), Decision::and)
+            .fold(self.decide_facts(facts, evidence), Decision::and);
+        let restricted = self
+            .restrict
+            .iter()
+            .filter_map(|restriction| restriction.decide(facts, evidence));
+        match restricted.reduce(Decision::and) {
+            None => granted,
+            // The denial must not suggest a grant, because none would help.
+            Some(denied @ Decision::Deny { .. }) => denied,
+            Some(asked) => granted.and(asked),
+        }
+    }
+
+    /// The values that an allowed call uses up for rules with `once`.
+    ///
+    /// # Errors
+    /// The arguments do not identify the call. The text begins with the rule.
+    pub fn used_once(&self, facts: &CallFacts) -> Result<Vec<UsedValue>, String> {
+        let mut used = Vec::new();
+        if let CallFacts::Tool { name, arguments } = facts {
+            for once in self
+                .tools
+                .iter()
+                .filter(|rule| rule.matches(name))
+                .filter_map(Rule::once)
+            {
+                used.extend(once.used(name, arguments)?);
+            }
+        }
+        for restriction in &self.restrict {
+            used.extend(restriction.used(facts)?);
+        }
+        Ok(used)
+    }
+
+    /// Whether a model should learn of this tool.
+    #[must_use]
+    pub fn offer_tool(&self, name: &str) -> bool {
+        let forbids = |line: &Restriction| {
+            line.is_total() && line.tool().is_some_and(|own| matches_text(own, name))
+        };
+        self.tools.iter().any(|rule| rule.matches(name)) && !self.restrict.iter().any(forbids)
+    }
+
+    /// Whether a person or a restriction has to see the whole of a request before it is sent.
+    #[must_use]
+    pub fn need_whole_requests(&self) -> bool {
+        let of_flows = self
+            .flows
+            .values()
+            .flat_map(|rules| rules.http.iter().flatten());
+        self.http
+            .iter()
+            .chain(of_flows)
+            .any(|grant| grant.conditions().approval().is_some())
+            || self.restrict.iter().any(|line| {
+                line.reads_body()
+                    || (line.asks_or_counts() && matches!(line.target, Target::Request(_)))
+            })
     }
 
     /// Whether a decision can depend on the event that started the flow, or on the answers of tools. People also see where
@@ -111,9 +177,12 @@ impl Grants {
             || need(&self.models)
             || need(&self.tools)
             || need(&self.memory)
+            || self.restrict.iter().any(|line| {
+                line.approval().is_some() || line.conditions().any(Conditions::need_evidence)
+            })
     }
 
-    /// Whether a decision about a capability or an event can depend on its arguments.
+    /// Whether a decision about a capability or an event can depend on its arguments, or one about a request on its body.
     #[must_use]
     pub fn need_arguments(&self, facts: &CallFacts) -> bool {
         fn need(grants: &[impl ConditionalGrant]) -> bool {
@@ -127,7 +196,9 @@ impl Grants {
             CallFacts::Capability { .. } => {
                 need(&self.capabilities)
                     || flows.any(|rules| rules.capabilities.as_deref().is_some_and(need))
+                    || self.restrict.iter().any(|line| line.covers(facts))
             }
+            CallFacts::Http { .. } => self.restrict.iter().any(|line| line.covers(facts)),
             _ => false,
         }
     }
@@ -152,23 +223,11 @@ impl Grants {
     /// Whether people have to approve some of the agent's calls.
     #[must_use]
     pub fn need_approvals(&self) -> bool {
-        fn need(grants: &[impl ConditionalGrant]) -> bool {
-            let mut approvals = grants.iter().map(|grant| grant.conditions().approval());
-            approvals.any(|approval| approval.is_some())
-        }
         let asks_people = |rule: &Rule| {
             let start = rule.name().split('*').next().unwrap_or_default();
             start.starts_with(PEOPLE) || (rule.name() != start && PEOPLE.starts_with(start))
         };
-        self.tools.iter().any(asks_people)
-            || need(&self.tools)
-            || need(&self.models)
-            || need(&self.capabilities)
-            || self.flows.values().any(|rules| {
-                need(rules.tools.as_deref().unwrap_or_default())
-                    || need(rules.models.as_deref().unwrap_or_default())
-                    || need(rules.capabilities.as_deref().unwrap_or_default())
-            })
+        self.tools.iter().any(asks_people) || self.approvals().next().is_some()
     }
 
     /// The groups with these names. An unknown group has no members, so it cannot approve a call.
@@ -187,19 +246,27 @@ impl Grants {
 
     /// The names of the groups that have to approve calls.
     pub fn approver_names(&self) -> impl Iterator<Item = &str> {
-        fn names(grants: &[impl ConditionalGrant]) -> impl Iterator<Item = &str> {
+        self.approvals()
+            .filter_map(|approval| approval.group.as_deref())
+    }
+
+    fn approvals(&self) -> impl Iterator<Item = &Approval> {
+        fn of(grants: &[impl ConditionalGrant]) -> impl Iterator<Item = &Approval> {
             grants
                 .iter()
-                .filter_map(|grant| grant.conditions().approval()?.group.as_deref())
+                .filter_map(|grant| grant.conditions().approval())
         }
         let flows = self.flows.values().flat_map(|rules| {
-            names(rules.capabilities.as_deref().unwrap_or_default())
-                .chain(names(rules.models.as_deref().unwrap_or_default()))
-                .chain(names(rules.tools.as_deref().unwrap_or_default()))
+            of(rules.capabilities.as_deref().unwrap_or_default())
+                .chain(of(rules.models.as_deref().unwrap_or_default()))
+                .chain(of(rules.tools.as_deref().unwrap_or_default()))
+                .chain(of(rules.http.as_deref().unwrap_or_default()))
         });
-        names(&self.capabilities)
-            .chain(names(&self.models))
-            .chain(names(&self.tools))
+        of(&self.capabilities)
+            .chain(of(&self.models))
+            .chain(of(&self.tools))
+            .chain(of(&self.http))
+            .chain(self.restrict.iter().filter_map(Restriction::approval))
             .chain(flows)
     }
 
@@ -234,11 +301,15 @@ impl Grants {
         claims: &EffectClaims,
     ) -> Effect {
         match &classification.facts {
-            CallFacts::Capability { interface, .. } => {
+            CallFacts::Capability {
+                interface,
+                function: name,
+                ..
+            } => {
                 let grants = self
                     .capabilities
                     .iter()
-                    .filter(|grant| grant.matches(interface));
+                    .filter(|grant| grant.matches_function(interface, name));
                 grants
                     .map(|grant| grant.minimum_effect(function))
                     .fold(claims.effect(function), Effect::max)
@@ -268,8 +339,14 @@ impl Grants {
     #[must_use]
     pub fn on_unknown(&self, facts: &CallFacts) -> OnUnknown {
         match facts {
-            CallFacts::Capability { interface, .. } => {
-                let covering = covering(&self.capabilities, |grant| grant.matches(interface));
+            CallFacts::Capability {
+                interface,
+                function,
+                ..
+            } => {
+                let covering = covering(&self.capabilities, |grant| {
+                    grant.matches_function(interface, function)
+                });
                 most_cautious(covering.map(|(_, grant)| grant.on_unknown())).unwrap_or_default()
             }
             CallFacts::Http { method, .. } => {
@@ -307,6 +384,7 @@ impl Grants {
                 host,
                 port,
                 path,
+                ..
             } => {
                 let suggestion = suggestion(method, scheme, host, *port, path);
                 self.http_decision(facts, &suggestion, evidence)
@@ -316,8 +394,9 @@ impl Grants {
             } => self.file_decision(facts, directory, *access),
             CallFacts::Capability {
                 interface,
+                function,
                 arguments,
-            } => self.capability_decision(facts, interface, arguments, evidence),
+            } => self.capability_decision(facts, interface, function, arguments, evidence),
             CallFacts::Event {
                 topic,
                 data,
@@ -326,7 +405,7 @@ impl Grants {
                 let decision = self.event_decision(facts, topic, data, evidence);
                 if *is_scheduled {
                     // Each scheduled event begins a new flow, with new budgets. So this needs a grant of its own.
-                    decision.and(self.capability_decision(facts, SCHEDULES, data, evidence))
+                    decision.and(self.capability_decision(facts, SCHEDULES, "set", data, evidence))
                 } else {
                     decision
                 }
@@ -420,13 +499,20 @@ impl Grants {
         &self,
         facts: &CallFacts,
         interface: &str,
+        function: &str,
         arguments: &Json,
         evidence: &Evidence,
     ) -> Decision {
-        let covering = covering(&self.capabilities, |grant| grant.matches(interface));
+        let covering = covering(&self.capabilities, |grant| {
+            grant.matches_function(interface, function)
+        });
         conditional::decide("capabilities", covering, facts, arguments, evidence).unwrap_or_else(
             || {
-                let line = format!("capabilities = [{}]", quoted(unversioned(interface)));
+                let mut grant = unversioned(interface).to_owned();
+                if self.has_capability(interface) && !function.is_empty() {
+                    grant = format!("{grant}#{function}");
+                }
+                let line = format!("capabilities = [{}]", quoted(&grant));
                 Decision::missing(facts.to_string(), line)
             },
         )
@@ -474,6 +560,19 @@ pub fn variable_names<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<
 }
 
 impl FlowRules {
+    /// The lists as grants, in which a missing list allows nothing.
+    pub(super) fn grants(&self) -> Grants {
+        Grants {
+            publish: self.publish.clone().unwrap_or_default(),
+            http: self.http.clone().unwrap_or_default(),
+            capabilities: self.capabilities.clone().unwrap_or_default(),
+            models: self.models.clone().unwrap_or_default(),
+            tools: self.tools.clone().unwrap_or_default(),
+            memory: self.memory.clone().unwrap_or_default(),
+            ..Grants::default()
+        }
+    }
+
     /// Decides about a call in a flow. `None` if these rules say nothing about it.
     fn decide(&self, topic: &Pattern, facts: &CallFacts, evidence: &Evidence) -> Option<Decision> {
         if let CallFacts::Many(all) = facts {
@@ -482,15 +581,7 @@ impl FlowRules {
                 .filter_map(|facts| self.decide(topic, facts, evidence));
             return decisions.reduce(Decision::and);
         }
-        let grants = self.limit(facts).then(|| Grants {
-            publish: self.publish.clone().unwrap_or_default(),
-            http: self.http.clone().unwrap_or_default(),
-            capabilities: self.capabilities.clone().unwrap_or_default(),
-            models: self.models.clone().unwrap_or_default(),
-            tools: self.tools.clone().unwrap_or_default(),
-            memory: self.memory.clone().unwrap_or_default(),
-            ..Grants::default()
-        })?;
+        let grants = self.limit(facts).then(|| self.grants())?;
         Some(
             grants
                 .decide_facts(facts, evidence)
@@ -586,6 +677,7 @@ mod tests {
         );
         missing(
             CallFacts::Capability {
+                function: "f".into(),
                 interface: "manes:table/table@0.1".into(),
                 arguments: Json::Null,
             },
@@ -612,6 +704,7 @@ mod tests {
         assert_eq!(rule(file("/out", FileAccess::Write)), "directories[1] /out");
         assert_eq!(
             rule(CallFacts::Capability {
+                function: "f".into(),
                 interface: "manes:table/table@0.1".into(),
                 arguments: Json::Null,
             }),
@@ -619,6 +712,7 @@ mod tests {
         );
         assert_eq!(
             rule(CallFacts::Capability {
+                function: "f".into(),
                 interface: "a:b/c@2".into(),
                 arguments: Json::Null,
             }),
@@ -649,6 +743,7 @@ mod tests {
         };
         let request = |host, path| request_facts("GET", None, Some(host), Some(path));
         let buy = |arguments: Json| CallFacts::Capability {
+            function: "f".into(),
             interface: "my:shop/orders@0.1".into(),
             arguments,
         };
@@ -777,6 +872,7 @@ mod tests {
             Effect::Local
         );
         let capability = |interface: &str| CallFacts::Capability {
+            function: "f".into(),
             interface: interface.into(),
             arguments: Json::Null,
         };
@@ -786,6 +882,7 @@ mod tests {
         );
         assert_eq!(full().on_unknown(&capability("x:y/z")), OnUnknown::Fail);
         let request = |method: &str| CallFacts::Http {
+            body: None,
             method: method.into(),
             scheme: "https".into(),
             host: "example.com".into(),

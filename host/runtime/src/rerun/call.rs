@@ -99,7 +99,13 @@ impl Call {
     }
 
     pub(super) fn question(asked: QuestionBody) -> Self {
-        Self::new(Kind::Question, asked.about, asked.arguments)
+        // Up to version 0.4, a question did not name the function of a capability. The call that follows it does.
+        let target = asked
+            .about
+            .split_once('#')
+            .filter(|(interface, _)| interface.contains(':'))
+            .map_or(&*asked.about, |(interface, _)| interface);
+        Self::new(Kind::Question, target, asked.arguments)
     }
 
     /// The key of the memory that the call touches, or the beginning of its keys.

@@ -5,6 +5,7 @@ use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, render};
 use manes_policy::classifier::{CallFacts, Classification, FileAccess, request_facts};
+use manes_policy::function::unversioned;
 use manes_policy::grants::{CapabilityGrant, Decision, Evidence, Grants};
 use serde_json::Value as Json;
 
@@ -12,22 +13,7 @@ use serde_json::Value as Json;
 pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<CommandExit> {
     let manifest = context::manifest(global)?;
     let name = &args.name;
-    let grants = manifest.grants(name).ok_or_else(|| {
-        let known: Vec<&str> = manifest
-            .agent
-            .keys()
-            .chain(manifest.capability.keys())
-            .map(String::as_str)
-            .collect();
-        let known = if known.is_empty() {
-            "nothing".to_owned()
-        } else {
-            known.join(", ")
-        };
-        usage(format!(
-            "the manifest has no agent or capability {name}; it has: {known}"
-        ))
-    })?;
+    let grants = super::grants_of(&manifest, name)?;
     let evidence = Evidence::new(args.event.as_deref().unwrap_or_default());
     let evidence = evidence
         .with_topic(args.topic.as_deref().unwrap_or_default())
@@ -54,9 +40,12 @@ pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<Com
         Decision::Allow { .. } => None,
     };
     if global.json {
-        let shape = serde_json::json!({
+        let mut shape = serde_json::json!({
             "name": name, "what": what, "allowed": allowed, "rule": rule, "allow_with": allow_with,
         });
+        if let (Some(fields), Some(groups)) = (shape.as_object_mut(), decision.approvers()) {
+            fields.insert("asks".to_owned(), serde_json::json!(groups));
+        }
         print_line!("{shape}");
     } else {
         let style = render::Style::stdout();
@@ -69,7 +58,16 @@ pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<Com
             (Some(line), _) => format!("\nin its section, allow with: {line}"),
             (None, false) if rule == "never" => "\nno grant could allow it".to_owned(),
             (None, false) => String::new(),
-            (None, true) => String::new(),
+            (None, true) => match decision.approvers() {
+                Some(groups) if groups.is_empty() => {
+                    "\nonly after the approval of a person".to_owned()
+                }
+                Some(groups) => format!(
+                    "\nonly after the approval of {}",
+                    Vec::from_iter(groups.clone()).join(" and ")
+                ),
+                None => String::new(),
+            },
         };
         let by = if rule == "never" {
             String::new()
@@ -96,6 +94,28 @@ pub(super) fn explain(global: &Global, args: &ExplainArgs) -> anyhow::Result<Com
     } else {
         CommandExit::Rejected
     })
+}
+
+/// The function that a call names. It may be left out only if no rule depends on it.
+fn function_of(grants: &Grants, called: &CapabilityGrant) -> anyhow::Result<String> {
+    let interface = unversioned(called.interface());
+    let mut rules = grants
+        .capabilities
+        .iter()
+        .map(ToString::to_string)
+        .chain(grants.restrict.iter().map(ToString::to_string));
+    let names_function = |rule: String| {
+        rule.split(' ')
+            .next()
+            .is_some_and(|target| target.starts_with(interface) && target.contains('#'))
+    };
+    match called.function() {
+        "*" if rules.any(names_function) => Err(usage(format!(
+            "the rules differ between the functions; name one, as in {interface}#FUNCTION"
+        ))),
+        "*" => Ok(String::new()),
+        name => Ok(name.to_owned()),
+    }
 }
 
 /// Reads the arguments of a call.
@@ -199,11 +219,17 @@ fn decide(
                     .map_err(|error| usage(format!("{error}")))?;
                 CallFacts::Capability {
                     interface: grant.interface().to_owned(),
+                    function: function_of(grants, &grant)?,
                     arguments: arguments()?,
                 }
             }
         }
-        [method, url] => {
+        [method, url, body @ ..] if body.is_empty() || url.contains("://") => {
+            let given = rest
+                .trim_start()
+                .strip_prefix(url)
+                .unwrap_or_default()
+                .trim();
             let (scheme, rest) = url.split_once("://").ok_or_else(|| {
                 usage(format!(
                     "write the URL with its scheme, as in {method} https://{url}"
@@ -217,12 +243,16 @@ fn decide(
                 )));
             }
             let path = if path.is_empty() { "/" } else { path };
-            request_facts(
+            let mut facts = request_facts(
                 &method.to_ascii_uppercase(),
                 Some(scheme),
                 Some(authority),
                 Some(path),
-            )
+            );
+            if let CallFacts::Http { body, .. } = &mut facts {
+                *body = Some(Box::new(json(url, given)?));
+            }
+            facts
         }
         _ => return Err(invalid()),
     };

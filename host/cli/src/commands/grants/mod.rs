@@ -8,6 +8,7 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, render};
 use manes_ledger::LedgerReader;
+use manes_policy::grants::Grants;
 use manes_runtime::grants::{self, ReplayedFlow};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query::FlowRecord;
@@ -16,12 +17,31 @@ use manes_server::replay;
 use manes_system::System;
 use std::path::Path;
 
-/// Suggests grants, or explains a decision.
+/// Shows or suggests grants, or explains a decision.
 pub(crate) async fn grants(global: &Global, command: GrantsCommand) -> anyhow::Result<CommandExit> {
     match command {
         GrantsCommand::Suggest(args) => suggest(global, &args).await,
         GrantsCommand::Explain(args) => explain::explain(global, &args),
     }
+}
+
+fn grants_of(manifest: &Manifest, name: &str) -> anyhow::Result<Grants> {
+    manifest.grants(name).ok_or_else(|| {
+        let known: Vec<&str> = manifest
+            .agent
+            .keys()
+            .chain(manifest.capability.keys())
+            .map(String::as_str)
+            .collect();
+        let known = if known.is_empty() {
+            "nothing".to_owned()
+        } else {
+            known.join(", ")
+        };
+        usage(format!(
+            "the manifest has no agent or capability {name}; it has: {known}"
+        ))
+    })
 }
 
 /// Replays a flow to find its calls.

@@ -1,0 +1,91 @@
+//! Conditions that make a restriction apply, as in `ask if amount > 50`.
+//!
+//! A doubtful value does not meet the condition of a grant. Here it does, or `"5000"` would escape the question that `5000` raises.
+
+use super::{Argument, Check, Condition, Conditions, Constant, text_of, values};
+use crate::grants::evidence::identity;
+use crate::wildcard::matches_text;
+use serde_json::Value as Json;
+
+impl Conditions {
+    /// The reason why a text meets `*@example.com` only in appearance: the wildcard covers a further address.
+    pub(in crate::grants) fn hidden_address(&self, arguments: &Json) -> Option<String> {
+        let is_list = |argument: &Argument<'_>| matches!(argument, Argument::Value(Json::String(text)) if text.matches('@').count() > 1);
+        let mut on_addresses = self.all.iter().filter(|condition| {
+            condition
+                .choices()
+                .into_iter()
+                .flatten()
+                .any(|one| one.text.contains('@') && one.text.contains('*'))
+        });
+        let fooled = on_addresses
+            .find(|condition| values(arguments, &condition.path).iter().any(is_list))?;
+        Some(format!(
+            "{} contains several addresses in one text",
+            fooled.path.join(".")
+        ))
+    }
+
+    /// False only if an argument clearly fails a condition, or if an optional one is missing.
+    pub(in crate::grants) fn may_hold(&self, arguments: &Json, user: Option<&str>) -> bool {
+        self.all.iter().all(|condition| {
+            values(arguments, &condition.path)
+                .into_iter()
+                .any(|argument| match argument {
+                    Argument::Value(value) => condition.may_hold(value, user),
+                    Argument::Missing => !condition.is_optional,
+                    Argument::OtherType | Argument::OtherCase(_) => true,
+                })
+        })
+    }
+}
+
+impl Condition {
+    fn may_hold(&self, value: &Json, user: Option<&str>) -> bool {
+        match (self.choices(), &self.check) {
+            (Some(all), _) => {
+                all.iter().any(|one| one.may_equal(value, user))
+                    || !all.iter().any(|one| one.has_type_of(value))
+            }
+            (None, Check::Compare(comparison, limit)) => {
+                !value.is_number() || limit.compares(*comparison, value)
+            }
+            (None, _) => true,
+        }
+    }
+}
+
+impl Constant {
+    pub(super) fn has_type_of(&self, value: &Json) -> bool {
+        let is_flag = |text: &str| text.parse::<bool>().is_ok();
+        match value {
+            Json::Bool(_) => is_flag(&self.text),
+            Json::Number(_) => self.text.parse::<f64>().is_ok() || self.is_user(),
+            // Libraries read many texts as true or false.
+            Json::String(text) => !is_flag(&self.text) || is_flag(text),
+            _ => false,
+        }
+    }
+
+    fn may_equal(&self, value: &Json, user: Option<&str>) -> bool {
+        let text = text_of(value);
+        if self.is_user() {
+            return user.is_none_or(|user| identity(user) == identity(&text));
+        }
+        let is_unclear_path = text
+            .split(['/', '\\'])
+            .any(|segment| matches!(segment, "." | ".."))
+            || (self.text.starts_with('/') && (!text.starts_with('/') || text.contains("//")));
+        let is_in_folder = self.text.ends_with('/') && format!("{text}/").starts_with(&self.text);
+        let number = |text: &str| text.trim().parse::<f64>().ok();
+        let is_equal = match number(&self.text).zip(number(&text)) {
+            Some((own, other)) => own == other,
+            None => {
+                let plain = |text: &str| identity(text).replace([' ', '-'], "");
+                let mut parts = text.split([',', ';', '<', '>']).chain([&*text]);
+                parts.any(|part| matches_text(&plain(&self.text), &plain(part)))
+            }
+        };
+        is_equal || is_in_folder || is_unclear_path
+    }
+}

@@ -1,0 +1,173 @@
+//! The requests that a restriction covers, and comparisons between the addresses of two rules.
+
+use super::{HostPattern, HttpGrant, is_under};
+use crate::classifier::{CallFacts, nested_fields};
+use crate::grants::conditional::{numbered, request_arguments};
+use crate::percent;
+use serde_json::{Value as Json, json};
+
+impl HttpGrant {
+    /// Whether a server may take a request for one to this address. A grant has to err on the narrow side, and a restriction on the wide one.
+    pub(in crate::grants) fn resembles(&self, facts: &CallFacts) -> bool {
+        let CallFacts::Http {
+            method,
+            host,
+            port,
+            path,
+            ..
+        } = facts
+        else {
+            return false;
+        };
+        self.method
+            .as_ref()
+            .is_none_or(|own| own == method || (own == "GET" && method == "HEAD"))
+            && self.hosts.matches(host)
+            && self.port.is_none_or(|own| own == *port)
+            && may_be_under(path, &self.path)
+    }
+
+    /// Whether this grant covers every request of another one.
+    pub(in crate::grants) fn includes(&self, other: &Self) -> bool {
+        (self.method.is_none() || self.method == other.method)
+            && (self.scheme.is_none() || self.scheme == other.scheme)
+            && self.hosts.includes(&other.hosts)
+            && (self.port == other.port
+                || self.port.or(other.usual_port()) == other.port.or(other.usual_port()))
+            && is_under(&other.path, &self.path)
+    }
+
+    /// The requests of a grant that this restriction covers.
+    pub(in crate::grants) fn part_of(&self, grant: &Self) -> Option<Self> {
+        let mut part = grant.clone();
+        match (&self.method, &grant.method) {
+            (Some(one), Some(other)) if one != other => return None,
+            (method, None) => part.method.clone_from(method),
+            _ => {}
+        }
+        match (self.port, grant.port.or(grant.usual_port())) {
+            (None, _) => {}
+            (Some(port @ (80 | 443)), None) => {
+                part.scheme = Some(if port == 80 { "http" } else { "https" }.to_owned())
+            }
+            (one, other) if one != other => return None,
+            _ => {}
+        }
+        if !self.hosts.includes(&grant.hosts) {
+            part.hosts = grant
+                .hosts
+                .includes(&self.hosts)
+                .then(|| self.hosts.clone())?;
+        }
+        if !may_be_under(&grant.path, &self.path) {
+            part.path = may_be_under(&self.path, &grant.path).then(|| self.path.clone())?;
+        }
+        Some(part)
+    }
+
+    /// The address in a form that all spellings of a restriction share. Stored hashes depend on it.
+    pub(in crate::grants) fn place(&self) -> String {
+        let path = segments(&self.path)
+            .map(|segment| format!("/{segment}"))
+            .collect();
+        let port = self.port.filter(|port| ![80, 443].contains(port));
+        Self {
+            method: None,
+            scheme: None,
+            port,
+            path,
+            ..self.clone()
+        }
+        .to_string()
+    }
+
+    fn usual_port(&self) -> Option<u16> {
+        self.scheme
+            .as_ref()
+            .map(|scheme| if scheme == "http" { 80 } else { 443 })
+    }
+}
+
+impl HostPattern {
+    fn includes(&self, other: &Self) -> bool {
+        match (self, other) {
+            (_, Self::One(host)) => self.matches(&host.to_string()),
+            (Self::Below(own), Self::Below(name)) => own == name || self.matches(name),
+            (Self::One(_), Self::Below(_)) => false,
+        }
+    }
+}
+
+/// Servers variously ignore the case of letters, empty segments, and parameters after `;`.
+fn segments(path: &str) -> impl Iterator<Item = String> {
+    let plain = |segment: &str| {
+        let segment = percent::decoded(segment).unwrap_or_else(|| segment.to_owned());
+        segment
+            .split(';')
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_lowercase()
+    };
+    path.split('?')
+        .next()
+        .unwrap_or_default()
+        .split('/')
+        .map(plain)
+        .filter(|segment| !segment.is_empty())
+}
+
+/// The arguments of a request for restrictions: as it was sent, and with its path as a tolerant server reads it.
+pub(in crate::grants) fn readings(facts: &CallFacts) -> Option<[Json; 2]> {
+    let (CallFacts::Http { path, body, .. }, Json::Object(mut sent)) =
+        (facts, request_arguments(facts))
+    else {
+        return None;
+    };
+    // No condition holds for this value, or for a field below it.
+    let unclear = || json!([{}, ""]);
+    let (path, query) = path.split_once('?').unwrap_or((path, ""));
+    let mut query = nested_fields(query.as_bytes());
+    let mut body = match body.as_deref() {
+        Some(Json::Null) => json!({}),
+        body => body.cloned().unwrap_or_else(unclear),
+    };
+    // Some servers merge the query and the body, so a field of one is in doubt in the other.
+    if let Json::Object(body) = &mut body {
+        let [of_query, of_body] = [&query, body]
+            .map(|fields| Vec::from_iter(fields.keys().map(|name| (name.clone(), unclear()))));
+        body.extend(of_query);
+        query.extend(of_body);
+    }
+    sent.extend([
+        ("query".to_owned(), query.into()),
+        ("body".to_owned(), body),
+    ]);
+    if path.contains("//") {
+        sent.insert("segment".to_owned(), unclear());
+    }
+    let plain = Vec::from_iter(segments(path)).join("/");
+    let plain = plain.trim_end_matches(".json").trim_end_matches(".xml");
+    let mut tolerant = sent.clone();
+    tolerant.insert("path".to_owned(), format!("/{plain}").into());
+    tolerant.insert(
+        "segment".to_owned(),
+        numbered(
+            plain
+                .split_terminator('/')
+                .map(|segment| Some(segment.to_owned())),
+        ),
+    );
+    Some([sent.into(), tolerant.into()])
+}
+
+/// A segment may also have an ending such as `.json`.
+fn may_be_under(path: &str, prefix: &str) -> bool {
+    let mut sent = segments(path);
+    segments(prefix).all(|wanted| {
+        let segment = sent.next().unwrap_or_default();
+        segment
+            .strip_prefix(&wanted)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+    })
+}
