@@ -167,8 +167,8 @@ pub(crate) async fn build_source(target: &BuildTarget, home: &Path) -> Result<()
         Language::C | Language::Cpp => c::build(&build, language).await,
         Language::Zig => zig::build(&build).await,
     }?;
-    let component =
-        encode::link_http(component).context("cannot add the HTTP client to the component")?;
+    let component = encode::link_http(component, target.sends_whole)
+        .context("cannot add the HTTP client to the component")?;
     write(&target.component, &component)
 }
 

@@ -11,6 +11,8 @@ use wit_component::ComponentEncoder;
 /// Implements `manes:http/client` with `wasi:http`. `just components` builds it from
 /// `guests/capabilities/http-client`.
 const HTTP_CLIENT: &[u8] = include_bytes!("../http-client.wasm");
+/// Implements it so that the host sees each request as a whole.
+const WHOLE_REQUESTS: &str = include_str!("../adapter/whole-requests.wat");
 const HTTP_INTERFACE: &str = "manes:http/client@";
 
 /// The functions of WASI preview 1 for compilers that do not know components.
@@ -21,7 +23,15 @@ const PREVIEW_1: &str = "wasi_snapshot_preview1";
 
 /// The digest of all code that builds add to components.
 pub(crate) fn digest() -> Digest {
-    Digest::of(&[HTTP_CLIENT, ADAPTER.as_bytes(), ADAPTER_WIT.as_bytes()].concat())
+    Digest::of(
+        &[
+            HTTP_CLIENT,
+            WHOLE_REQUESTS.as_bytes(),
+            ADAPTER.as_bytes(),
+            ADAPTER_WIT.as_bytes(),
+        ]
+        .concat(),
+    )
 }
 
 /// Makes a component of a core module that has the imports and exports of the world.
@@ -72,7 +82,7 @@ pub(crate) fn without_debug_information(module: &[u8]) -> Result<Vec<u8>> {
 ///
 /// # Errors
 /// The component is invalid.
-pub(crate) fn link_http(component: Vec<u8>) -> Result<Vec<u8>> {
+pub(crate) fn link_http(component: Vec<u8>, sends_whole: bool) -> Result<Vec<u8>> {
     let mut graph = CompositionGraph::new();
     let package = Package::from_bytes(
         "manes:component",
@@ -89,7 +99,11 @@ pub(crate) fn link_http(component: Vec<u8>) -> Result<Vec<u8>> {
         return Ok(component);
     }
     let socket = graph.register_package(package)?;
-    let client = Package::from_bytes("manes:http-client", None, HTTP_CLIENT, graph.types_mut())?;
+    let client = match sends_whole {
+        true => wat::parse_str(WHOLE_REQUESTS)?,
+        false => HTTP_CLIENT.to_vec(),
+    };
+    let client = Package::from_bytes("manes:http-client", None, client, graph.types_mut())?;
     let client = graph.register_package(client)?;
     wac_graph::plug(&mut graph, vec![client], socket)?;
     Ok(graph.encode(EncodeOptions::default())?)

@@ -66,6 +66,8 @@ pub struct BuildTarget {
     pub(crate) outside_folders: Vec<PathBuf>,
     /// The program's own tools that the manifest names.
     pub(crate) own: Option<Wanted>,
+    /// True if its rules have to see the body of a request before it is sent.
+    pub(crate) sends_whole: bool,
     /// The manifest's folder.
     pub folder: PathBuf,
     /// The folder with the sources of this component alone.
@@ -126,6 +128,9 @@ impl BuildTarget {
                 .agent
                 .get(files.name)
                 .and_then(manes_manifest::AgentSection::wanted_tools),
+            sends_whole: manifest
+                .grants(files.name)
+                .is_some_and(|grants| grants.need_whole_requests()),
             component: manifest.resolve(files.component),
             method,
             folder: manifest.folder.clone(),
@@ -166,8 +171,13 @@ impl BuildTarget {
                     .function
                     .as_ref()
                     .map(|function| format!(" for {function} with {}", self.program_inputs()));
+                let client = if self.sends_whole {
+                    " for whole requests"
+                } else {
+                    ""
+                };
                 format!(
-                    "source {source} with {sdk} and {linked}{}",
+                    "source {source} with {sdk} and {linked}{client}{}",
                     program.unwrap_or_default()
                 )
             }

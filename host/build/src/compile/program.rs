@@ -96,7 +96,7 @@ pub(super) async fn build(
                 .then(|| format!("{SEPARATOR}{}", json!(built))),
         );
     }
-    let mut component = encode::link_http(interpreter)?;
+    let mut component = encode::link_http(interpreter, target.sends_whole)?;
     manes_format::program::append(&mut component, &text);
     Ok(component)
 }
