@@ -32,6 +32,7 @@ use manes_engine::provider::HostProviders;
 use manes_engine::recorded::calls;
 use manes_engine::recorded::kept::Kept;
 use manes_engine::recorded::prior_writes::PriorWrites;
+use manes_engine::recorded::served::ServedCalls;
 use manes_engine::scheduling::threads::AgentThreads;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::next_step::NextStep;
@@ -361,6 +362,16 @@ pub async fn execute(
     };
     let prefix = task.begun.map(|begun| RecordedPrefix {
         was_dropped: task.was_dropped,
+        // Restoring providers takes time and memory. It is worth that where people would otherwise have answered in vain.
+        served: match deployment
+            .active_grants
+            .iter()
+            .chain([&deployment.grants])
+            .any(|grants| grants.need_approvals())
+        {
+            true => ServedCalls::of(&begun.calls),
+            false => ServedCalls::forgotten(&begun.calls),
+        },
         ..prefix(begun, fork.clone())
     });
     let missing = prefix.as_ref().and_then(|prefix| prefix.missing.clone());

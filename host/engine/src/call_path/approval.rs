@@ -121,6 +121,12 @@ impl CallPath {
         let Some(GivenAnswer { status, answer, .. }) = answered else {
             let facts = &classification.facts;
             self.check_user_budgets(call, facts, args).await?;
+            if let Some(why) = self.obstacle_to_waiting(args) {
+                let why = format!(
+                    "{facts} needs an approval, but the agent could not continue after it: {why}"
+                );
+                return Err(Refusal::Deny(AbortReason::Denied(why)));
+            }
             let arguments = match facts {
                 CallFacts::Tool { arguments, .. } => arguments.clone(),
                 CallFacts::Http { .. } => shown_request(facts, args.first()),

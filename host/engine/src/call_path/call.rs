@@ -4,8 +4,10 @@ use super::HandleTable;
 use super::approval::named;
 use super::boxed::boxed;
 use super::open::OpenCalls;
+use super::perform::Begun;
 use super::progress::Progress;
 use super::refuse::EqualCalls;
+use super::resources::Resources;
 use super::snippet::{SnippetRole, ask_agent};
 use super::started::id_in;
 use super::wait::Absence;
@@ -72,6 +74,7 @@ pub struct CallPath {
     /// The calls that the guest has started.
     pub(super) open: OpenCalls,
     pub(super) absence: Absence,
+    pub(super) resources: Resources,
     pub(super) snippet: SnippetRole,
 }
 
@@ -114,6 +117,7 @@ impl CallPath {
             prior: PriorCalls::default(),
             open: OpenCalls::default(),
             absence: Absence::default(),
+            resources: Resources::default(),
             snippet: SnippetRole::None,
         };
         path.with_active_grants(None)
@@ -247,7 +251,9 @@ impl CallPath {
             // The records may go on after a started call without an outcome.
             JournalAnswer::Unknown { .. } if call.started.is_some() => false,
             JournalAnswer::Make => true,
-            _ => self.check_survived(&args).map(|()| true)?,
+            _ => boxed(|| self.restore_resources(&args))
+                .await
+                .map(|()| true)?,
         };
         if is_live && !self.open.is_idle() && !self.journal.is_replaying() {
             boxed(|| self.catch_up()).await?;
@@ -289,6 +295,7 @@ impl CallPath {
         let may_change_memory = self.scope == CallScope::Agent && is_capability(&call.provider);
         let digest = self.call_digest(classification, &call.args);
         let decided = (classification, decision);
+        let mut is_made = false;
         let outcome = match answer {
             JournalAnswer::Recorded(recorded) => {
                 self.take_recorded(&call, classification, &args, &recorded)?;
@@ -299,6 +306,13 @@ impl CallPath {
                         .await
                         .map_err(|failure| blame(failure, BASE))?;
                 }
+                is_made = self.keep_for_restoring(
+                    function,
+                    &call,
+                    classification,
+                    &args,
+                    outcome.as_ref(),
+                );
                 outcome
             }
             JournalAnswer::Chosen(answer) => self.answer(function, call, &answer, &args)?,
@@ -309,10 +323,21 @@ impl CallPath {
                     call.earlier = Some(intent);
                     self.may_repeat(&function.id, &call, classification, UNKNOWN)?;
                 }
-                self.perform(function, call, decided, before, args.clone())
+                match self
+                    .begin(function, call, decided, before, args.clone())
                     .await?
+                {
+                    Begun::Answered(outcome) => outcome,
+                    Begun::Ready(call) => {
+                        is_made = true;
+                        boxed(|| self.run(*call)).await?
+                    }
+                }
             }
         };
+        if is_made {
+            self.track_resources(&function.id, classification, &args, outcome.as_ref());
+        }
         self.classifier
             .observe_outcome(&function.id, &args, outcome.as_ref());
         if let (Some(outcome), true) = (&outcome, may_change_memory) {
@@ -429,28 +454,6 @@ impl CallPath {
             actual: text(&call.args),
             difference: Some(difference),
         })))
-    }
-
-    /// Fails if the call needs a handle that ended with the host. Only handles of the base world
-    /// survive.
-    fn check_survived(&self, args: &[Value]) -> Result<(), AbortReason> {
-        let mut foreign = self.handles.foreign_handle(BASE).cloned();
-        args.iter().for_each(|arg| {
-            arg.handles(&mut |handle| {
-                if handle.provider != BASE {
-                    foreign.get_or_insert_with(|| handle.clone());
-                }
-            });
-        });
-        match foreign {
-            None => Ok(()),
-            Some(handle) => {
-                let why = format!(
-                    "cannot continue the attempt from its records: {handle} no longer exists"
-                );
-                Err(AbortReason::Interrupted(why))
-            }
-        }
     }
 
     /// True if the base world may answer a call that the record does not have. That happens only in

@@ -31,10 +31,12 @@ impl HandleTable {
     /// A live handle that belongs to another provider than `provider`.
     #[must_use]
     pub fn foreign_handle(&self, provider: &str) -> Option<&Handle> {
-        self.slots
-            .iter()
-            .flatten()
-            .find(|handle| handle.provider != provider)
+        self.all().find(|handle| handle.provider != provider)
+    }
+
+    /// The live handles.
+    pub fn all(&self) -> impl Iterator<Item = &Handle> {
+        self.slots.iter().flatten()
     }
 
     /// The number of live handles.

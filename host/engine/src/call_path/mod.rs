@@ -35,6 +35,7 @@ mod pieces;
 mod progress;
 mod refuse;
 mod repeat;
+mod resources;
 mod run;
 mod snippet;
 mod started;

@@ -30,21 +30,6 @@ pub(super) enum Begun<'a> {
 }
 
 impl CallPath {
-    /// Makes a call, unless it is denied or an earlier attempt has a result for it, such as `before`.
-    pub(super) async fn perform(
-        &mut self,
-        function: &InterfaceFunction,
-        call: CallRecord<'_>,
-        decided: (&Classification, &Decision),
-        before: Option<Vec<u8>>,
-        args: Vec<Value>,
-    ) -> Result<Option<Value>, AbortReason> {
-        match self.begin(function, call, decided, before, args).await? {
-            Begun::Answered(outcome) => Ok(outcome),
-            Begun::Ready(call) => boxed(|| self.run(*call)).await,
-        }
-    }
-
     /// Takes the steps of a call up to its intent. The call keeps its key, if it has one already.
     pub(super) async fn begin<'a>(
         &mut self,

@@ -6,6 +6,7 @@ use crate::content::event::Audience;
 use crate::journal::background::Background;
 use crate::journal::scope::CallScope;
 use crate::recorded::kept::Kept;
+use crate::recorded::served::ServedCalls;
 use crate::scheduling::slots::AttemptSlot;
 use crate::shared::arbiter::Arbiter;
 use crate::shared::flow_events::FlowEvents;
@@ -270,6 +271,7 @@ pub struct RecordedPrefix {
     pub start: Digest,
     /// The agent's own calls.
     pub agent_calls: Vec<RecordedCall>,
+    pub served: ServedCalls,
     /// The intents without an outcome.
     pub announced: Vec<(Digest, Envelope)>,
     /// The number of outcomes, including the calls of capabilities.

@@ -19,6 +19,7 @@ mod memory;
 mod observer;
 mod pace;
 pub mod scope;
+mod served;
 mod tasks;
 
 pub use body::unknown;
@@ -34,6 +35,7 @@ use crate::content::event::UNFINISHED;
 use crate::limits::LimitKey;
 use crate::recorded::bodies::{QuestionBody, StoredArgs, call_body};
 use crate::recorded::prior_writes::{GivenAnswer, PriorWrite, PriorWrites};
+use crate::recorded::served::{ServedCalls, maker};
 use body::{encoded, not_made, text};
 use buffer::{RecordBuffer, stored_bytes};
 use manes_format::absent::CHILD_BODY_BYTES_MAX;
@@ -94,6 +96,7 @@ struct LiveJournal {
     /// The writes of earlier attempts.
     earlier: PriorWrites,
     history: CallHistory,
+    served: ServedCalls,
     /// Records that become visible together with the outcome of the current call.
     with_outcome: Vec<Record>,
     /// The intents that have no outcome yet.
@@ -188,6 +191,7 @@ impl Journal {
             history: CallHistory::default(),
             with_outcome: Vec::new(),
             announced: Vec::new(),
+            served: ServedCalls::default(),
             copies_from: u64::MAX,
             answer: None,
             origin: None,
@@ -249,6 +253,7 @@ impl Journal {
             history: CallHistory::default(),
             with_outcome: Vec::new(),
             announced: prefix.announced,
+            served: prefix.served,
             copies_from,
             answer,
             origin,
@@ -505,6 +510,9 @@ impl Journal {
         body: Vec<u8>,
         keep: bool,
     ) -> (Digest, Result<(), AbortReason>) {
+        if let Some(capability) = maker(&envelope).filter(|_| !keep) {
+            self.note_gap(capability);
+        }
         let record = Record::new(envelope, Some((self.system.salt(), body)), keep);
         let leaf = record.leaf();
         self.with(|mode| {

@@ -15,6 +15,7 @@ mod native;
 pub mod past;
 pub mod per_user;
 pub mod renewable;
+pub mod restore;
 pub(crate) mod secrets;
 mod set;
 pub mod user_secret;
@@ -38,6 +39,7 @@ use manes_policy::classifier::Effect;
 pub use manes_policy::function::BASE;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::EffectClaims;
+use restore::PastCall;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -71,6 +73,15 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         guest: &'a GuestContext,
         agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>>;
+
+    /// Creates an instance in the state that it had after these calls, without repeating their effects. `None` if that is impossible.
+    fn restore<'a>(
+        &'a self,
+        _guest: &'a GuestContext,
+        _calls: Vec<PastCall>,
+    ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
+        Box::pin(ready(None))
+    }
 
     /// True if a call with these arguments has a deadline of its own. It does not count for the deadline of an attempt.
     fn has_own_deadline(&self, _args: &[Value]) -> bool {
@@ -138,6 +149,11 @@ pub trait Provider: Send + Debug {
     /// Checks right before a write of the guest whether the attempt can still succeed.
     fn check(&mut self) -> BoxFuture<'_, Result<(), ProviderFailure>> {
         Box::pin(ready(Ok(())))
+    }
+
+    /// False while the instance holds something that [`ProviderFactory::restore`] could not bring back.
+    fn is_restorable(&mut self) -> bool {
+        true
     }
 
     /// Registers the handles in an outcome that came from the record. Only the base world needs

@@ -4,6 +4,7 @@
 //! without a handle goes to the provider of its interface.
 
 use super::past::Past;
+use super::restore::PastCall;
 use super::{
     BASE, Capabilities, GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
     ProviderFailure, SendableSecrets, WASI, is_draft,
@@ -268,16 +269,38 @@ impl ProviderSet {
             ProviderFailure::Ended(AbortReason::Guest(message))
         };
         if !self.instances.contains_key(provider) {
-            let factory = match provider {
-                BASE => self.guest.host.base.clone(),
-                WASI => self.guest.host.wasi.clone(),
-                REQUESTS => self.guest.host.requests.clone(),
-                name => self.capability(name).cloned().ok_or_else(missing)?,
-            };
+            let factory = self.factory(provider).ok_or_else(missing)?;
             let instance = factory.instantiate(&self.guest, agent_call).await?;
             self.instances.insert(provider.to_owned(), instance);
         }
         self.instances.get_mut(provider).ok_or_else(missing)
+    }
+
+    /// Gives a provider the instance that it had after these calls. Returns false if that is impossible.
+    pub(crate) async fn restore(&mut self, provider: &str, calls: Vec<PastCall>) -> bool {
+        let Some(factory) = self.factory(provider) else {
+            return false;
+        };
+        let instance = factory.restore(&self.guest, calls).await;
+        instance
+            .map(|instance| self.instances.insert(provider.to_owned(), instance))
+            .is_some()
+    }
+
+    pub(crate) fn is_restorable(&mut self, provider: &str) -> bool {
+        self.instances
+            .get_mut(provider)
+            .is_some_and(|instance| instance.is_restorable())
+    }
+
+    fn factory(&self, provider: &str) -> Option<Arc<dyn ProviderFactory>> {
+        match provider {
+            BASE => Some(&self.guest.host.base),
+            WASI => Some(&self.guest.host.wasi),
+            REQUESTS => Some(&self.guest.host.requests),
+            name => self.capability(name),
+        }
+        .cloned()
     }
 
     fn capability(&self, name: &str) -> Option<&Arc<dyn ProviderFactory>> {

@@ -7,8 +7,10 @@ use crate::abort::AbortReason;
 use crate::call_path::CallPath;
 use crate::deploy::{self, READS_SETTING, SECTION_SETTING};
 use crate::interface::Interface;
+use crate::journal::Journal;
 use crate::journal::scope::CallScope;
 use crate::limits::{LimitKey, Limits};
+use crate::provider::restore::{PastCall, redo};
 use crate::provider::{
     Capabilities, CommandRun, ComponentConfig, GrantedFolders, GuestContext, GuestEnvironment,
     Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure, ProviderIdentity,
@@ -86,6 +88,33 @@ impl ProviderFactory for ComponentCapability {
         Box::pin(async move { Ok(self.start(guest, agent_call, None).await? as Box<dyn Provider>) })
     }
 
+    fn restore<'a>(
+        &'a self,
+        guest: &'a GuestContext,
+        mut calls: Vec<PastCall>,
+    ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
+        Box::pin(async move {
+            let inner = calls
+                .iter_mut()
+                .flat_map(|call| std::mem::take(&mut call.inner))
+                .collect();
+            let (subject, system) = (
+                guest.journal.subject().clone(),
+                guest.journal.system().clone(),
+            );
+            let mut call_path = self.call_path(guest, calls.first()?.number, None);
+            call_path.answer_from(Journal::replaying(
+                subject,
+                system,
+                ReplayCursor::new(inner, Strictness::Exact),
+            ));
+            let mut restored = self.start_on(call_path).await.ok()?;
+            let is_same = redo(&mut *restored, calls).await
+                && restored.instance.data_mut().call_path.go_live().await;
+            is_same.then_some(restored as Box<dyn Provider>)
+        })
+    }
+
     fn needs_evidence(&self) -> bool {
         let mut used = self.capabilities.values();
         self.grants.need_evidence() || used.any(|capability| capability.needs_evidence())
@@ -143,16 +172,22 @@ impl ComponentCapability {
         agent_call: u64,
         command: Option<CommandRun>,
     ) -> Result<Box<CapabilityInstance>, ProviderFailure> {
+        self.start_on(self.call_path(caller, agent_call, command))
+            .await
+    }
+
+    fn call_path(
+        &self,
+        caller: &GuestContext,
+        agent_call: u64,
+        command: Option<CommandRun>,
+    ) -> CallPath {
         let journal = caller.journal.clone();
         let attempt = journal.subject();
-        let blame = Blame {
-            capability: self.name.clone(),
-            section: format!("[{}.{}]", self.kind(), self.name),
-            fuel: self.limits.fuel,
-        };
+        let section = format!("[{}.{}]", self.kind(), self.name);
         let environment = GuestEnvironment {
             name: format!("{}/{}", attempt.agent, self.name),
-            section: blame.section.clone(),
+            section: section.clone(),
             env: deploy::variables(&self.config, &self.env),
             config: self.config.clone(),
             attempt: u32::try_from(attempt.attempt).unwrap_or(u32::MAX),
@@ -167,13 +202,24 @@ impl ComponentCapability {
         .with_folders(self.folders.clone());
         let scope = CallScope::Capability {
             name: self.name.clone(),
-            section: blame.section.clone(),
+            section,
             parent: agent_call,
             served: Digest::default(),
         };
         let providers =
             ProviderSet::new(GuestContext { command, ..guest }, self.capabilities.clone());
-        let call_path = CallPath::new(scope, providers, self.limits.clone());
+        CallPath::new(scope, providers, self.limits.clone())
+    }
+
+    async fn start_on(
+        &self,
+        call_path: CallPath,
+    ) -> Result<Box<CapabilityInstance>, ProviderFailure> {
+        let blame = Blame {
+            capability: self.name.clone(),
+            section: call_path.section(),
+            fuel: self.limits.fuel,
+        };
         let (store, instance) = guest::instantiate(&self.component, call_path, &self.limits)
             .await
             .map_err(|error| match error.downcast_ref::<wasmtime::Trap>() {
@@ -279,6 +325,14 @@ impl CapabilityInstance {
 impl Provider for CapabilityInstance {
     fn call<'a>(&'a mut self, call: ProviderCall<'a>) -> BoxFuture<'a, ProviderAnswer> {
         ProviderAnswer::free(self.perform(call))
+    }
+
+    fn is_restorable(&mut self) -> bool {
+        self.instance
+            .data_mut()
+            .call_path
+            .unrestorable(&[])
+            .is_none()
     }
 }
 

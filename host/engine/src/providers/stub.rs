@@ -3,9 +3,10 @@
 
 use crate::interface::Interface;
 use crate::provider::past::RealProvider;
+use crate::provider::restore::{FOLDERS, PastCall};
 use crate::provider::{
     BASE, Capabilities, GuestContext, HostProviders, Provider, ProviderAnswer, ProviderCall,
-    ProviderFactory, ProviderFailure, ProviderIdentity,
+    ProviderFactory, ProviderFailure, ProviderIdentity, WASI,
 };
 use crate::providers::script::StubScript;
 use crate::scheduling::gate::Gate;
@@ -67,6 +68,23 @@ pub fn with_stubs(
     (Arc::new(stubbed_host), all)
 }
 
+impl StubbedProvider {
+    fn instance(&self, guest: &GuestContext) -> Box<StubbedInstance> {
+        Box::new(StubbedInstance {
+            script: self.script.clone(),
+            real: RealProvider {
+                name: self.name().to_owned(),
+                guest: GuestContext {
+                    host: self.host.clone(),
+                    ..guest.clone()
+                },
+                factory: self.real.clone(),
+                instance: None,
+            },
+        })
+    }
+}
+
 impl ProviderFactory for StubbedProvider {
     fn name(&self) -> &str {
         self.real.as_ref().map_or(NONE, |real| real.name())
@@ -120,23 +138,36 @@ impl ProviderFactory for StubbedProvider {
         )
     }
 
+    fn restore<'a>(
+        &'a self,
+        guest: &'a GuestContext,
+        mut calls: Vec<PastCall>,
+    ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
+        let mut instance = self.instance(guest);
+        calls.retain(|call| match self.host.past {
+            // A recorded turn answers everything but the parts of a new request.
+            Some(_) => self.name() == WASI && call.function.name != FOLDERS,
+            None => !self.has_stubbed(guest, call.number),
+        });
+        Box::pin(async move {
+            if !calls.is_empty() {
+                instance.real.instance = Some(
+                    self.real
+                        .as_ref()?
+                        .restore(&instance.real.guest, calls)
+                        .await?,
+                );
+            }
+            Some(instance as Box<dyn Provider>)
+        })
+    }
+
     fn instantiate<'a>(
         &'a self,
         guest: &'a GuestContext,
         agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
-        let mut instance = Box::new(StubbedInstance {
-            script: self.script.clone(),
-            real: RealProvider {
-                name: self.name().to_owned(),
-                guest: GuestContext {
-                    host: self.host.clone(),
-                    ..guest.clone()
-                },
-                factory: self.real.clone(),
-                instance: None,
-            },
-        });
+        let mut instance = self.instance(guest);
         Box::pin(async move {
             // An attempt that continues from its records gives its handles to the base world before any call.
             if instance.real.name == BASE {
@@ -176,6 +207,13 @@ impl Provider for StubbedInstance {
             Some(real) => real.check(),
             None => Box::pin(std::future::ready(Ok(()))),
         }
+    }
+
+    fn is_restorable(&mut self) -> bool {
+        self.real
+            .instance
+            .as_mut()
+            .is_none_or(|real| real.is_restorable())
     }
 
     fn register_handles(&mut self, function: &FunctionId, outcome: &Value) {

@@ -11,6 +11,7 @@ use super::instance::ComponentInstance;
 use crate::abort::AbortReason;
 use crate::interface::Interface;
 use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, HTTP_FIELDS_BYTES_MAX, RANDOM_BYTES_MAX};
+use crate::provider::restore::{PastCall, redo};
 use crate::provider::{
     GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
     ProviderIdentity, WASI,
@@ -210,6 +211,17 @@ impl ProviderFactory for WasiBridge {
         _agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
         Box::pin(self.start(guest))
+    }
+
+    fn restore<'a>(
+        &'a self,
+        guest: &'a GuestContext,
+        calls: Vec<PastCall>,
+    ) -> BoxFuture<'a, Option<Box<dyn Provider>>> {
+        Box::pin(async move {
+            let mut instance = self.start(guest).await.ok()?;
+            redo(&mut *instance, calls).await.then_some(instance)
+        })
     }
 
     fn prepare(&self) {

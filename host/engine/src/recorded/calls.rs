@@ -54,9 +54,17 @@ pub fn whole(records: &[Entry]) -> Result<Vec<RecordedCall>, MissingRecord> {
 /// # Errors
 /// A body is missing or cannot be decoded.
 pub fn stored(records: &[Entry]) -> Result<Vec<RecordedCall>, MissingRecord> {
-    let own = records
-        .iter()
-        .filter(|entry| entry.envelope.parent.is_none());
+    paired(
+        records
+            .iter()
+            .filter(|entry| entry.envelope.parent.is_none()),
+    )
+}
+
+/// The calls in the records of one guest.
+pub(super) fn paired<'a>(
+    own: impl IntoIterator<Item = &'a Entry>,
+) -> Result<Vec<RecordedCall>, MissingRecord> {
     let mut calls: BTreeMap<u64, RecordedCall> = BTreeMap::new();
     for entry in own {
         let number = entry.envelope.call.unwrap_or_default();

@@ -7,4 +7,5 @@ pub mod kept;
 pub mod model_call;
 pub mod prior_calls;
 pub mod prior_writes;
+pub mod served;
 pub mod writes;
