@@ -32,6 +32,7 @@ mod minimal;
 mod once;
 mod publish;
 mod restriction;
+mod review;
 mod rule;
 #[cfg(feature = "schema")]
 mod schema;
@@ -56,5 +57,6 @@ pub use minimal::MinimalGrants;
 pub use once::{Once, UsedValue};
 pub use publish::{PublishGrant, PublishGrantError};
 pub use restriction::{RESTRICT, Restriction, RestrictionError};
+pub use review::{Access, Catalog, Functions, Policy, Problem, ProblemKind};
 pub use rule::{Rule, RuleError};
 pub use set::{Grants, PEOPLE, distinct_directories, variable_names};

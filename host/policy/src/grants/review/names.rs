@@ -1,0 +1,339 @@
+//! Compares the names in rules with the tools, functions and arguments that exist.
+
+use super::{Line, Problem, ProblemKind};
+use crate::did_you_mean::nearest;
+use crate::function::unversioned;
+use crate::grants::conditions::Conditions;
+use crate::grants::once::Once;
+use crate::grants::restriction::{RESTRICT, Restriction};
+use crate::grants::target::Target;
+use crate::wildcard::matches_text;
+use serde_json::{Value as Json, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The most names that a correction lists.
+const LISTED_MAX: usize = 12;
+
+/// The JSON schemas of the arguments, by the name of the tool or function.
+pub type Functions = BTreeMap<String, Json>;
+/// What exists, by the name of a server or of an interface without its version. Nothing is known about a missing one.
+pub type Catalog = BTreeMap<String, Arc<Functions>>;
+
+/// A wrong name, with its correction.
+struct Slip {
+    fault: String,
+    correction: String,
+}
+
+impl Slip {
+    fn is_vague(&self) -> bool {
+        self.correction.starts_with("there are")
+    }
+}
+
+pub(super) fn check(
+    lines: &[Line],
+    restrictions: &[Restriction],
+    catalog: &Catalog,
+) -> Vec<Problem> {
+    let of_grants = lines.iter().filter_map(|line| {
+        let slip = match line.target {
+            Target::Request(_) if line.conditions.argument_names().any(|name| name == "body") => {
+                Slip {
+                    fault: "cannot see the body of a request".to_owned(),
+                    correction: format!(
+                        "move the condition to {RESTRICT} = [\"{} only if …\"]",
+                        line.target
+                    ),
+                }
+            }
+            _ => check_rule(&line.target, &line.conditions, line.once.as_ref(), catalog).err()?,
+        };
+        Some(line.problem(ProblemKind::Misleading, slip.fault, slip.correction))
+    });
+    let of_restrictions = restrictions.iter().filter_map(|restriction| {
+        let conditions = restriction
+            .conditions()
+            .fold(Conditions::default(), Conditions::and);
+        let (kind, Slip { fault, correction }) = match check_rule(
+            &restriction.target,
+            &conditions,
+            restriction.once(),
+            catalog,
+        ) {
+            Err(slip) => (ProblemKind::Misspelt, slip),
+            Ok(()) => (
+                ProblemKind::Misleading,
+                bystander(restriction, &conditions, lines, restrictions, catalog)?,
+            ),
+        };
+        Some(Problem {
+            kind,
+            key: RESTRICT,
+            rule: restriction.to_string(),
+            fault,
+            correction,
+        })
+    });
+    of_grants.chain(of_restrictions).collect()
+}
+
+/// A granted tool that the wildcard of a restriction covers, and that lacks one of its arguments.
+fn bystander(
+    restriction: &Restriction,
+    conditions: &Conditions,
+    lines: &[Line],
+    all: &[Restriction],
+    catalog: &Catalog,
+) -> Option<Slip> {
+    let (server, _) = place(&restriction.target)?;
+    catalog.get(server)?.keys().find_map(|name| {
+        let one = match restriction.target {
+            Target::Tool(_) => Target::Tool(format!("{server}/{name}")),
+            _ => Target::Function {
+                interface: server.to_owned(),
+                name: name.clone(),
+            },
+        };
+        let is_reached = restriction.target.restricts_all(&one)
+            && lines.iter().any(|line| one.part_of(&line.target).is_some())
+            && !all
+                .iter()
+                .any(|other| other.is_total() && other.target.restricts_all(&one));
+        let mut needed = conditions
+            .paths_where(false)
+            .chain(restriction.once().into_iter().flat_map(Once::paths));
+        let missing = needed
+            .find(|path| is_reached && lacks_argument(&one, path, catalog))?
+            .join(".");
+        Some(Slip {
+            fault: format!("also stops {one}, which takes no {missing}"),
+            correction: format!(
+                "name the calls that it is meant for, or write `{missing}?` in a condition"
+            ),
+        })
+    })
+}
+
+/// True if the schema of a target is known, and lacks this argument.
+pub(super) fn lacks_argument(target: &Target, path: &[String], catalog: &Catalog) -> bool {
+    let schema = place(target).and_then(|(server, name)| catalog.get(server)?.get(name));
+    schema.is_some_and(|schema| check_argument(schema, path, &Conditions::default()).is_err())
+}
+
+fn check_rule(
+    target: &Target,
+    conditions: &Conditions,
+    once: Option<&Once>,
+    catalog: &Catalog,
+) -> Result<(), Slip> {
+    if let Some(value) = conditions.odd_value() {
+        return Err(Slip {
+        fault: format!("takes {value} literally"),
+        correction: "write values as in `in a, b`, `= user` and `> 1000`, and put an unusual text in straight quotes".to_owned(),
+    });
+    }
+    let request = json!({ "properties": { "url": {}, "host": {}, "path": {}, "segment": {}, "query": {}, "body": {} } });
+    let entry = json!({ "properties": { "access": { "enum": ["read", "write"] }, "segment": {}, "value": {} } });
+    let schemas = match target {
+        Target::Request(_) => vec![&request],
+        Target::Memory(_) => vec![&entry],
+        _ => schemas(target, catalog)?,
+    };
+    for source in conditions.source_tools() {
+        self::schemas(&Target::Tool(source.to_owned()), catalog)?;
+    }
+    // Behind a wildcard, one tool with the argument is enough.
+    let check_path = |path: &[String]| {
+        let slips = schemas
+            .iter()
+            .map(|schema| check_argument(schema, path, conditions).err());
+        slips
+            .collect::<Option<Vec<Slip>>>()
+            .and_then(|slips| slips.into_iter().min_by_key(|slip| slip.is_vague()))
+            .map_or(Ok(()), Err)
+    };
+    conditions.paths().try_for_each(check_path)?;
+    once.into_iter().flat_map(Once::paths).try_for_each(|path| {
+        check_path(path).map_err(|slip| {
+            let period = match path.join(".").as_str() {
+                "user" => "user per month".to_owned(),
+                period @ ("flow" | "hour" | "day" | "month") => period.to_owned(),
+                _ => return slip,
+            };
+            Slip { correction: format!("`once per` takes an argument, so count calls with budget = [\"1 call of {target} per {period}\"]"), ..slip }
+        })
+    })
+}
+
+/// The server or interface of a target, and its name there.
+pub(super) fn place(target: &Target) -> Option<(&str, &str)> {
+    match target {
+        Target::Tool(name) => name.split_once('/'),
+        Target::Function { interface, name } => Some((unversioned(interface), name)),
+        _ => None,
+    }
+}
+
+/// The schemas of all that a target names. Empty if its server is not known.
+fn schemas<'a>(target: &Target, catalog: &'a Catalog) -> Result<Vec<&'a Json>, Slip> {
+    let Some((server, name, known)) =
+        place(target).and_then(|(server, name)| Some((server, name, catalog.get(server)?)))
+    else {
+        return Ok(Vec::new());
+    };
+    let found: Vec<&Json> = known
+        .iter()
+        .filter(|(own, _)| matches_text(name, own))
+        .map(|(_, schema)| schema)
+        .collect();
+    if found.is_empty() && name != "*" {
+        let fault = format!("names {name}, which {server} does not offer");
+        return Err(Slip {
+            fault,
+            correction: choice(name, known.keys().map(String::as_str).collect()),
+        });
+    }
+    Ok(found)
+}
+
+fn check_argument(root: &Json, path: &[String], conditions: &Conditions) -> Result<(), Slip> {
+    let name = path.join(".");
+    let mut here = parts(root, [root]);
+    for step in path {
+        let fields = fields(&here);
+        let is_open = |part: &&Json| {
+            part.get("patternProperties")
+                .or(part.get("additionalProperties"))
+                .is_some_and(|further| further != false)
+        };
+        if !fields.iter().any(|(field, _)| field == step) {
+            let is_closed = here
+                .iter()
+                .any(|part| part.get("additionalProperties").is_some());
+            if (fields.is_empty() && !is_closed) || here.iter().any(is_open) {
+                return Ok(());
+            }
+            let contains_it = |schema| {
+                self::fields(&parts(root, [schema]))
+                    .iter()
+                    .any(|(field, _)| field == step)
+            };
+            let correction = match fields.iter().find(|(_, schema)| contains_it(*schema)) {
+                Some((outer, _)) => format!("write {outer}.{step}"),
+                None => choice(step, fields.iter().map(|(field, _)| *field).collect()),
+            };
+            return Err(Slip {
+                fault: format!("names the argument {name}, which does not exist"),
+                correction,
+            });
+        }
+        here = parts(
+            root,
+            fields
+                .into_iter()
+                .filter(|(field, _)| field == step)
+                .map(|(_, schema)| schema),
+        );
+    }
+    here.retain(|part| {
+        part.get("enum")
+            .or(part.get("type"))
+            .is_some_and(|kind| kind != "null" && kind != "array")
+    });
+    let has_type = |kinds: &[&str]| {
+        !here.is_empty()
+            && here.iter().all(|part| {
+                part.get("type")
+                    .and_then(Json::as_str)
+                    .is_some_and(|kind| kinds.contains(&kind))
+            })
+    };
+    for (kinds, example, form) in [
+        (&["boolean"][..], json!(true), "true or false"),
+        (&["number", "integer"], json!(0), "a plain number"),
+    ] {
+        if let Some(value) = conditions
+            .mistyped_value(path, &example)
+            .filter(|_| has_type(kinds))
+        {
+            return Err(Slip {
+                fault: format!("names the value {value}, which {name} cannot have"),
+                correction: format!("write {form}"),
+            });
+        }
+    }
+    if conditions.limit(path) && has_type(&["string"]) {
+        return Err(Slip {
+            fault: format!("compares {name} with a number, but it is a text"),
+            correction: "list its values with `in`".to_owned(),
+        });
+    }
+    let lists: Option<Vec<_>> = here
+        .iter()
+        .map(|part| part.get("enum")?.as_array())
+        .collect();
+    let possible: Vec<&Json> = lists.into_iter().flatten().flatten().collect();
+    match conditions.impossible_value(path, &possible) {
+        Some(value) if possible.iter().any(|value| value.is_string()) => Err(Slip {
+            fault: format!("names the value {value}, which {name} cannot have"),
+            correction: choice(
+                value,
+                possible.iter().filter_map(|value| value.as_str()).collect(),
+            ),
+        }),
+        _ => Ok(()),
+    }
+}
+
+/// Schemas with all that they include. As in conditions, a list stands for its items.
+fn parts<'a>(root: &'a Json, schemas: impl IntoIterator<Item = &'a Json>) -> Vec<&'a Json> {
+    let (mut found, mut open) = (Vec::<&Json>::new(), Vec::from_iter(schemas));
+    while let Some(part) = open.pop() {
+        if !found.iter().any(|known| std::ptr::eq(*known, part)) {
+            found.push(part);
+            open.extend(
+                part.get("$ref")
+                    .and_then(|to| root.pointer(to.as_str()?.strip_prefix('#')?)),
+            );
+            let inner = ["allOf", "anyOf", "oneOf", "then", "else", "items"]
+                .iter()
+                .filter_map(|keyword| part.get(keyword));
+            open.extend(inner.flat_map(|inner| {
+                inner
+                    .as_array()
+                    .map_or(std::slice::from_ref(inner), Vec::as_slice)
+            }));
+        }
+    }
+    found
+}
+
+fn fields<'a>(parts: &[&'a Json]) -> Vec<(&'a str, &'a Json)> {
+    let fields = parts
+        .iter()
+        .filter_map(|part| part.get("properties")?.as_object())
+        .flatten();
+    fields
+        .map(|(name, schema)| (name.as_str(), schema))
+        .collect()
+}
+
+fn choice(wrong: &str, known: BTreeSet<&str>) -> String {
+    if let Some(name) = nearest(wrong, known.iter().copied()) {
+        return format!("did you mean {name}?");
+    }
+    if known.is_empty() {
+        return "remove it".to_owned();
+    }
+    let more = if known.len() > LISTED_MAX {
+        ", …"
+    } else {
+        ""
+    };
+    format!(
+        "there are: {}{more}",
+        Vec::from_iter(known.into_iter().take(LISTED_MAX)).join(", ")
+    )
+}
