@@ -38,6 +38,8 @@ mod rule;
 mod schema;
 mod set;
 mod target;
+#[cfg(test)]
+mod tests;
 
 pub use approval::{
     ANSWER_SECONDS_MAX, ApproverGroup, Approvers, Verdict, Vote, answer_time_s, may_answer, verdict,
