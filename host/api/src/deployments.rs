@@ -13,6 +13,9 @@ pub struct DeploymentsView {
     pub agents: Vec<AgentWithComponent>,
     /// Capabilities.
     pub capabilities: Vec<CapabilityWithComponent>,
+    /// The rules that cannot do what they say, each with its correction. Only a running host reports them.
+    #[serde(default)]
+    pub rule_problems: Vec<String>,
 }
 
 /// An agent and its component.
@@ -202,6 +205,9 @@ pub struct UnloadReply {
 /// sources.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 pub struct DriftReply {
+    /// The rules of the running host that cannot do what they say.
+    #[serde(default)]
+    pub rule_problems: Vec<String>,
     /// File of the manifest. `None` if the host has no such file.
     pub file: Option<PathBuf>,
     /// Names that are in the manifest, but not in the host, except those that a command has unloaded.

@@ -54,6 +54,12 @@ pub struct VersionReply {
     pub changed: bool,
     /// The sections, files and components that differ from the version before, as texts for people.
     pub changes: Vec<String>,
+    /// What this version allows and the one before did not, as texts for people.
+    #[serde(default)]
+    pub allows: Vec<String>,
+    /// The rules that cannot do what they say, each with its correction.
+    #[serde(default)]
+    pub rule_problems: Vec<String>,
     /// Agents and capabilities that wait for an interface.
     pub waiting: Vec<String>,
     /// Programs that write or ask a model while they are imported. Their import was tried only up to that call.

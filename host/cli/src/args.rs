@@ -212,7 +212,7 @@ pub(crate) enum CliCommand {
     Dismiss(DismissArgs),
     /// List calls that need an approval and writes that need a decision, show one, or answer
     #[command(
-        after_help = "A call needs an approval if its grant ends in `ask`. A write with an unknown \
+        after_help = "A call needs an approval if a rule for it says `ask`. A write with an unknown \
             outcome needs a decision if its grant has on-unknown = \"ask\". So does a retry that \
             departs from the attempt that has already written something.\n\
             Example: manes answer\n         \
@@ -370,7 +370,7 @@ pub(crate) enum CliCommand {
             Example: manes mcp"
     )]
     Mcp,
-    /// Suggest the minimal grants for a flow, or explain why a call is allowed or denied
+    /// Show what agents may do, explain the decision about a call, or suggest minimal grants
     #[command(after_help = "Example: manes grants suggest 4bf9\n         \
             manes grants explain proposer GET https://example.com/")]
     Grants(GrantsArgs),

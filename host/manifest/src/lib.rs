@@ -23,6 +23,7 @@ mod program;
 mod project;
 mod recorded;
 mod role;
+mod rules;
 mod schema;
 mod services;
 mod sign_in;
@@ -57,13 +58,13 @@ pub use program::setting::Kept;
 pub use program::setting::only_loading;
 pub use project::{Project, SCRIPT, TOOLS_FILE};
 pub use role::{RoleExample, RoleSection};
+pub use rules::RuleProblem;
 pub use schema::SCHEMA;
 pub use sign_in::SignInSection;
 pub use toolboxes::MCP_FUNCTION;
 pub use user_secrets::{UserCredentials, UserValues};
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
 
-use manes_engine::content::own;
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;
 use manes_engine::limits::Renewed;
@@ -71,10 +72,9 @@ use manes_engine::limits::{LimitKey, Limits};
 use manes_engine::provider::{BASE, ComponentConfig, WASI};
 use manes_format::next_step::ATTEMPTS_RETRY;
 use manes_policy::budget::{Budget, Budgets};
-use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{
-    ANSWER_SECONDS_MAX, Approvers, CapabilityGrant, DirectoryGrant, FlowRules, Grants, HttpGrant,
-    PEOPLE, PublishGrant, Restriction, Rule, distinct_directories, variable_names,
+    Approvers, CapabilityGrant, DirectoryGrant, FlowRules, Grants, HttpGrant, PEOPLE, PublishGrant,
+    Restriction, Rule, distinct_directories, variable_names,
 };
 use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
@@ -152,6 +152,8 @@ pub struct Manifest {
     #[serde(deserialize_with = "times::keep_alive")]
     #[schemars(with = "Option<String>", extend("examples" = ["30s"]))]
     pub keep_alive: Option<std::time::Duration>,
+    /// Whether a [rule that cannot do what it says](rules.md#mistakes-that-manes-reports) makes the manifest invalid. Otherwise Manes only warns.
+    pub strict_rules: bool,
     /// Topics whose events are results. `manes run` prints them. They need no subscribers.
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub results: Vec<Pattern>,
@@ -202,7 +204,7 @@ pub struct Manifest {
     pub expose: BTreeMap<String, ExposeSection>,
     /// Credentials by name. Other sections refer to them as `secret:NAME`. Agents never see them.
     pub secret: BTreeMap<String, SecretSection>,
-    /// Groups of people who approve calls. A grant names a group after `ask`: see [approvals](approvals.md).
+    /// Groups of people who approve calls. A rule names a group after `ask`: see [approvals](approvals.md).
     #[schemars(transform = schema::named)]
     pub people: Approvers,
     /// Agents that are prompts for a model, by name. An event on the topic NAME asks the model, and its answer is an
@@ -331,14 +333,14 @@ pub struct AgentSection {
     /// Topics that the agent subscribes to.
     #[schemars(length(min = 1), extend("examples" = [["hello.asked"]]))]
     pub subscribe: Vec<Pattern>,
-    /// Events that the agent may emit, by their topics. [Conditions](sandbox.md#conditions) on the data can follow.
+    /// Events that the agent may emit, by their topics. [Conditions](rules.md#conditions) on the data can follow.
     #[serde(default)]
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub publish: Vec<PublishGrant>,
     /// HTTP requests that are allowed: `METHOD [SCHEME://]HOST[:PORT]/PATH`. The method `*` matches every method. `*.`
     /// before a host matches all its subdomains. A path matches itself and all paths below it. A path that ends in `/`
     /// matches only the paths below it. Without a scheme, both http and https are allowed.
-    /// [Conditions](sandbox.md#conditions) can follow.
+    /// [Conditions](rules.md#conditions) can follow.
     #[serde(default)]
     #[schemars(extend("examples" = [["GET api.example.com/v1/"], [{ "request": "POST api.example.com/v1/", "on-unknown": "ask" }]]))]
     pub http: Vec<HttpGrant>,
@@ -355,17 +357,17 @@ pub struct AgentSection {
     #[schemars(inner(pattern(r"^[^=* \u0000]+$")), extend("examples" = [["REGION"]]))]
     pub env: Vec<String>,
     /// Interfaces of capabilities that may be called: `namespace:package/interface`. With `@VERSION`, only compatible
-    /// versions are allowed. [Conditions](sandbox.md#conditions) on the arguments can follow.
+    /// versions are allowed, and with `#FUNCTION` only that function. [Conditions](rules.md#conditions) on the arguments can follow.
     #[serde(default)]
     #[schemars(extend("examples" = [["manes:table/table"], [{ "interface": "my:shop/orders", "on-unknown": "repeat", "effects": { "buy": "write" } }]]))]
     pub capabilities: Vec<CapabilityGrant>,
-    /// Language models that the agent may use, as [rules](models.md#rules).
+    /// Language models that the agent may use, as [rules](rules.md).
     #[serde(default)]
     #[schemars(extend("examples" = [["default"]]))]
     pub models: Vec<Rule>,
-    /// Tools that the agent may call, as [rules](models.md#rules).
+    /// Tools that the agent may call, as [rules](rules.md).
     #[serde(default)]
-    #[schemars(extend("examples" = [["files/*", "bank/pay if iban from event and amount <= 1000"]]))]
+    #[schemars(extend("examples" = [["files/*", "bank/pay"]]))]
     pub tools: Vec<Rule>,
     /// [Restrictions](rules.md#restrictions) on tools, requests and functions of capabilities. They grant nothing, and no other line cancels them.
     #[serde(default)]
@@ -471,6 +473,7 @@ pub struct CapabilitySection {
     #[schemars(extend("examples" = [["pay"]]))]
     pub repeats: Vec<String>,
     /// Tools that change nothing, as a list of names with `*`. Other tools count as writes, unless the component declares them.
+    /// A name without `*` also covers typed calls of that function.
     #[serde(default)]
     #[schemars(extend("examples" = [["get-*"]]))]
     pub reads: Vec<String>,
@@ -629,8 +632,9 @@ impl Manifest {
                 path: path.to_owned(),
                 source,
             })?;
-        let mut manifest =
-            Self::parse(&text, &folder).map_err(|message| ManifestError::Invalid {
+        let mut manifest = Self::parse(&text, &folder)
+            .and_then(Self::with_checked_rules)
+            .map_err(|message| ManifestError::Invalid {
                 path: path.to_owned(),
                 message,
             })?;
@@ -678,14 +682,20 @@ impl Manifest {
     /// Returns `message` together with the line of the section's key to which it belongs.
     #[must_use]
     pub fn at(&self, name: &str, key: &str, message: &str) -> String {
-        let section = if self.agent.contains_key(name) {
-            "agent"
-        } else if self.mcp.contains_key(name) || self.sandboxed_mcp.contains_key(name) {
-            "mcp"
-        } else {
-            "capability"
-        };
-        place::at(&self.text, &[section, name, key], message)
+        place::at(&self.text, &[self.kind_of(name), name, key], message)
+    }
+
+    /// The kind of the section with this name, such as `role`.
+    #[must_use]
+    pub fn kind_of(&self, name: &str) -> &str {
+        match self.agent.get(name) {
+            Some(agent) => agent
+                .config
+                .get(SECTION_SETTING)
+                .map_or("agent", String::as_str),
+            None if self.mcp.contains_key(name) || self.sandboxed_mcp.contains_key(name) => "mcp",
+            None => "capability",
+        }
     }
 
     /// Checks the rules that the types do not express. An error contains the path of the invalid
@@ -959,141 +969,6 @@ impl Manifest {
         Grants { people, ..grants }
     }
 
-    /// Refuses `once` in the lists of rules where it would have no effect.
-    fn check_once(&self) -> Result<(), (Vec<String>, String)> {
-        let of_agents = self.agent.iter().flat_map(|(name, agent)| {
-            let section = if self.role.contains_key(name) {
-                "role"
-            } else {
-                "agent"
-            };
-            [("models", &agent.models), ("memory", &agent.memory)]
-                .map(|(key, rules)| ([section, name, key], Some(rules)))
-        });
-        let of_flows = self.flow.iter().flat_map(|(topic, flow)| {
-            [
-                ("tools", &flow.tools),
-                ("models", &flow.models),
-                ("memory", &flow.memory),
-            ]
-            .map(|(key, rules)| (["flow", topic.as_str(), key], rules.as_ref()))
-        });
-        let has_once = |rules: &Vec<Rule>| rules.iter().any(|rule| rule.once().is_some());
-        match of_agents
-            .chain(of_flows)
-            .find(|(_, rules)| rules.is_some_and(has_once))
-        {
-            Some((place, _)) => Err((
-                place.map(str::to_owned).to_vec(),
-                "`once` is possible only in the `tools` of an agent or a role".to_owned(),
-            )),
-            None => Ok(()),
-        }
-    }
-
-    /// Checks the groups of people, and the grants that name them.
-    fn check_people(&self) -> Result<(), (Vec<String>, String)> {
-        let at = |path: [&str; 3]| path.map(str::to_owned).to_vec();
-        for (name, group) in &self.people {
-            let people = group.keys.len().max(1);
-            if group.needs == 0 || group.needs > people {
-                let message = format!(
-                    "`needs` of {name} must be from 1 to {people}, because only their `keys` tell several people apart"
-                );
-                return Err((at(["people", name, "needs"]), message));
-            }
-            if group.timeout_s == 0 || group.timeout_s > ANSWER_SECONDS_MAX {
-                let message = format!("write a number of seconds from 1 to {ANSWER_SECONDS_MAX}");
-                return Err((at(["people", name, "timeout_s"]), message));
-            }
-        }
-        for (name, agent) in &self.agent {
-            let grants = self.agent_grants(agent);
-            let mut unknown = grants
-                .approver_names()
-                .filter(|group| !self.people.contains_key(*group));
-            if let Some(group) = unknown.next() {
-                let message = format!(
-                    "the manifest has no section [people.{group}]; add it with `keys`, or write `ask` \
-                     without a group"
-                );
-                return Err((at(["agent", name, "tools"]), message));
-            }
-        }
-        for (name, capability) in &self.capability {
-            let mut grants = capability.capabilities.iter();
-            if grants.any(CapabilityGrant::needs_approval) {
-                let message = "people can approve only calls of agents; write `ask` in the section of \
-                               the agent that uses this capability";
-                return Err((at(["capability", name, "capabilities"]), message.to_owned()));
-            }
-        }
-        Ok(())
-    }
-
-    /// Finds a rule or a budget of an agent that matches nothing, because no section has its name.
-    fn check_names(&self) -> Result<(), (Vec<String>, String)> {
-        let is_known = |name: &str| match name.split_once('/') {
-            Some((server, _)) => {
-                server.contains('*')
-                    || (name.starts_with(PEOPLE) && !self.people.is_empty())
-                    || self.has_server(server)
-                    || (server == manes_engine::content::snippet::SERVER
-                        && self.interpreters().next().is_some())
-            }
-            None => name.contains('*') || name == DEFAULT_MODEL || self.model.contains_key(name),
-        };
-        for (topic, rules) in &self.flow {
-            for rule in rules.memory.iter().flatten() {
-                let path = ["flow", topic.as_str(), "memory"].map(str::to_owned);
-                check_memory_rule(rule).map_err(|why| (path.to_vec(), why))?;
-            }
-        }
-        for (agent, section) in &self.agent {
-            let at = |key: &str| ["agent", agent, key].map(str::to_owned).to_vec();
-            for rule in &section.memory {
-                check_memory_rule(rule).map_err(|why| (at("memory"), why))?;
-            }
-            let tools = section.tools.iter().map(|rule| ("tools", rule.name()));
-            // `MODEL/EXTRA` allows something at the provider of a model.
-            let models = section
-                .models
-                .iter()
-                .map(|rule| match rule.name().split_once('/') {
-                    Some((model, _)) if is_known(model) => ("models", model),
-                    _ => ("models", rule.name()),
-                });
-            let budgets = section.budget.iter().filter_map(Budget::target);
-            let names = tools
-                .chain(models)
-                .chain(budgets.map(|name| ("budget", name)));
-            let mut unknown = names
-                .filter(|(_, name)| !is_known(name) && own::tool(name, &section.config).is_none());
-            if let Some((key, name)) = unknown.next() {
-                let missing = match name.split_once('/') {
-                    Some(("people", group)) => format!("[people.{group}]"),
-                    Some((own::SERVER, _)) => {
-                        "[mcp.own], and the agent is no program with `function` and a rule for own/"
-                            .to_owned()
-                    }
-                    Some((server, _)) => {
-                        format!(
-                            "[documents.{server}], [openapi.{server}], [capability.{server}] or [mcp.{server}]"
-                        )
-                    }
-                    None => format!("[model.{name}]; a tool has the name SERVER/TOOL"),
-                };
-                return Err((
-                    at(key),
-                    format!(
-                        "{name:?} matches nothing, because the manifest has no section {missing}"
-                    ),
-                ));
-            }
-        }
-        Ok(())
-    }
-
     /// Returns the grants of a capability, with absolute directories.
     #[must_use]
     pub fn capability_grants(&self, capability: &CapabilitySection) -> Grants {
@@ -1108,23 +983,6 @@ impl Manifest {
             ..Grants::default()
         }
     }
-}
-
-/// Checks a rule for the memory.
-fn check_memory_rule(rule: &Rule) -> Result<(), String> {
-    const SCOPES: [&str; 6] = ["flow/", "agent/", "agents/", "shared/", "user/", "thread/"];
-    let name = rule.name();
-    if name != "*" && !SCOPES.iter().any(|scope| name.starts_with(scope)) {
-        return Err(format!(
-            "{name:?} matches no key; keys begin with flow/, agent/, agents/NAME/, shared/, user/ or thread/, as in \"agent/*\""
-        ));
-    }
-    if rule.needs_approval() {
-        let message = "people cannot approve changes of the memory; use conditions, or let the agent ask for the \
-                       approval of a tool";
-        return Err(message.to_owned());
-    }
-    Ok(())
 }
 
 fn check_concurrency(concurrency: Option<u32>) -> Result<(), String> {

@@ -30,7 +30,7 @@ impl Project {
         serde_json::json!(self).to_string().into_bytes()
     }
 
-    /// What differs from `before`, for people. It names keys, and of their values only the rules for tools.
+    /// What differs from `before`, for people. It names keys, and of their values only `tools` and `restrict`.
     #[must_use]
     pub fn changes(&self, before: &Self) -> Vec<String> {
         let [old, new] = [before, self].map(|project| sections(&project.manifest));
@@ -38,10 +38,8 @@ impl Project {
             (Some(old), Some(new)) => {
                 let keys: Vec<&str> = differing(old, new).map(String::as_str).collect();
                 let [old, new] = [old, new].map(|keys| {
-                    keys.get("tools")
-                        .and_then(toml::Value::as_array)
-                        .cloned()
-                        .unwrap_or_default()
+                    let lists = ["tools", "restrict"].map(|key| keys.get(key)?.as_array());
+                    Vec::from_iter(lists.into_iter().flatten().flatten())
                 });
                 let removed = old
                     .iter()

@@ -91,6 +91,11 @@ impl OpenApiFactory {
         Ok(tool_server(name, Api { client, operations })
             .map_err(|error| error.to_string())?
             .with_version(&version)
+            .with_tools(
+                spec.entries()
+                    .into_keys()
+                    .map(|name| (name, serde_json::Value::Null)),
+            )
             .with_effects(effects.with_idempotent(section.repeats.clone()))
             .with_gate(self.gate(name, section)))
     }

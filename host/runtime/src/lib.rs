@@ -8,6 +8,7 @@ pub mod activation;
 mod assembly;
 pub mod attempt_record;
 mod behavior;
+pub mod catalog;
 pub mod compaction;
 pub mod comparisons;
 pub mod exchange;

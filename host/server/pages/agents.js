@@ -47,9 +47,10 @@ class Agents extends LitElement {
 
   render() {
     if (!this.deployed) return html`<main class="page">${this.error ? this.error.message : ''}</main>`;
-    const { agents, capabilities } = this.deployed;
+    const { agents, capabilities, rule_problems: problems } = this.deployed;
     return html`<main class="page"><h1>Agents</h1>
       <p class="lead">Load, swap and unload them with <code>manes load NAME</code>, <code>manes swap NAME</code> and <code>manes unload NAME</code>.</p>
+      ${problems ? html`<section class="asks problems" aria-label="Problems of rules"><p><b>These rules do not do what they say</b></p>${problems.map((problem) => this.problem(problem))}</section>` : ''}
       <div class="wide" role="region" aria-label="Agents" tabindex="0"><table>
         <thead><tr><th>Agent</th><th>Subscribes to</th><th>May use</th><th class="r">Queued</th><th class="r">Running</th><th class="r">Waiting</th><th>Component</th></tr></thead>
         <tbody>${agents.map((agent) => this.agent(agent))}</tbody></table></div>
@@ -58,6 +59,10 @@ class Agents extends LitElement {
         <tbody>${capabilities.map((capability) => this.capability(capability))}</tbody></table></div>` : ''}
       <manes-letters .decisions=${this.decisions} .dead=${this.dead}></manes-letters>
     </main>`;
+  }
+
+  problem(text) {
+    return html`<p>${text.split('`').map((part, index) => (index % 2 ? html`<code>${inert(part)}</code>` : inert(part)))}</p>`;
   }
 
   state(state) {

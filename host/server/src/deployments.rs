@@ -26,6 +26,7 @@ pub(crate) async fn list(
     let deployed =
         ledger.run(move |ledger| Ok(query::deployed_with(ledger, agents, &spending, now)?));
     let mut deployed = deployed.await?;
+    deployed.rule_problems = host.rule_problems();
     let behaviors = host.behaviors().await?.into_iter();
     let behaviors: HashMap<_, _> = behaviors.map(|one| (one.agent, one.deviation)).collect();
     for AgentWithComponent { agent, .. } in &mut deployed.agents {
@@ -120,6 +121,7 @@ pub(crate) async fn drift(
         .await?;
     let files = DriftReply {
         file: Some(file),
+        rule_problems: host.rule_problems(),
         version: host.version().await,
         stale: stale.into_iter().map(|target| target.name).collect(),
         ..DriftReply::default()

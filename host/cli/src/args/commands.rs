@@ -497,6 +497,9 @@ pub(crate) struct GrantsArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GrantsCommand {
+    /// Show for each tool, request and function what runs freely, what asks whom, and what is denied
+    #[command(after_help = "Example: manes grants show proposer")]
+    Show(ShowGrantsArgs),
     /// Print the minimal manifest under which a flow would have run as it did
     #[command(
         after_help = "Save it in the folder of the current manifest, because its paths are \
@@ -510,10 +513,16 @@ pub(crate) enum GrantsCommand {
         after_help = "A call is one of: GET https://example.com/path, read /data, write /data, \
             write memory KEY,\n\
             model NAME, \
-            publish some.topic, manes:table/table, SERVER/TOOL. Arguments are JSON, as in\n\
+            publish some.topic, manes:table/table#query, SERVER/TOOL. Arguments and bodies are JSON, as in\n\
             bank/pay '{\"amount\": 5}'"
     )]
     Explain(ExplainArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ShowGrantsArgs {
+    /// Name of an agent or capability in the manifest [default: all]
+    pub(crate) name: Option<String>,
 }
 
 #[derive(Debug, Args)]

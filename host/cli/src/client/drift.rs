@@ -16,8 +16,18 @@ pub(crate) enum Changing<'a> {
     Version,
 }
 
+/// Prints the rules that cannot do what they say.
+pub(crate) fn warn_of(problems: &[String]) {
+    problems
+        .iter()
+        .for_each(|problem| print_note!("warning: {}", render::plain(problem)));
+}
+
 /// Prints the differences, except for the part that is about to change.
 pub(super) fn print(drift: &DriftReply, changing: Changing<'_>) {
+    if changing == Changing::Nothing {
+        warn_of(&drift.rule_problems);
+    }
     match (drift.version, changing) {
         (_, Changing::Version) => return,
         (Some(version), Changing::Nothing) => {

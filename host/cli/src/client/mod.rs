@@ -8,7 +8,7 @@ mod open_flows;
 mod requests;
 mod socket;
 
-pub(crate) use drift::Changing;
+pub(crate) use drift::{Changing, warn_of};
 
 use crate::args::Global;
 use crate::context::HostProject;

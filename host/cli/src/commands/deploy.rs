@@ -1,7 +1,7 @@
 //! `manes deploy` and `manes rollback`.
 
 use crate::args::{Global, RollbackArgs};
-use crate::client::HostClient;
+use crate::client::{HostClient, warn_of};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
@@ -22,8 +22,7 @@ pub(crate) async fn deploy(global: &Global) -> anyhow::Result<CommandExit> {
     build::refresh(&manifest).await?;
     let host = HostClient::for_versions(global).await?;
     let deployed = send(&host, &manifest).await;
-    host.close().await?;
-    print(global, &deployed?)
+    finish(global, host, deployed).await
 }
 
 pub(crate) async fn roll_back(
@@ -34,8 +33,20 @@ pub(crate) async fn roll_back(
     drop(context::reader(global)?);
     let host = HostClient::for_versions(global).await?;
     let returned = host.roll_back(RollbackRequest { version: to }).await;
+    finish(global, host, returned).await
+}
+
+async fn finish(
+    global: &Global,
+    host: HostClient,
+    reply: anyhow::Result<VersionReply>,
+) -> anyhow::Result<CommandExit> {
+    // A host in this process has logged them.
+    if let (HostClient::Running(_), Ok(reply)) = (&host, &reply) {
+        warn_of(&reply.rule_problems);
+    }
     host.close().await?;
-    print(global, &returned?)
+    print(global, &reply?)
 }
 
 async fn send(host: &HostClient, manifest: &Manifest) -> anyhow::Result<VersionReply> {
@@ -87,6 +98,12 @@ fn print(global: &Global, reply: &VersionReply) -> anyhow::Result<CommandExit> {
     print_line!("version {} is {already}active", reply.version);
     for change in &reply.changes {
         print_line!("  {}", render::plain(change));
+    }
+    if !reply.allows.is_empty() {
+        print_line!("it allows more than the version before:");
+    }
+    for widening in &reply.allows {
+        print_line!("  {}", render::plain(widening));
     }
     for name in &reply.waiting {
         print_note!("{name} waits for a capability; `manes agents` names it");

@@ -11,6 +11,8 @@ use manes_build::toolchain::{Toolchain, ToolchainError};
 use manes_ledger::{LedgerReader, OpenError};
 use std::time::Duration;
 
+const RULES: &str = "rules";
+
 /// Result of one check.
 struct DoctorCheck {
     what: &'static str,
@@ -53,13 +55,17 @@ impl DoctorCheck {
 /// Runs all checks. Fails if one of them finds a problem.
 pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
     let findings = [home(), manifest(global), ledger(global), host(global).await];
-    let findings = findings.into_iter().chain(tools(global).await);
+    let findings = findings
+        .into_iter()
+        .chain(tools(global).await)
+        .chain(rules(global).await);
     let findings: Vec<DoctorCheck> = findings.collect();
     let style = render::Style::stdout();
     for finding in findings.iter().filter(|_| !global.json) {
         let mark = match finding.good {
             Some(true) => style.good("ok     "),
             Some(false) => style.bad("problem"),
+            None if finding.what == RULES => style.bad("warning"),
             None => style.dim("-      "),
         };
         print_line!(
@@ -86,7 +92,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
             "{}",
             serde_json::Value::from(findings.iter().map(shape).collect::<Vec<_>>())
         );
-    } else if is_healthy {
+    } else if is_healthy && findings.iter().all(|finding| finding.what != RULES) {
         print_note!("no problems found");
     }
     Ok(if is_healthy {
@@ -188,6 +194,34 @@ fn manifest(global: &Global) -> DoctorCheck {
         }
         Err(error) => DoctorCheck::bad(what, error.to_string(), "correct the manifest"),
     }
+}
+
+/// The rules that cannot do what they say. They are a problem only if a host would refuse them.
+async fn rules(global: &Global) -> Vec<DoctorCheck> {
+    let Ok(manifest) = context::manifest(global) else {
+        return Vec::new();
+    };
+    let listed =
+        super::tools::catalog(global, &manifest, |server| manifest.names_tools_of(server)).await;
+    let (catalog, missing) =
+        listed.unwrap_or_else(|error| (Default::default(), vec![error.to_string()]));
+    let unchecked = missing.iter().map(|why| {
+        DoctorCheck::open(
+            "names in rules",
+            format!("not checked: {why}"),
+            "a host checks them when it starts",
+        )
+    });
+    let problems = manifest
+        .rule_problems(&catalog)
+        .into_iter()
+        .map(|problem| DoctorCheck {
+            what: RULES,
+            good: problem.is_fatal.then_some(false),
+            found: problem.to_string(),
+            help: None,
+        });
+    problems.chain(unchecked).collect()
 }
 
 fn ledger(global: &Global) -> DoctorCheck {

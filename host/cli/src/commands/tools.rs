@@ -9,9 +9,11 @@ use crate::progress::Progress;
 use crate::{build, context, paths, render};
 use manes_mcp::{AcceptedTools, ToolChange};
 use manes_openapi::{Operation, Spec};
+use manes_policy::grants::Catalog;
 use manes_runtime::host::ProtectedFolders;
 use manes_runtime::manifest::{DocumentsSection, Manifest, McpSection, OpenApiSection};
 use serde::Serialize;
+use std::sync::Arc;
 
 /// Number of characters of a description in the list.
 const DESCRIPTION_CHARS_MAX: usize = 80;
@@ -49,17 +51,12 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
         return log_in(global, &manifest, server).await;
     }
     build::refresh(&manifest).await?;
-    let own = ProtectedFolders {
-        ledger: Some(paths::ledger(global)),
-        home: paths::home().ok(),
-    };
-    own.check_servers(&manifest)
-        .map_err(|error| context::with_manifest_line(&manifest, error))?;
+    check_folders(global, &manifest)?;
     let user = args.user.as_deref();
     if let Some(server) = &args.accept {
         return accept(global, &manifest, server, user).await;
     }
-    let mut lists = toolboxes::list(&manifest).await?;
+    let mut lists = toolboxes::list(&manifest, |_| true, &mut Catalog::new()).await?;
     for (server, section) in &manifest.mcp {
         lists.push(of_server(&manifest, server, section, user).await);
     }
@@ -94,6 +91,87 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
     } else {
         CommandExit::Failed
     })
+}
+
+/// Refuses a program that could reach the ledger or the keys.
+fn check_folders(global: &Global, manifest: &Manifest) -> anyhow::Result<()> {
+    let own = ProtectedFolders {
+        ledger: Some(paths::ledger(global)),
+        home: paths::home().ok(),
+    };
+    own.check_servers(manifest)
+        .map_err(|error| context::with_manifest_line(manifest, error))
+}
+
+/// What the wanted servers and the built components offer, with the reason for each list that is missing.
+pub(super) async fn catalog(
+    global: &Global,
+    manifest: &Manifest,
+    is_wanted: impl Fn(&str) -> bool,
+) -> anyhow::Result<(Catalog, Vec<String>)> {
+    let mut catalog = Catalog::new();
+    let is_built = |name: &str| {
+        manifest
+            .capability_of(name)
+            .is_some_and(|section| section.component.exists())
+    };
+    let has_typed_calls = manifest
+        .agent
+        .values()
+        .any(|agent| !agent.capabilities.is_empty());
+    let mut lists = toolboxes::list(
+        manifest,
+        |name| is_built(name) && (has_typed_calls || is_wanted(name)),
+        &mut catalog,
+    )
+    .await?;
+    let unbuilt = manifest
+        .capability
+        .keys()
+        .filter(|name| is_wanted(name) && !is_built(name));
+    lists.extend(unbuilt.map(|name| Err(format!("{name} is not built"))));
+    let accepted = AcceptedTools::read(&manifest.folder).map_err(anyhow::Error::msg)?;
+    for (server, section) in manifest.mcp.iter().filter(|(server, _)| is_wanted(server)) {
+        // Agents get only the accepted tools.
+        lists.push(match accepted.0.get(server) {
+            Some(tools) => Ok(tools
+                .iter()
+                .map(|(name, tool)| ToolView::new(server, name, "", tool.parameters.clone()))
+                .collect()),
+            None => {
+                check_folders(global, manifest)?;
+                of_server(manifest, server, section, None).await
+            }
+        });
+    }
+    for (server, section) in manifest
+        .openapi
+        .iter()
+        .filter(|(server, _)| is_wanted(server))
+    {
+        lists.push(of_api(manifest, server, section).await);
+    }
+    let search = |server: &String| {
+        ToolView::new(
+            server,
+            manes_documents::TOOL,
+            "",
+            manes_documents::parameters(),
+        )
+    };
+    lists.push(Ok(manifest.documents.keys().map(search).collect()));
+    let missing = lists
+        .iter()
+        .filter_map(|list| list.as_ref().err())
+        .cloned()
+        .collect();
+    for tool in lists.into_iter().flatten().flatten() {
+        if let Some((server, name)) = tool.name.split_once('/') {
+            Arc::make_mut(catalog.entry(server.to_owned()).or_default())
+                .insert(name.to_owned(), tool.parameters);
+        }
+    }
+    Ok((catalog, missing))
 }
 
 async fn of_server(

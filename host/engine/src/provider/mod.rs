@@ -38,7 +38,7 @@ use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 pub use manes_policy::function::BASE;
 use manes_policy::function::FunctionId;
-use manes_policy::grants::EffectClaims;
+use manes_policy::grants::{EffectClaims, Functions};
 use restore::PastCall;
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -62,6 +62,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
 
     /// The effects of its functions. A function without a claim counts as a write.
     fn effects(&self) -> &EffectClaims;
+
+    /// The tools that rules may name. Empty unless it is a server that knows them without an instance.
+    fn tools(&self) -> Arc<Functions> {
+        Arc::default()
+    }
 
     /// The version that deployments pin.
     fn identity(&self) -> ProviderIdentity;

@@ -9,7 +9,7 @@ use crate::shared::spending::CostRange;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
-use manes_policy::grants::EffectClaims;
+use manes_policy::grants::{EffectClaims, Functions};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -62,6 +62,7 @@ pub struct NativeCapability {
     /// The names of a function and of the model that helps it.
     model: Option<(&'static str, String)>,
     is_only_on_leader: bool,
+    tools: Arc<Functions>,
     create: Box<Create>,
 }
 
@@ -83,6 +84,7 @@ impl NativeCapability {
             cost: Box::new(|_| CostRange::NOTHING),
             model: None,
             is_only_on_leader: false,
+            tools: Arc::default(),
             create: Box::new(move |guest| Box::new(create(guest, known.clone()))),
         }
     }
@@ -98,6 +100,16 @@ impl NativeCapability {
     #[must_use]
     pub const fn with_digest(mut self, version: Digest) -> Self {
         self.identity.version = version;
+        self
+    }
+
+    /// Adds tools that rules may name, each with the schema of its arguments. A tool that is known already keeps its schema.
+    #[must_use]
+    pub fn with_tools(mut self, tools: impl IntoIterator<Item = (String, Json)>) -> Self {
+        let known = Arc::make_mut(&mut self.tools);
+        for (name, schema) in tools {
+            known.entry(name).or_insert(schema);
+        }
         self
     }
 
@@ -187,6 +199,10 @@ impl ProviderFactory for NativeCapability {
         _agent_call: u64,
     ) -> BoxFuture<'a, Result<Box<dyn Provider>, ProviderFailure>> {
         Box::pin(ready(Ok((self.create)(guest))))
+    }
+
+    fn tools(&self) -> Arc<Functions> {
+        self.tools.clone()
     }
 
     fn has_own_deadline(&self, _args: &[Value]) -> bool {

@@ -109,8 +109,9 @@ impl From<Result<ToolOutput, ToolError>> for ToolAnswer {
 /// # Errors
 /// The contract of Manes cannot be read.
 pub fn tool_server(name: &str, source: impl ToolSource) -> Result<NativeCapability, WitError> {
-    let tools = source.list().into_iter();
-    let tools: Arc<[Value]> = tools
+    let listed = source.list();
+    let tools: Arc<[Value]> = listed
+        .iter()
         .map(|tool| tool_result::tool(&tool.name, &tool.description, &tool.parameters))
         .collect();
     let source = Arc::new(source);
@@ -122,7 +123,9 @@ pub fn tool_server(name: &str, source: impl ToolSource) -> Result<NativeCapabili
             state: Default::default(),
         })
     });
-    Ok(server.with_own_deadline())
+    Ok(server
+        .with_own_deadline()
+        .with_tools(listed.into_iter().map(|tool| (tool.name, tool.parameters))))
 }
 
 /// The claim that the tools with these names, which may contain `*`, change nothing.

@@ -7,12 +7,13 @@ use manes_api::SuggestedGrants;
 use manes_engine::content::own;
 use manes_engine::content::snippet;
 use manes_engine::deploy::{AGENT, DeploymentBody, SECTION_SETTING};
+use manes_engine::recorded::bodies::CallBody;
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
 use manes_policy::classifier::DEFAULT_MODEL;
-use manes_policy::grants::{Decision, Grants, MinimalGrants, Rule};
+use manes_policy::grants::{Decision, Grants, MinimalGrants, Restriction, Rule};
 use manes_policy::topic::Pattern;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -48,7 +49,15 @@ pub fn suggest(
     subject: &str,
 ) -> Result<SuggestedGrants, LedgerError> {
     let mut agents: BTreeMap<String, AgentNeeds> = BTreeMap::new();
+    let mut of_capabilities = BTreeSet::new();
     for ReplayedAttempt { attempt, calls } in replayed.attempts {
+        let inner = attempt
+            .calls
+            .iter()
+            .filter(|call| call.envelope.parent.is_some() && call.envelope.is_denied());
+        of_capabilities.extend(
+            inner.filter_map(|call| CallBody::of(call).and_then(|body| body.denied.or(body.ended))),
+        );
         let agent = agents.entry(attempt.agent().to_owned()).or_default();
         agent.body = attempt
             .deployment
@@ -105,6 +114,15 @@ pub fn suggest(
             "\n# Some calls of {name} were denied. If you want to allow them, add these grants to its section:\n"
         );
         text.extend(lines.iter().map(|line| format!("# {line}\n")));
+    }
+    if !of_capabilities.is_empty() {
+        text += "\n# Some calls of capabilities were denied:\n";
+        text.extend(
+            of_capabilities
+                .iter()
+                .flat_map(|why| why.lines())
+                .map(|line| format!("# {line}\n")),
+        );
     }
     let lines = |agent: &AgentNeeds| {
         let text = text::lines(&agent.least.grants());
@@ -205,6 +223,16 @@ fn manifest_text(
                 let mut grants = least.grants();
                 grants.budgets.own.clone_from(&body.grants.budgets.own);
                 grants.secrets.clone_from(&body.grants.secrets);
+                let is_own = |line: &Restriction| {
+                    line.tool()
+                        .is_some_and(|tool| own::tool(tool, &body.config).is_some())
+                };
+                let needed = body
+                    .grants
+                    .restrict
+                    .iter()
+                    .filter(|line| is_own(line) || grants.reach(line));
+                grants.restrict = needed.cloned().collect();
                 section(body, grants, manifest)
             }
             None => {

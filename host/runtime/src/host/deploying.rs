@@ -3,12 +3,10 @@
 
 use super::dependencies::{DependencyGraph, GrantedComponent, resolve};
 use super::folder_grants;
-use super::registry::{
-    DeploymentSettings, RecordedDeployment, Registry, ToolParameters, body, values,
-};
+use super::registry::{DeploymentSettings, RecordedDeployment, Registry, body, values};
 use super::{ApplyOutcome, Host, HostError};
 use crate::assembly::{self, Parts};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, RuleProblem};
 use crate::router::RouterCommand;
 use crate::versions::Version;
 use manes_api::CapabilityView;
@@ -24,7 +22,7 @@ use manes_format::record::Record;
 use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
-use manes_policy::grants::{EffectClaims, Grants};
+use manes_policy::grants::{Catalog, EffectClaims, Functions, Grants};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -49,9 +47,11 @@ pub(super) struct DeploymentPlan {
     dependencies: DependencyGraph,
     capabilities: BTreeMap<String, Arc<ComponentCapability>>,
     /// The native capabilities for this manifest.
-    native: Vec<Arc<dyn ProviderFactory>>,
+    pub(super) native: Vec<Arc<dyn ProviderFactory>>,
     claims: HashMap<Digest, EffectClaims>,
-    pub(super) tools: HashMap<Digest, Arc<ToolParameters>>,
+    pub(super) tools: HashMap<Digest, Arc<Functions>>,
+    pub(super) catalog: Catalog,
+    pub(super) problems: Vec<RuleProblem>,
     pub(super) agents: Vec<Deployment>,
     /// The versions that begin or end to be active.
     pub(super) versions: Vec<(Version, bool)>,
@@ -188,6 +188,8 @@ impl Host {
             native,
             claims: registry.claims.clone(),
             tools: registry.tools.clone(),
+            catalog: Catalog::new(),
+            problems: Vec::new(),
             agents: Vec::new(),
             versions: Vec::new(),
             changes: Vec::new(),
@@ -209,6 +211,7 @@ impl Host {
             Box::pin(self.check_tools(&mut plan, &name, &grants)).await?;
             self.plan_agent(registry, &mut plan, &name, &grants)?;
         }
+        Box::pin(self.review_rules(&mut plan)).await?;
         self.plan_removals(registry, &mut plan)?;
         Ok(plan)
     }
@@ -523,6 +526,8 @@ impl Host {
         registry.capabilities = plan.capabilities;
         registry.claims = plan.claims;
         registry.tools = plan.tools;
+        registry.catalog = plan.catalog;
+        self.report(&plan.problems);
         registry.waits = plan.dependencies.waits;
         self.set_manifest(plan.manifest);
         Ok(())

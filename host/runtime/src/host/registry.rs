@@ -13,13 +13,10 @@ use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::{Ledger, RecordQuery};
-use manes_policy::grants::{EffectClaims, Grants};
+use manes_policy::grants::{Catalog, EffectClaims, Functions, Grants};
 use manes_policy::topic::Pattern;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-
-/// The names of the parameters of each tool. Empty if the tool accepts others too.
-pub(super) type ToolParameters = BTreeMap<String, Vec<String>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Registry {
@@ -34,7 +31,9 @@ pub(super) struct Registry {
     /// Effects that components declare for their own functions.
     pub(super) claims: HashMap<Digest, EffectClaims>,
     /// The tools of each toolbox, by the digest of its component.
-    pub(super) tools: HashMap<Digest, Arc<ToolParameters>>,
+    pub(super) tools: HashMap<Digest, Arc<Functions>>,
+    /// What the rules of the active manifest can name.
+    pub(super) catalog: Catalog,
     /// The last deployment record of each name.
     pub(super) recorded: BTreeMap<String, RecordedDeployment>,
     pub(super) versions: Versions,

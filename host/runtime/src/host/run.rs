@@ -288,6 +288,8 @@ pub struct Host {
     submissions: Arc<PendingSubmissions>,
     /// Locked while a decision of an operator is recorded.
     pub(super) decisions: Mutex<()>,
+    /// Clients read these while a deployment holds the registry.
+    pub(super) rule_problems: tokio::sync::watch::Sender<Vec<String>>,
     /// Shared from the lookup of an event's user until the event is durable. So no event follows the record that forgets its user.
     pub(super) arrivals: Arc<tokio::sync::RwLock<()>>,
     pub(super) threads: super::chats::ThreadLocks,
@@ -394,6 +396,7 @@ impl Host {
             upload: Mutex::default(),
             submissions: Arc::default(),
             decisions: Mutex::default(),
+            rule_problems: Default::default(),
             arrivals: Arc::default(),
             threads: super::chats::ThreadLocks::default(),
             forgetting: Mutex::default(),

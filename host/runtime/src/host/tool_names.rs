@@ -1,17 +1,86 @@
-//! Checks the names of tools and arguments in the rules of a planned deployment.
+//! Checks the rules of a planned deployment against the tools and functions that exist.
 
 use super::deploying::DeploymentPlan;
-use super::registry::ToolParameters;
 use super::{Host, HostError};
+use crate::catalog;
 use crate::did_you_mean::suggest;
+use crate::manifest::RuleProblem;
 use manes_engine::providers::introspection::{self, Introspection};
-use manes_format::value::Value;
 use manes_policy::budget::Budget;
-use manes_policy::grants::Grants;
+use manes_policy::grants::{Functions, Grants};
 use serde_json::Value as Json;
 use std::sync::Arc;
 
 impl Host {
+    /// The rules of the active manifest that cannot do what they say.
+    #[must_use]
+    pub fn rule_problems(&self) -> Vec<String> {
+        self.rule_problems.borrow().clone()
+    }
+
+    /// Keeps the problems of a manifest that has become active, and logs the new ones.
+    pub(super) fn report(&self, problems: &[RuleProblem]) {
+        let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        let known = self.rule_problems.send_replace(problems.clone());
+        for problem in problems.iter().filter(|problem| !known.contains(problem)) {
+            tracing::warn!(target: "manes::manifest", "{problem}");
+        }
+    }
+
+    /// Finds the rules that cannot do what they say. A stored version was checked when it was deployed, and has to start anyway.
+    pub(super) async fn review_rules(&self, plan: &mut DeploymentPlan) -> Result<(), HostError> {
+        // The servers of a test are stubs.
+        if self.script.is_some() {
+            return Ok(());
+        }
+        let manifest = plan.manifest.clone();
+        for native in &plan.native {
+            catalog::add_interfaces(&mut plan.catalog, native.interfaces());
+            let tools = native.tools();
+            plan.catalog
+                .extend((!tools.is_empty()).then(|| (native.name().to_owned(), tools)));
+        }
+
+        for (name, component) in plan.components.capabilities.clone() {
+            catalog::add_interfaces(&mut plan.catalog, &component.exports);
+            let tools = match manifest
+                .capability
+                .get(&name)
+                .filter(|_| manifest.names_tools_of(&name))
+            {
+                Some(section) if section.kind() == "mcp" => {
+                    let listed =
+                        catalog::list_tools(&manifest, section, component, &self.asker(&name))
+                            .await;
+                    listed.ok().map(|tools| Arc::new(catalog::schemas(&tools)))
+                }
+                Some(_) => self.tools_of(plan, &name).await,
+                None => continue,
+            };
+            match tools.filter(|tools| !tools.is_empty()) {
+                Some(tools) => drop(plan.catalog.insert(name, tools)),
+                None => {
+                    tracing::warn!(target: "manes::manifest", "{name} lists no tools before an agent runs, so the names in its rules are not checked")
+                }
+            }
+        }
+        plan.problems = manifest.rule_problems(&plan.catalog);
+        match manifest.stored {
+            Some(_) => Ok(()),
+            None => manifest
+                .refuse_fatal(&plan.problems)
+                .map_err(HostError::Native),
+        }
+    }
+
+    fn asker<'a>(&'a self, name: &'a str) -> Introspection<'a> {
+        Introspection {
+            name,
+            system: &self.context.system,
+            providers: &self.context.providers,
+        }
+    }
+
     /// Checks that the tools in the rules and budgets of an agent exist, with the arguments in conditions. A budget for another
     /// name would limit nothing, and neither would a condition on an optional argument.
     pub(super) async fn check_tools(
@@ -47,7 +116,12 @@ impl Host {
                     tools.keys().map(String::as_str).collect(),
                 ));
             };
-            let parameters = parameters.iter().map(String::as_str);
+            let parameters = parameters
+                .get("properties")
+                .and_then(Json::as_object)
+                .into_iter()
+                .flatten()
+                .map(|(name, _)| name.as_str());
             let known: Vec<&str> = parameters.collect();
             let missing = |argument: &&&str| !known.is_empty() && !known.contains(*argument);
             if let Some(argument) = arguments.iter().find(missing) {
@@ -57,12 +131,8 @@ impl Host {
         Ok(())
     }
 
-    /// The tools of a toolbox, with the names of their parameters. `None` if the server has no list yet.
-    async fn tools_of(
-        &self,
-        plan: &mut DeploymentPlan,
-        server: &str,
-    ) -> Option<Arc<ToolParameters>> {
+    /// The tools of a toolbox, with their schemas. `None` if the server has no list yet.
+    async fn tools_of(&self, plan: &mut DeploymentPlan, server: &str) -> Option<Arc<Functions>> {
         // The tools of an MCP server can depend on its arguments and its environment.
         let loaded = plan
             .components
@@ -78,22 +148,11 @@ impl Host {
         if let Some(known) = plan.tools.get(&loaded.digest) {
             return Some(known.clone());
         }
-        let asker = Introspection {
-            name: server,
-            system: &self.context.system,
-            providers: &self.context.providers,
-        };
         // Without an answer, the agent gets the error when it calls the tool.
-        let tools = introspection::tools(&loaded, &asker).await.ok()?;
-        let parameters = |tool: &Value| {
-            let text = |name: &str| tool.field(name)?.as_str();
-            let schema: Json = serde_json::from_str(text("parameters")?).unwrap_or_default();
-            let names = schema.get("properties").and_then(Json::as_object);
-            let names = names.map(|names| names.keys().cloned().collect());
-            Some((text("name")?.to_owned(), names.unwrap_or_default()))
-        };
-        let tools: ToolParameters = tools.iter().filter_map(parameters).collect();
-        let tools = Arc::new(tools);
+        let tools = introspection::tools(&loaded, &self.asker(server))
+            .await
+            .ok()?;
+        let tools = Arc::new(catalog::schemas(&tools));
         plan.tools.insert(loaded.digest, tools.clone());
         Some(tools).filter(|tools| !tools.is_empty())
     }

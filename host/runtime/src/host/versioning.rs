@@ -32,6 +32,9 @@ impl Host {
                 components.clone(),
             )
             .await?;
+        manifest
+            .refuse_fatal(&tried.problems)
+            .map_err(HostError::Native)?;
         let untried = self.try_programs(&tried).await?;
         let mut registry = self.registry.lock().await;
         let mut plan = self.plan(&registry, manifest, components).await?;
@@ -160,12 +163,20 @@ impl Host {
         version: Version,
         before: Option<Version>,
     ) -> Result<VersionReply, HostError> {
-        let changes = match before {
-            Some(before) => self
-                .project(&version.project)?
-                .changes(&*self.project(&before.project)?),
-            None => Vec::new(),
-        };
+        let (mut changes, mut allows) = (Vec::new(), Vec::new());
+        if let Some(before) = before {
+            let old = self.project(&before.project)?;
+            changes = self.project(&version.project)?.changes(&old);
+            allows = match plan.manifest.with_project(old) {
+                Ok(old) => plan
+                    .manifest
+                    .widenings(&plan.catalog, &old, &registry.catalog),
+                Err(why) => vec![format!(
+                    "unknown, because version {} cannot be read: {why}",
+                    before.number
+                )],
+            };
+        }
         let changed = registry.versions.active != Some(version);
         plan.versions.extend(changed.then_some((version, true)));
         let ApplyOutcome {
@@ -185,6 +196,8 @@ impl Host {
             previous: version.previous,
             changed,
             changes,
+            allows,
+            rule_problems: self.rule_problems(),
             waiting,
             untried: Vec::new(),
         })

@@ -92,6 +92,7 @@ pub fn deployed_with(
         grants: grants(body),
     };
     Ok(DeploymentsView {
+        rule_problems: Vec::new(),
         agents: agents.into_iter().map(agent).collect(),
         capabilities: last
             .values()

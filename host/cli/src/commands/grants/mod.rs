@@ -1,6 +1,7 @@
 //! `manes grants` and `manes replay --policy`: compares recorded calls with grants.
 
 mod explain;
+mod show;
 
 use crate::args::{Global, GrantsCommand, SuggestArgs};
 use crate::exit::{CommandExit, usage};
@@ -20,6 +21,7 @@ use std::path::Path;
 /// Shows or suggests grants, or explains a decision.
 pub(crate) async fn grants(global: &Global, command: GrantsCommand) -> anyhow::Result<CommandExit> {
     match command {
+        GrantsCommand::Show(args) => show::show(global, &args).await,
         GrantsCommand::Suggest(args) => suggest(global, &args).await,
         GrantsCommand::Explain(args) => explain::explain(global, &args),
     }
@@ -81,7 +83,10 @@ async fn suggest(global: &Global, args: &SuggestArgs) -> anyhow::Result<CommandE
     let manifest = Manifest::read(&global.manifest).ok();
     let subject = replay::subject(&reader, &id)?;
     let mut calls = replayed.attempts.iter().flat_map(|attempt| &attempt.calls);
-    let is_all_allowed = calls.all(|call| call.decision.is_allowed());
+    // A replay runs no capability, so only the records show their calls.
+    let mut recorded = record.attempts.iter().flat_map(|attempt| &attempt.calls);
+    let is_all_allowed = calls.all(|call| call.decision.is_allowed())
+        && !recorded.any(|call| call.envelope.is_denied());
     let suggested = grants::suggest(replayed, &reader, manifest.as_ref(), &subject)?;
     if global.json {
         print_line!("{}", serde_json::to_string(&suggested)?);

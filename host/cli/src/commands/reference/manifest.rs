@@ -34,7 +34,7 @@ pub(super) fn page() -> anyhow::Result<String> {
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
                 "budget": top["budget"], "unstreamed": top["unstreamed"], "retain": top["retain"],
                 "retain_threads": top["retain_threads"], "packed": top["packed"],
-                "retry_for": top["retry_for"], "keep_alive": top["keep_alive"]
+                "retry_for": top["retry_for"], "keep_alive": top["keep_alive"], "strict_rules": top["strict_rules"]
             }),
             &[]
         )
