@@ -40,6 +40,7 @@ mod resume;
 mod roles;
 mod router_snapshot;
 mod routing;
+mod rules;
 mod schedules;
 mod schema;
 mod shared;

@@ -13,7 +13,7 @@ pub(crate) async fn a_text_error_says_the_manifest_line_that_would_allow_it() ->
     let results = host.run_for_report(json!([["absent", "text"]])).await?;
     let message = results[0]["error"].as_str().context("an error")?;
     ensure!(
-        message == format!("fixture:echo/absent@0.1 is not granted; allow with: {LINE}"),
+        message == format!("fixture:echo/absent@0.1#text is not granted; allow with: {LINE}"),
         "{message}"
     );
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::{address, ask, check_accessibility, check_console, free_port, open};
 use crate::cli::cmd::Cmd;
-use crate::cli::desk::Desk;
+use crate::cli::desk::{Desk, csv_manifest};
 use manes_tests::Browser;
 use manes_tests::browser::SHIFT;
 use serde_json::json;
@@ -163,6 +163,7 @@ fn what_if_shows_the_calls_that_would_change() {
 #[test]
 fn agents_are_shown_with_their_grants_and_failed_events() {
     let desk = Desk::csv();
+    desk.write_manifest(&(csv_manifest() + "[flow.other]\npublish = ['a.*', 'a.b if n < 5']"));
     let up = desk.up();
     Cmd::manes(&desk)
         .args(["run", "csv.question", "not JSON"])
@@ -174,6 +175,7 @@ fn agents_are_shown_with_their_grants_and_failed_events() {
     for words in [
         "csv.question",
         "capabilities = [\"manes:table/table\"]",
+        "a.b if n < 5 limits nothing, because a.*",
         "Dead letters",
         "manes retry",
     ] {

@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 68] = [
+const EXAMPLES: [(&str, Needs, i32); 69] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -55,6 +55,7 @@ const EXAMPLES: [(&str, Needs, i32); 68] = [
     ("manes flows", Needs::Nothing, 0),
     ("manes forget", Needs::Nothing, 0),
     ("manes fork", Needs::Host, 2), // a flow on another machine
+    ("manes grants show", Needs::Nothing, 0),
     ("manes grants suggest", Needs::Nothing, 0),
     ("manes grants explain", Needs::Nothing, 3), // the call is denied
     ("manes hosts", Needs::Nothing, 1),          // there is no server

@@ -216,6 +216,7 @@ fn every_shape_is_as_it_is_documented() {
         3,
         manes(&["grants", "explain", "greeter", "publish", "x"]),
     );
+    shown("manes grants show", 0, manes(&["grants", "show"]));
     shown("manes inspect", 0, manes(&["inspect", &other]));
     shown("manes verify", 0, manes(&["verify"]));
     shown("manes checkpoint", 0, manes(&["checkpoint"]));

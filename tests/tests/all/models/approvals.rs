@@ -326,6 +326,6 @@ fn a_manifest_with_an_impossible_approval_is_refused() {
         "[people.ops]\nneeds = 2",
         "`needs` of ops must be from 1 to 1",
     );
-    let people = "[flow.\"desk.>\"]\nhttp = [\"GET example.com/ ask\"]";
-    refused("bank/pay", people, "people can approve calls of tools");
+    let people = "[flow.\"desk.>\"]\npublish = [\"a.b ask\"]";
+    refused("bank/pay", people, "people can approve requests");
 }

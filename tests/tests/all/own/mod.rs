@@ -214,3 +214,18 @@ fn outside_code_gets_only_its_grants_and_harms_only_its_call() {
         .collect();
     assert!(processes.len() <= 2, "{processes:?}");
 }
+
+#[test]
+fn a_restriction_holds_for_a_function_and_grants_nothing() {
+    let Some(desk) = shop(r#"restrict = ["own/refund only if amount > 0", "own/book ask"]"#) else {
+        return;
+    };
+    assert!(answer(&desk, "refund", -5).contains("amount > 0"));
+    assert!(answer(&desk, "refund", 5).contains("refunded 5"));
+    send(&desk, "run", "book", 1).exits(6);
+    let (section, _) = AGENT.split_once("tools =").unwrap();
+    desk.write_manifest(&format!(
+        "{section}outside.names = ['outside.js']\nrestrict = ['own/refund ask']"
+    ));
+    assert!(answer(&desk, "refund", 6).contains("not granted"));
+}

@@ -36,7 +36,9 @@ fn a_value_stays_used_after_an_unknown_outcome_and_after_erasing() {
     service.manes("compact --older-than 0s").ok();
     assert!(!service.stores("kettle"));
     std::fs::remove_dir_all(service.desk.home().join("derived")).unwrap();
-    let denial = service.manes("run clerk KETTLE").ok().stdout;
+    let denied = service.manes("run clerk KETTLE").ok();
+    assert!(!service.last_prompt().contains("manes memory"));
+    let denial = denied.stderr;
     assert!(
         denial.contains(&first["flow"].as_str().unwrap()[..8]),
         "{denial}"
@@ -99,4 +101,44 @@ fn once_is_refused_where_it_would_have_no_effect() {
     service
         .manes("run clerk A1")
         .refuses(2, &["`once` is possible only"]);
+}
+
+#[test]
+fn another_grouping_is_the_same_value_and_one_command_frees_it() {
+    let service = Service::new(RULE);
+    service.manes("run clerk 112-4481920-5523417").ok();
+    service.edit("tools = [", "tools = [\"shop/*\"]\nrestrict = [");
+    let denial = service.manes("run clerk 1124481920-5523417").ok().stderr;
+    assert_eq!(service.refunds(), 1);
+    service
+        .manes(
+            denial
+                .split('`')
+                .nth(1)
+                .unwrap()
+                .trim_start_matches("manes"),
+        )
+        .ok();
+    for _ in 0..2 {
+        service.manes("run clerk 112-4481920-5523417").ok();
+        assert_eq!(service.refunds(), 2);
+    }
+}
+
+#[test]
+fn a_trial_counts_the_values_of_a_new_rule_across_turns() {
+    let service = Service::new("shop/refund");
+    for order in ["A1", "B2", "A1"] {
+        service.manes("run clerk").arg(order).ok();
+    }
+    service.edit("shop/refund", RULE);
+    let report = service.manes("eval --since 1h --free note").exits(4).stdout;
+    assert!(
+        report.contains("2 did the same") && report.contains("1 acted differently"),
+        "{report}"
+    );
+    assert!(
+        report.contains(&listed(&service.desk, "flows", "flow")[2][..8]),
+        "{report}"
+    );
 }

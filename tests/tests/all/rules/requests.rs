@@ -1,0 +1,125 @@
+//! Rules and credentials for the requests that an agent sends itself.
+
+use super::{answer, edit, question, replays, run, scripted};
+use crate::cli::desk::Desk;
+use crate::languages::tools;
+use crate::models::mock::{Mock, Reply};
+use crate::users::manes;
+use serde_json::json;
+
+#[test]
+fn a_person_and_a_restriction_see_the_body_of_a_request() {
+    let with_fetch = "export const main = async (data) =>
+        (await fetch('URL', { method: 'POST', headers: { 'content-type': 'application/json', 'x-api-key': 'canary' }, body: JSON.stringify(data) })).text();";
+    let with_sdk = "import { Agent } from 'manes'; import { send } from 'manes/http';
+        const agent = new Agent({ name: 'a' });
+        agent.on('a', { order: String, amount: Number }, (json) => { if (send('URL', { method: 'POST', json }).body.length < 200000) throw Error('cut'); });
+        export default agent;";
+    for (source, entry) in [(with_fetch, "function = 'main'"), (with_sdk, "")] {
+        let shop = Mock::new(|request| {
+            Reply::json(
+                if request.body["amount"] == 13 {
+                    422
+                } else {
+                    200
+                },
+                "x".repeat(200_000),
+            )
+        });
+        let url = format!("http://{}/refunds", shop.address);
+        let restrict = [
+            "only if body.amount > 0",
+            "ask if body.amount > 50",
+            "once per body.order",
+        ]
+        .map(|demand| format!("POST {url} {demand}"));
+        let desk = Desk::new(&format!(
+            "[agent.a]\nsource = 'a.js'\n{entry}\nsubscribe = ['a']\nattempts = 1\nhttp = ['* {url}']\nrestrict = {restrict:?}"
+        ));
+        if !tools::install(&desk) {
+            return;
+        }
+        std::fs::write(desk.folder().join("a.js"), source.replace("URL", &url)).unwrap();
+        for (order, amount, code, sent) in [
+            ("A", 13, 0, 1),
+            ("A", 20, 0, 2),
+            ("A", 30, 3, 2),
+            ("B", -5, 3, 2),
+            ("B", 5000, 6, 2),
+        ] {
+            run(&desk, json!({ "order": order, "amount": amount })).exits(code);
+            assert_eq!(shop.requests().len(), sent);
+        }
+        assert_eq!(question(&desk)["arguments"]["body"]["amount"], 5000);
+        assert!(!question(&desk)["arguments"].to_string().contains("canary"));
+        answer(&desk, "yes").ok();
+        assert_eq!(shop.requests()[2].body["amount"], 5000);
+        replays(&desk);
+    }
+}
+
+#[test]
+fn a_streamed_request_waits_for_a_person_who_is_warned_of_its_body() {
+    let shop = Mock::new(|_| Reply::json(200, "{}"));
+    let url = format!("http://{}/refunds", shop.address);
+    let desk = scripted(&format!("http = ['POST {url} ask']"));
+    let post = |body: &str| json!(["http", "POST", url, body, [["content-length", "1"]]]);
+    run(&desk, json!([post("1"), post("2"), post("3")])).exits(6);
+    assert!(
+        question(&desk)["arguments"]["body"]
+            .as_str()
+            .unwrap()
+            .contains("NOT SHOWN")
+    );
+    assert!(shop.requests().is_empty());
+    answer(&desk, "yes").exits(6);
+    answer(&desk, "no").exits(6);
+    answer(&desk, "yes").ok();
+    assert_eq!(
+        Vec::from_iter(shop.requests().into_iter().map(|request| request.text)),
+        ["1", "3"]
+    );
+    replays(&desk);
+}
+
+#[test]
+fn a_secret_goes_only_into_its_parameter_and_its_reference_is_never_sent() {
+    let server = Mock::new(|request| Reply::json(200, &request.line));
+    let url = format!("http://{}/", server.address);
+    let desk = scripted(&format!(
+        "http = ['GET {url}']\nsecrets = ['s']\n[secret.s]\nenv = 'KEY'\nto = ['{url}find']\nquery = 'key'"
+    ));
+    let get = |rest: &str| {
+        run(
+            &desk,
+            json!([["http", "GET", format!("{url}{rest}")], ["report", "out"]]),
+        )
+        .env("KEY", "canary/4711&+")
+        .ok()
+        .stdout
+    };
+    assert!(get("find?q=a%20b&key=secret%3As").contains("key=***"));
+    assert!(
+        server.requests()[0]
+            .line
+            .contains("?q=a%20b&key=canary%2F4711%26%2B")
+    );
+    for refused in [
+        "find?q=secret:s",
+        "find?key=x+secret:s",
+        "find?key=secret:s&q=secret:s",
+        "other?key=secret:s",
+        "find/secret:s",
+    ] {
+        assert!(get(refused).contains("denied"), "{refused}");
+    }
+    edit(&desk, "query = 'key'", "");
+    assert!(get("find?key=secret:s").contains("query = "));
+    assert_eq!(server.requests().len(), 1);
+    assert!(
+        !manes(&desk, "log --bodies --json")
+            .ok()
+            .stdout
+            .contains("canary")
+    );
+}

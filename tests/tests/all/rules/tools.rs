@@ -1,0 +1,154 @@
+//! Restrictions on the tools of an MCP server, and what the owner is told about the rules.
+
+use super::{answer, edit, replays, run};
+use crate::cli::desk::Desk;
+use crate::models::mock::{Mock, Reply, call, mcp};
+use crate::users::manes;
+use serde_json::{Value, json};
+
+const RESTRICTED: &str = "tools = ['shop/*']
+restrict = ['shop/refund only if amount > 0', 'shop/refund ask if amount > 50', 'shop/refund once per order', 'shop/wipe never']";
+
+/// A role whose model asks for all refunds of its event in one answer, with the mocks of the shop and of the model.
+fn shop(rules: &str) -> (Desk, Mock, Mock) {
+    let model = Mock::new(|request| match request.results().last() {
+        Some(result) => Reply::say(&format!("{} {result}", request.number)),
+        None => {
+            let refunds: Vec<Value> =
+                serde_json::from_str(request.body["messages"][1]["content"].as_str().unwrap())
+                    .unwrap();
+            let calls = refunds
+                .iter()
+                .enumerate()
+                .map(|(index, refund)| call(index, "shop__refund", refund));
+            Reply::chat(&Vec::from_iter(calls), "tool_calls")
+        }
+    });
+    let shop = Mock::new(|request| {
+        let schema = json!({ "type": "object", "properties": { "order": {}, "amount": {} } });
+        let tools = ["refund", "orders", "wipe"]
+            .map(|name| json!({ "name": name, "description": name, "inputSchema": schema }));
+        let text = if request.text.contains("numbered") {
+            request.number.to_string()
+        } else {
+            "booked".to_owned()
+        };
+        mcp(request, &json!(tools), &|_| {
+            json!({ "content": [{ "type": "text", "text": text }] }).to_string()
+        })
+    });
+    let desk = Desk::new(&format!(
+        "[role.a]\nprompt = 'Help.'\n{rules}\n{}{}",
+        shop.server("shop"),
+        model.section("")
+    ));
+    (desk, shop, model)
+}
+
+#[test]
+fn restrictions_hold_beside_a_wildcard() {
+    let (desk, shop, model) = shop(RESTRICTED);
+    for (order, amount, code) in [("A", 20, 0), ("A", 30, 0), ("B", -5, 0), ("C", 5000, 6)] {
+        run(&desk, json!([{ "order": order, "amount": amount }])).exits(code);
+        assert_eq!(shop.calls().len(), 1);
+    }
+    answer(&desk, r#"yes --change {"amount":-1}"#).ok();
+    run(&desk, json!([{ "order": "C", "amount": 60 }])).exits(6);
+    answer(&desk, "yes").ok();
+    assert_eq!(shop.calls().len(), 2);
+    assert!(!model.requests()[0].text.contains("wipe"));
+    assert!(
+        manes(&desk, "grants suggest")
+            .ok()
+            .stdout
+            .contains("ask if amount > 50")
+    );
+    replays(&desk);
+}
+
+#[test]
+fn the_owner_sees_what_is_allowed_and_what_a_version_adds() {
+    let (desk, _shop, _model) = shop(RESTRICTED);
+    let shown = manes(&desk, "grants show a").ok().stdout;
+    let expected = "[role.a] shop/orders runs freely shop/refund denied unless amount > 0 only once per order \
+                    asks a person if amount > 50 otherwise runs freely shop/wipe denied";
+    assert!(
+        Vec::from_iter(shown.split_whitespace())
+            .join(" ")
+            .starts_with(expected),
+        "{shown}"
+    );
+    manes(&desk, "deploy").ok();
+    edit(&desk, "> 50", "> 40");
+    assert_eq!(manes(&desk, "deploy").json()["allows"], json!([]));
+    edit(&desk, ", 'shop/wipe never'", "");
+    assert!(
+        manes(&desk, "deploy")
+            .ok()
+            .stdout
+            .contains("[role.a] shop/wipe: runs freely (before: denied)")
+    );
+}
+
+#[test]
+fn every_command_reports_a_void_rule_and_one_setting_refuses_it() {
+    for (rule, correction) in [
+        ("shop/refund ask", r#"restrict = ["shop/refund ask"]"#),
+        ("shop/refnud once per order", "did you mean refund?"),
+    ] {
+        let (desk, shop, _model) = shop(&format!("tools = ['shop/*', '{rule}']"));
+        let report = || {
+            for command in ["doctor", "run a [{}]", "deploy"] {
+                let ran = manes(&desk, command).ok();
+                let said = if command == "doctor" {
+                    ran.stdout
+                } else {
+                    ran.stderr
+                };
+                assert!(
+                    said.contains(rule) && said.matches(correction).count() == 1,
+                    "{command}: {said}"
+                );
+            }
+        };
+        report();
+        let up = desk.up();
+        report();
+        assert!(
+            manes(&desk, "agents").json()["rule_problems"][0]
+                .as_str()
+                .unwrap()
+                .contains(correction)
+        );
+        assert_eq!(shop.calls().len(), 2, "the manifest keeps its meaning");
+        edit(&desk, "[role.a]", "strict_rules = true\n[role.a]");
+        assert!(manes(&desk, "deploy").run().stderr.contains(correction));
+        assert!(up.terminate().stderr.contains(correction));
+        manes(&desk, "doctor").exits(1);
+        edit(&desk, "strict_rules = true\n", "");
+        assert_eq!(manes(&desk, "deploy").json()["version"], 1);
+    }
+}
+
+#[test]
+fn a_misspelt_restriction_is_always_refused() {
+    let (desk, shop, _model) =
+        shop("tools = ['shop/*']\nrestrict = ['shop/refund ask if amuont? > 50']");
+    assert!(
+        run(&desk, json!([{ "amount": 5000 }]))
+            .run()
+            .stderr
+            .contains("did you mean amount?")
+    );
+    assert!(shop.calls().is_empty());
+}
+
+#[test]
+fn equal_writes_in_one_answer_stop_only_if_their_results_are_equal() {
+    for (order, made) in [("A", 5), ("numbered", 8)] {
+        let (desk, shop, _model) = shop("tools = ['shop/*']");
+        run(&desk, json!(vec![json!({ "order": order }); 8])).ok();
+        assert_eq!(shop.calls().len(), made);
+        replays(&desk);
+    }
+}
