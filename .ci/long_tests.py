@@ -25,7 +25,7 @@ GROUPS = {
     "conversations": ("test(/^(conversations|front_door)::/)", "host/(server|llm)/|tests/(front-ends|.*/front_door)/"),
     "programs": (
         "test(/^(programs|own|upgrade|tools)::/)",
-        "sdk-guest/(python|js)/|host/(build|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
+        "sdk-guest/(python|js|providers)|host/(build|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
     ),
     "cli": ("test(/^(cli|docs)::/)", "host/(cli|manifest|build)/|docs/tutorial|tests/.*/docs/"),
     "csv": ("test(/^csv::/)", "guests/|sdk-guest/rust/|examples/csv"),
@@ -37,7 +37,7 @@ GROUPS = {
 }
 # These parts of tests/frameworks stand for the others when common code changes.
 FRAMEWORKS = {
-    "python/unit": "sdk-guest/python/|tests/frameworks/[^/]*py$",
+    "python/unit": "sdk-guest/(python|providers)|tests/frameworks/[^/]*py$",
     "python/langgraph": "sdk-guest/python/|host/llm/",
     "typescript/langgraph": "sdk-guest/js/|host/llm/|tests/frameworks/[^/]*py$",
     "python/example": "examples/langgraph/",

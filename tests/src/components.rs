@@ -150,8 +150,10 @@ pub fn fixtures() -> Result<Vec<String>> {
 /// The example has another rule.
 #[must_use]
 pub fn without_approvals(manifest: &str) -> String {
-    const RULES: &str =
-        r#""bank/pay if iban from event and amount <= 1000", "bank/pay if iban from event ask""#;
+    const RULES: &str = r#"restrict  = ["bank/pay only if iban from event and amount > 0", "bank/pay ask if amount > 1000"]"#;
     assert!(manifest.contains(RULES), "the rules of the example changed");
-    manifest.replace(RULES, r#""bank/pay if iban from event and amount <= 2000""#)
+    manifest.replace(RULES, "").replace(
+        r#""bank/pay"]"#,
+        r#""bank/pay if iban from event and amount <= 2000"]"#,
+    )
 }

@@ -133,6 +133,8 @@ pub const SERVICE_SETTINGS: &str = "\
 retry_for = \"1h\"
 # A slow answer to a chat client sends white space at this interval, so that proxies keep waiting.
 keep_alive = \"30s\"
+# A rule that cannot do what it says is an error, and not only a warning.
+strict_rules = true
 ";
 
 /// Replaces the placeholders of a template.

@@ -76,7 +76,7 @@ pub struct Step {
     #[cfg_attr(feature = "schema", schemars(extend("minItems" = 1)))]
     #[cfg_attr(feature = "schema", schemars(extend("examples" = ["plan", ["left", "right"]])))]
     pub after: Option<Names>,
-    /// The step is skipped unless this [condition](sandbox.md#conditions) holds. It fails if the event has no such
+    /// The step is skipped unless this [condition](rules.md#conditions) holds. It fails if the event has no such
     /// field.
     #[serde(rename = "if", default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]

@@ -153,6 +153,8 @@ impl Draft {
             self.agent += &line("tools", &["people/staff"]);
             self.others += "\n# The people who answer the interrupts of the graph, with `manes answer`.\n[people.staff]\n";
         }
+        self.agent += "# To limit a tool of the program, add \"own/NAME\" to `tools`, and restrict it:\n\
+            # restrict = [\"own/refund only if amount > 0\", \"own/refund ask if amount > 50\"]\n";
         // The host would start such a server with all the user's rights, so the user decides.
         for (name, keys) in &survey.mcp {
             self.others += &format!(
