@@ -66,6 +66,11 @@ class Outline(ast.NodeVisitor):
         kinds = ast.FunctionDef | ast.AsyncFunctionDef
         self.functions = {node.name: node for node in tree.body if isinstance(node, kinds)}
 
+    def include(self, expression: ast.expr) -> None:
+        """Adds what an expression needs that is evaluated in this file."""
+        self.visit(expression)
+        self.paths |= paths.used_in(ast.Module([ast.Expr(expression)], []))
+
     def visit_Import(self, node: ast.Import) -> None:
         for alias in node.names:
             self._add(alias.name, (), node.lineno)

@@ -1,11 +1,13 @@
 """The program's own modules: those that its source file imports, directly or not."""
 
+import builtins
 import os
 import sys
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from manes._program import expression
 from manes._program.own.edits import Edits
 
 from manes_program import Problem
@@ -32,6 +34,13 @@ class Sources:
         self.project = project
         self.source = project / source
         self.function = function
+        try:
+            self._expression = expression.parse(function)
+        except (SyntaxError, ValueError) as error:
+            why = getattr(error, "msg", error)
+            raise Problem(f"`function` is no Python expression ({why}): {function}") from None
+        #: The names in the source file that ``function`` uses.
+        self.entry_names = expression.names(function)
         if "." in self.source.stem:
             raise Problem(f"Python cannot import {source}, because its name has a dot; rename it")
         self.outlines: dict[Path, Outline] = {}
@@ -56,9 +65,10 @@ class Sources:
     def check_function(self) -> None:
         """Fails unless the source file has the function."""
         outline, file = self._outline(self.source), self.source.relative_to(self.project)
-        name = self.function.removesuffix("()").partition(".")[0]
+        given = ["__main__"] if expression.is_path(self.function) else ["__file__", *dir(builtins)]
+        name = min(self.entry_names.difference(outline.globals, given), default=None)
         is_open = "__getattr__" in outline.globals or any("*" in i.names for i in outline.imports)
-        if name != "__main__" and name not in outline.globals and not is_open:
+        if name and not is_open:
             known = "".join(f'"{each}", ' for each in outline.functions if not each.startswith("_"))
             raise Problem(
                 f"{file} has no function `{name}`; set `function` to {known}"
@@ -102,6 +112,8 @@ class Sources:
             is_script = file == self.source and self.function == "__main__"
             name = file.relative_to(self.project).as_posix()
             self.outlines[file] = Outline(name, file.read_bytes(), is_script, self._edits.get(file))
+            if file == self.source:
+                self.outlines[file].include(self._expression)
         return self.outlines[file]
 
     def _visit(self, file: Path, need: Need) -> None:

@@ -37,6 +37,6 @@ def warn_once(message: str) -> None:
 def place() -> str:
     """Returns `` (FILE:LINE)`` for the line of the program that is running, if there is one."""
     frame: FrameType | None = sys._getframe(1)
-    while frame and frame.f_code.co_filename not in own_files:
+    while frame and not (frame.f_code.co_filename in own_files and frame.f_lineno):
         frame = frame.f_back
     return f" ({frame.f_code.co_filename.removeprefix('/')}:{frame.f_lineno})" if frame else ""

@@ -2,13 +2,14 @@
 
 import asyncio
 import contextlib
+import functools
 from collections.abc import AsyncIterator
 from typing import Any
 from urllib.parse import quote, unquote
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import kept, replies, settings, turn, values
+from manes._program import kept, replies, settings, turn, values, wsgi
 
 Message = dict[str, Any]
 #: Characters of an error's body that the failure shows.
@@ -17,6 +18,8 @@ _SHOWN = 600
 
 async def request(app: Any, event: Event, thread: kept.Thread) -> Draft:
     """Sends the data of the event to the app. Returns the body of its response, or its text for a chat."""
+    if wsgi.is_app(app):
+        app = functools.partial(wsgi.serve, app)
     data = turn.data(event)
     if not (field := turn.messages_field(event)):
         return await _request(app, event, thread, data)
@@ -67,7 +70,7 @@ def _result(route: str, sent: list[Message], topic: str) -> Draft:
         raise Reject(f"{route} has sent no response")
     status, body = sent[0]["status"], b"".join(message.get("body", b"") for message in sent)
     if status >= 300:
-        hint = "; `input` in the manifest turns a text into a body" if status == 422 else ""
+        hint = "; `input` in the manifest turns a text into a body" if status in (400, 422) else ""
         raise Reject(f"{route} answers {status}: {body.decode(errors='replace')[:_SHOWN]}{hint}")
     kind = dict(sent[0].get("headers", [])).get(b"content-type", b"text/plain").decode()
     try:

@@ -18,6 +18,7 @@ from manes._program import (
     activation,
     agents,
     asgi,
+    expression,
     graphs,
     kept,
     scripts,
@@ -50,7 +51,7 @@ def run(module: str, function: str, event: Event) -> Draft | None:
         elif settings.get("args") is not None:
             result = scripts.run(module, lambda: _command(_find(module, function)), event, thread)
         else:
-            result = _call(_find(module, function), function, event, thread)
+            result = _call(module, function, event, thread)
             scheduler.finish()
     except SystemExit as end:
         if end.code:
@@ -82,6 +83,9 @@ def _load(module: str, function: str, event: Event) -> None:
     if is_command := settings.get("args") is not None:
         sys.argv[:] = [module, *turn.fill(settings.get("args"), event)]
     try:
+        if not expression.is_path(function):
+            _import(module)
+            return
         entry = _find(module, function)
     except SystemExit as end:
         if end.code:
@@ -106,11 +110,13 @@ def _steady_cache_key(event: Event) -> None:
         )
 
 
-def _find(module: str, name: str) -> Any:
+def _import(module: str) -> Any:
     activation.is_starting = not activation.is_script
-    found: Any = importlib.import_module(module)
-    activation.is_starting &= name.endswith("()")
-    return functools.reduce(getattr, name.removesuffix("()").split("."), found)
+    return importlib.import_module(module)
+
+
+def _find(module: str, name: str) -> Any:
+    return expression.evaluate(name, _import(module))
 
 
 def _command(main: Any) -> None:
@@ -124,13 +130,18 @@ def _command(main: Any) -> None:
         print(result)
 
 
-def _call(entry: Any, name: str, event: Event, thread: kept.Thread) -> Any:
-    if name.endswith("()"):
-        return asyncio.run(_use_product(_make(entry, event), name, event, thread))
-    if _is_object(entry):
-        return asyncio.run(_use(entry, name, event, thread))
-    if not callable(entry):
-        raise _unknown(entry, name)
+def _call(module: str, name: str, event: Event, thread: kept.Thread) -> Any:
+    entry = _find(module, name)
+    if is_made := expression.is_factory(name):
+        entry = _make(entry, event)
+    # What `contextlib` makes of a generator is callable, because it is also a decorator.
+    is_context = isinstance(entry, contextlib.ContextDecorator | contextlib.AsyncContextDecorator)
+    is_context |= is_made and (hasattr(entry, "__enter__") or hasattr(entry, "__aenter__"))
+    if _is_object(entry) or is_context or not callable(entry):
+        return asyncio.run(_use_product(entry, name, event, thread))
+    if is_made:
+        expression.hold(entry, sys.modules[module])
+    activation.is_starting = False
     data, field = turn.data(event), turn.messages_field(event)
     chat = turn.Turn(event) if field else None
     arguments, options = values.arguments(

@@ -68,6 +68,6 @@ def _causes(error: BaseException | None) -> Iterator[BaseException]:
 
 def _place(error: BaseException, own_files: Container[str]) -> str:
     for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
-        if frame.f_code.co_filename in own_files:
+        if frame.f_code.co_filename in own_files and line:
             return f" ({frame.f_code.co_filename.removeprefix('/')}:{line})"
     return ""

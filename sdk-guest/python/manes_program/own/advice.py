@@ -33,11 +33,7 @@ def _users(sources: Sources, tree: ast.Module, line: int, wanted: Import) -> lis
         if alias.name in (wanted.module, *wanted.names)
     }
     imported = {alias.asname or alias.name.partition(".")[0] for alias in aliases}
-    body = [
-        node
-        for node in tree.body
-        if sources.function.removesuffix("()") not in statements.binds(node)
-    ]
+    body = [node for node in tree.body if not sources.entry_names & statements.binds(node)]
     variables = [pair[0] for pair in map(assigned, body) if pair and names_in(pair[1]) & imported]
     definitions = [node for node in body if isinstance(node, statements.Definition)]
     found = []

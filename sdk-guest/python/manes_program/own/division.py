@@ -102,8 +102,8 @@ class Division:
     def _anchors(self) -> set[Place]:
         """Returns what must stay in the sandbox: the entry, and whatever uses tools or stand-ins."""
         source, named = self.sources.source, self.named
-        entry = self.sources.function.removesuffix("()").partition(".")[0]
-        found = self.inner.providers((source, entry)) | named.wiring
+        entry = (self.inner.providers((source, name)) for name in self.sources.entry_names)
+        found = named.wiring.union(*entry)
         found |= {at for each, at in named.places.items() if each.registering and not each.owner}
         found |= {named.places[each] for each in self.stubs if each.file not in named.modules}
         needed_outside = self.outer.closure(self._named_code())

@@ -52,8 +52,7 @@ class Named:
         if not files:
             why = "the program does not import it" if target.exists() else "there is no such file"
             raise Problem(f"`outside` names {path}, but {why}")
-        entry_name = self._sources.function.removesuffix("()").partition(".")[0]
-        if self._sources.source in files and inner in ("", entry_name):
+        if self._sources.source in files and inner in ("", *self._sources.entry_names):
             raise Problem(
                 f"`outside` names {entry}, but the agent's entry stays in the sandbox; "
                 f'name the functions that it calls, as in "{path}:FUNCTION"'

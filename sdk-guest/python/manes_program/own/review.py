@@ -120,7 +120,7 @@ class Review:
 
     def _can_move(self, place: Place) -> bool:
         names = statements.binds(self._nodes[place])
-        is_entry = self._division.sources.function.removesuffix("()") in names
+        is_entry = self._division.sources.entry_names & names
         return len(names) == 1 and not is_entry and not is_main_guard(self._nodes[place])
 
     def _functions(self) -> Iterator[str]:
