@@ -8,19 +8,36 @@ import { askRoute } from './handler.js';
 import { filled, inputOf, messagesField, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
 import { runContext } from './lending.js';
+import { isExpression } from './naming.js';
 import { collected } from './result.js';
 import { settings } from './settings.js';
-import { compiled, evaluate, isScript, program } from './source.js';
+import { compiled, evaluate, isScript, program, variables } from './source.js';
 
-/** @param {any} root The value of the first name in `function`. */
+/** @type {(owner: any, name: string) => any} */
+function memberOf(owner, name) {
+  // A Mastra has its agents by their keys.
+  const member = owner?.[name] ?? owner?.getAgent?.(name);
+  // An app of Express is a function with methods, which `bind` would lose.
+  return typeof member === 'function'
+    ? new Proxy(member, { apply: (_, __, given) => Reflect.apply(member, owner, given) })
+    : member;
+}
+
+/** @param {() => Promise<[value: unknown, key?: string]>} expression */
+async function valueOf(expression) {
+  const [promised, key] = await expression();
+  const value = await promised;
+  // No variable may lead to a new object, but `keep` has to find its state.
+  variables.set('function', { get: () => value });
+  return key === undefined ? value : memberOf(value, key);
+}
+
+/** @param {any} root The value of the first name in `function`, or a function that evaluates its expression. */
 export async function entryOf(root) {
+  if (isExpression(program.name)) return settings().only_load ? root : valueOf(root);
   let entry = root;
-  for (const name of program.name.replace('()', '').split('.').slice(1)) {
-    const owner = await entry;
-    // A Mastra has its agents by their keys.
-    const member = owner?.[name] ?? owner?.getAgent?.(name);
-    entry = typeof member === 'function' ? member.bind(owner) : member;
-  }
+  for (const name of program.name.replace('()', '').split('.').slice(1))
+    entry = memberOf(await entry, name);
   if (!program.name.endsWith('()')) return entry;
   if (typeof entry !== 'function')
     throw new Reject(`${program.name} in ${program.source} is no factory; remove the parentheses`);
@@ -28,7 +45,7 @@ export async function entryOf(root) {
   return program.parameter === 'none' ? entry() : entry({ configurable: runContext() });
 }
 
-/** @type {(own: { tryProcess: () => unknown }) => Promise<void>} Fails if the program could not start. It calls neither the entry nor its factory. */
+/** @type {(own: { tryProcess: () => unknown }) => Promise<void>} Fails if the program could not start. It runs neither the entry nor its factory or expression. */
 export async function tryLoading(own) {
   if (program.own.outside.length > 0) own.tryProcess();
   if (isScript()) return void compiled();

@@ -59,7 +59,7 @@ test('`{messages}` in `input` is the conversation, for a function and for a rout
   assert.equal(await ask(handler, '{messages}', { thread: 't' }), 'small 3');
 });
 
-test('`function` can name a method or a factory', async () => {
+test('`function` can name a method, an expression or a factory', async () => {
   program.name = 'shop.greet';
   const shop = {
     word: 'Hi',
@@ -68,6 +68,10 @@ test('`function` can name a method or a factory', async () => {
     },
   };
   assert.equal(await ask(shop, 'Ada'), 'Hi Ada');
+  program.name = 'new Shop().greet';
+  assert.equal(await ask(async () => [shop, 'greet'], 'Bo'), 'Hi Bo');
+  program.name = 'new Shop().greeter()';
+  assert.equal(await ask(async () => [(name) => `Ho ${name}`], 'Bo'), 'Ho Bo');
   program.name = 'make()';
   settings().config = { depth: 2 };
   const make = async (config) => () => config?.configurable ?? 'nothing';

@@ -44,6 +44,23 @@ test('the function can have any usual form', () => {
   }
 });
 
+test('`function` can be an expression over the names of the source', () => {
+  write({ 'shop.ts': 'export class Shop { n = 2; times(n) { return n * this.n; } }' });
+  for (const [code, name, expected = '42'] of [
+    ['import { Shop } from "./shop.js"; // unused', 'new Shop().times'],
+    ['export * from "./shop.js";', '(n) => new Shop().times(n)'],
+    ['const make = async (by) => ({ a: (n) => n * by });', '(await make(2))["a"]'],
+    ['', 'async (text: string) => typeof text', 'string'],
+  ]) {
+    program(code, { name });
+    assert.equal(ask(21), expected, name);
+  }
+  program('', { name: 'new Shop().times' });
+  assert.match(failure('build'), /uses `Shop`, but agent\.ts has no such name/);
+  program('', { name: 'a); (b' });
+  assert.match(failure('build'), /neither a name nor an expression/);
+});
+
 test('the first parameter can ask for the text or for messages', () => {
   const chat = [{ role: 'user', content: 'Hi' }];
   write({ 'other.ts': 'export async function reply(\n  text: string = "",\n) { return [text]; }' });

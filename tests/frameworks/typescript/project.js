@@ -46,7 +46,7 @@ export function program(
       uses = "script:model.toml"
       [agent.sample]
       source = "${source}"
-      function = "${name}"
+      function = ${JSON.stringify(name)}
       subscribe = ["ask"]
       models = ${JSON.stringify(models)}
       env = ["GRANTED"]

@@ -4,9 +4,11 @@
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { relative } from 'node:path';
+import { isExpression } from '../../program/naming.js';
 import { withRules } from '../tools/rules.js';
 import { isNeeded, throwing } from './absent.js';
 import { findBuiltin } from './builtins.js';
+import { endingFor } from './expression.js';
 import { withLines } from './lines.js';
 import { FAILS_ON_USE, findModule, isLibrary, PLAIN } from './packages.js';
 import { firstParameter } from './parameter.js';
@@ -28,7 +30,7 @@ const quote = JSON.stringify;
 export async function bundleOwnCode(tools, main, name, ownTools) {
   /** @type {Map<string, Library>} */
   const libraries = new Map();
-  const { entry, ending } = await accessTo(tools, main, name.replace(/[.(].*/, ''));
+  const { entry, ending } = await accessTo(tools, main, name);
   const { outputFiles, metafile } = await tools.esbuild.build({
     ...BUNDLING,
     stdin: { contents: entry, resolveDir: process.cwd() },
@@ -84,9 +86,11 @@ export async function withoutComments({ esbuild }, modules) {
  *
  * @param {Toolchain} tools
  * @param {string} main
- * @param {string} name
+ * @param {string} wanted The manifest's `function`.
  */
-async function accessTo({ esbuild, isServer }, main, name) {
+async function accessTo(tools, main, wanted) {
+  const { esbuild, isServer } = tools;
+  const name = wanted.replace(/[.(].*/, '');
   const run = `import ${quote(main)};`;
   if (isServer) return { entry: run, ending: '' };
   if (name === '__main__')
@@ -101,6 +105,8 @@ async function accessTo({ esbuild, isServer }, main, name) {
     packages: 'external',
   });
   const [{ exports, entryPoint }] = Object.values(metafile.outputs);
+  if (isExpression(wanted))
+    return { entry: run, ending: await endingFor(tools, main, wanted, exports) };
   if (exports.includes(name)) return imported;
 
   const isCommonJs = metafile.inputs[entryPoint].format === 'cjs';

@@ -2,6 +2,10 @@
 // and has a regular layout, but has lost types and some names, so its map leads back to the source.
 
 import { SourceMap } from 'node:module';
+import { isExpression } from '../../program/naming.js';
+
+/** What comes before the parameters of an expression that is a function. */
+const HEAD = /^\s*(async\b\s*)?(function\b[^(]*\(|\((?=[^]*=>)|(?=[\w$]+\s*=>))/;
 
 /**
  * @param {string} bundle It has an inline map with the content of the sources.
@@ -9,6 +13,7 @@ import { SourceMap } from 'node:module';
  * @returns {import('../../program/input.js').Parameter}
  */
 export function firstParameter(bundle, entry) {
+  if (isExpression(entry)) return HEAD.test(entry) ? kindOf(entry.replace(HEAD, '').trim()) : 'data';
   if (entry.includes('.')) return 'data';
   const [, name] = bundle.match(/__manes\.entry = (?:\S+\.)?([\w$]+);/) ?? [];
   const offset = name && parametersOf(bundle, name);
@@ -16,6 +21,11 @@ export function firstParameter(bundle, entry) {
   // The optional parameter of a factory may be for something else, such as a checkpointer.
   if (entry.endsWith('()'))
     return /^(?!_?config\b)[\w$]+\s*(\?|(:[^,)]+)?=)/.test(source) ? 'none' : 'data';
+  return kindOf(source);
+}
+
+/** @param {string} source It begins with a parameter. */
+function kindOf(source) {
   if (/^[\p{ID_Continue}$]+\s*\??\s*:\s*string(\s*\|\s*(undefined|null))*\s*[,)=/]/u.test(source))
     return 'text';
   return /^messages\b/.test(source) ? 'messages' : 'data';

@@ -1,0 +1,4 @@
+// The forms of the manifest's `function`. The build uses them too.
+
+/** @type {(name: string) => boolean} False for a name, a member such as `shop.answer`, and a factory such as `make()`. */
+export const isExpression = (name) => !/^(<mcp>|[\p{ID_Continue}$.]+(\(\))?)$/u.test(name);
