@@ -7,7 +7,7 @@ import { warnOnce } from './activation.js';
 import { askRoute } from './handler.js';
 import { filled, inputOf, messagesField, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
-import { runContext } from './lending.js';
+import { graphSettings } from './lending.js';
 import { isExpression } from './naming.js';
 import { collected } from './result.js';
 import { settings } from './settings.js';
@@ -42,7 +42,7 @@ export async function entryOf(root) {
   if (typeof entry !== 'function')
     throw new Reject(`${program.name} in ${program.source} is no factory; remove the parentheses`);
   if (settings().only_load) return entry;
-  return program.parameter === 'none' ? entry() : entry({ configurable: runContext() });
+  return program.parameter === 'none' ? entry() : entry({ configurable: graphSettings() });
 }
 
 /** @type {(own: { tryProcess: () => unknown }) => Promise<void>} Fails if the program could not start. It runs neither the entry nor its factory or expression. */

@@ -44,3 +44,11 @@ export function runContext() {
   const chosen = { ...settings().config, ...clientSettings() };
   return { ...chosen, thread_id: thread, ...(user && { user_id: user, userId: user }) };
 }
+
+/** @param {Record<string, unknown>} [own] What the graph has set itself. Returns `configurable` with the ids of LangGraph's server. */
+export function graphSettings(own = {}) {
+  // The host's own API for LangGraph clients also names an assistant by its topic.
+  const { topic } = activation.event ?? {};
+  const { assistant_id = topic, graph_id = topic } = own;
+  return { assistant_id, graph_id, ...runContext() };
+}

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { withAccessors } from '../dispatch.js';
 import { ThreadSession } from '../program/frameworks/session.js';
+import { watched } from '../program/frameworks/context.js';
 import { Agent } from '../index.js';
 import { activation } from '../program/activation.js';
 import { answer, entryOf, tryLoading } from '../program/entry.js';
@@ -24,7 +25,12 @@ async function ask(entry, data, { thread, user, history, failed } = {}) {
   const extensions = { partitionkey: thread, manesuser: user, maneshistory: history };
   extensions.manesunfinished = failed;
   activation.keepsUnfinished = false;
-  const event = { flow: 'f', contentType: 'application/json', data: JSON.stringify(data) };
+  const event = {
+    flow: 'f',
+    topic: 't',
+    contentType: 'application/json',
+    data: JSON.stringify(data),
+  };
   activation.event = withAccessors({ ...event, extensions });
   let result;
   const handler = async () => {
@@ -76,6 +82,8 @@ test('`function` can name a method, an expression or a factory', async () => {
   settings().config = { depth: 2 };
   const make = async (config) => () => config?.configurable ?? 'nothing';
   assert.deepEqual(await ask(make, '', { user: 'ada' }), {
+    assistant_id: 't',
+    graph_id: 't',
     depth: 2,
     thread_id: 'f',
     user_id: 'ada',
@@ -190,4 +198,21 @@ test('a trial finds the entry, calls nothing, and only compiles a script', async
   await assert.rejects(load('answer', fails), /it ran/);
   await assert.rejects(load('shop.answer', 'link.entry = {}'), /neither a function/);
   await assert.rejects(load('__main__', '('), SyntaxError);
+});
+
+test('a context warns of the fields that nothing supplies', async () => {
+  const context = await watched({ user_id: 'ada' });
+  assert.equal(
+    JSON.stringify([context, structuredClone(context).user_id]),
+    '[{"user_id":"ada"},"ada"]',
+  );
+  context.own = 1;
+  assert.deepEqual([context.own, logs], [1, []]);
+  assert.equal(context.desk, undefined);
+  program.code = 'requestContext.get("db").query(); requestContext?.get("tone") ?? "dry"';
+  await ask({ hasOwnMemory() {}, getMemory() {}, generate: () => ({ text: '' }) }, 'Hi');
+  assert.deepEqual(
+    logs.map(({ message }) => message.match(/reads `(\w+)` from the context/)[1]),
+    ['desk', 'db'],
+  );
 });

@@ -77,7 +77,7 @@ test('functions and graphs get the history of a chat, and the flow stands in for
   const history = [{ role: 'assistant', content: 'Hello' }];
   const messages = [...history, { role: 'user', content: 'Hi' }];
   const extensions = { maneshistory: JSON.stringify(history) };
-  const event = { id: 'e', flow: 'f', contentType: 'application/json', data: 'Hi', extensions };
+  const event = { topic: 't', flow: 'f', contentType: 'application/json', data: 'Hi', extensions };
   assert.deepEqual(inputOf(event, 'messages'), messages);
   assert.deepEqual(inputOf({ ...event, data: '[1]' }, 'messages'), [1]);
   assert.throws(
@@ -91,7 +91,10 @@ test('functions and graphs get the history of a chat, and the flow stands in for
   context.after(() => delete activation.event);
   assert.deepEqual(await graph.handleManesEvent(graph, 'Hi', event), [
     { messages },
-    { configurable: { thread_id: 'f' }, context: { thread_id: 'f' } },
+    {
+      configurable: { assistant_id: 't', graph_id: 't', thread_id: 'f' },
+      context: { thread_id: 'f' },
+    },
   ]);
 });
 

@@ -72,6 +72,20 @@ function gateway(code, path) {
 const messageThreads = (code) =>
   code.replace('_supportsMessageThreads = true', '_supportsMessageThreads = false');
 
+/** @type {Adapter} */
+const azureKey = (code) =>
+  code.replace(
+    /(?<=(\w+)\?\.azureOpenAIApiKey \?\?\s+)(\(0, \w+\.)?getEnvironmentVariable\)?\("AZURE_OPENAI_API_KEY"\)/g,
+    (_, fields) => `${ours('azure.js')}.azureKey(${fields})`,
+  );
+
+/** @type {Adapter} */
+const requestScope = (code) =>
+  code.replace(
+    /throw (?=.*callingExpression.*was called outside a request scope)/g,
+    `throw ${ours('next.js')}.missingScope(callingExpression); `,
+  );
+
 /** The adapters by patterns for the paths of their modules, without the ending. */
 const ADAPTERS = {
   '@anthropic-ai/sdk/client': messageThreads,
@@ -80,11 +94,14 @@ const ADAPTERS = {
   '@langchain/core/dist/utils/tiktoken': tokenTables,
   '@langchain/langgraph/dist/interrupt': interrupts,
   '@langchain/langgraph/dist/pregel/index': graphs,
+  '@langchain/openai/dist/(chat_models|embeddings|legacy|llms)': azureKey,
   '@mastra/core/dist/[^/]+': mastraStorage,
   '@mastra/libsql/dist/index': libSqlStore,
   'ai/dist/index': gateway,
   'js-tiktoken/dist/[^/]+': compactRanks,
   'langchain/dist/chat_models/universal': modelPackages,
+  'langchain/dist/(chat_models|embeddings|llms)/openai(-chat)?': azureKey,
+  'next/dist/.*/(request|work-unit)-async-storage.external': requestScope,
   'web-streams-polyfill/dist/polyfill': privateFields,
 };
 

@@ -3,9 +3,10 @@
 import { warnOnce } from '../activation.js';
 import { graphRequest } from '../graph-request.js';
 import { conversation, newMessages, textOf } from '../input.js';
-import { runContext, threadPrefix } from '../lending.js';
+import { graphSettings, runContext, threadPrefix } from '../lending.js';
 import { settings } from '../settings.js';
 import { caughtUp, isDue } from './catching-up.js';
+import { warnOfUses } from './context.js';
 import { lendSaver } from './graph-saver.js';
 import { lendStore } from './graph-store.js';
 import { storeIndex } from './graph-store-index.js';
@@ -142,7 +143,12 @@ export function adaptGraphs(
     if (this.checkpointer === undefined && (threadPrefix() || people() || stops(this)))
       this.checkpointer = lendSaver(new MemorySaver(), 'graph');
     if (InMemoryStore) this.store ??= lendStore(new InMemoryStore({ index: storeIndex() }));
-    const config = { configurable: runContext(), context: contextFor(this) };
+    const config = {
+      configurable: graphSettings(this.config?.configurable),
+      context: contextFor(this),
+    };
+    const supplied = { ...this.config?.configurable, ...config.configurable };
+    warnOfUses('configurable', /^\??\.(\w+)\.\w/, (name) => name in supplied);
 
     const isChat = typeof data === 'string' && 'messages' in this.channels;
     let input = data;

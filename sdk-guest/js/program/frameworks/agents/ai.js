@@ -1,12 +1,15 @@
 // A `ToolLoopAgent` of the AI SDK, or its `Experimental_Agent`.
 
 import { withoutItemIds } from '../../items.js';
+import { warnOfUses } from '../context.js';
 import { approves } from '../people.js';
 import { converseAbout } from '../turns.js';
 
 /** @type {import('./index.js').Recogniser} */
 export function aiAgent(agent) {
   if (!agent.settings?.model || !agent.generate) return undefined;
+  const { experimental_context: context, prepareCall, prepareStep } = agent.settings;
+  if (!(context ?? prepareCall ?? prepareStep)) warnOfUses('experimental_context', /^/);
 
   /** @type {(messages: unknown[]) => Promise<{ result: unknown, history: unknown[] }>} */
   async function ask(messages) {

@@ -4,6 +4,7 @@ import { Reject } from '../../../errors.js';
 import { activation } from '../../activation.js';
 import { conversation, newMessages } from '../../input.js';
 import { program } from '../../source.js';
+import { warnOfUses } from '../context.js';
 import { Store } from '../mastra-storage.js';
 import { approves } from '../people.js';
 import { converseAbout } from '../turns.js';
@@ -12,6 +13,8 @@ import { converseAbout } from '../turns.js';
 export function mastraAgent(entry) {
   const agent = entry.getAgent && entry.getStorage ? onlyAgentOf(entry) : entry;
   if (!agent.hasOwnMemory || !agent.generate) return undefined;
+  for (const word of ['requestContext', 'runtimeContext'])
+    warnOfUses(word, /^\d*\??\.get\("([^"]+)"\)(?! (\?\?|\|\|))/);
 
   /** @type {(messages: unknown, options?: object) => Promise<{ result: unknown }>} */
   async function ask(messages, options) {

@@ -2,6 +2,7 @@
 
 import { runContext } from '../../lending.js';
 import { loaded } from '../../libraries.js';
+import { watched } from '../context.js';
 import { approves } from '../people.js';
 import { itemOf } from '../session.js';
 import { converseAbout } from '../turns.js';
@@ -16,7 +17,7 @@ export function openAiAgent(agent) {
 
   /** @param {any[]} messages */
   async function ask(messages) {
-    let result = await run(agent, messages.map(itemOf), { context: runContext() });
+    let result = await run(agent, messages.map(itemOf), { context: watched(runContext()) });
     while (result.interruptions?.length > 0) {
       for (const item of result.interruptions) {
         const { name, arguments: given } = item.rawItem;
