@@ -12,6 +12,7 @@
 
 import { realpathSync, writeFileSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
+import { readsLastMatch } from '../program/matches.js';
 import { buildComponent } from './program/component.js';
 import { dataFiles, packageFiles } from './program/data.js';
 import { checkInstalled, packageAround } from './program/installed.js';
@@ -35,7 +36,7 @@ try {
   const installed = tools.isServer ? packageAround(main) : undefined;
   const readers = tools.isServer
     ? /^(node:)?(fs|module)\b/
-    : /^(node:)?fs\b|^fs-extra|document_loaders\/fs\//;
+    : /^(node:)?fs\b|^(fs-extra|(fast-|tiny)?glob(by)?$)|document_loaders\/fs\//;
   const readsFiles = libraries.some((library) => readers.test(library.name));
   const code = readsFiles
     ? await withoutComments(
@@ -43,7 +44,7 @@ try {
         modules.filter((path) => !ownTools.standIns.has(path)),
       )
     : {};
-  const { files, leftOut, others, inputs } = installed
+  const { files, leftOut, others, omitted, inputs } = installed
     ? packageFiles(installed, code)
     : dataFiles(main, code);
   for (const [file, reason] of Object.entries(leftOut))
@@ -56,6 +57,8 @@ try {
     own: ownTools.forGuest,
     files,
     withheld: { ...others, ...leftOut },
+    omitted: readsFiles ? omitted : {},
+    readsLastMatch: readsLastMatch(own.code),
     dotenv: process.env.MANES_DOTENV_NAMES?.split('\n').filter(Boolean) ?? [],
     usesMemory:
       libraries.some((library) => library.name === 'manes/memory') ||
@@ -73,6 +76,8 @@ try {
   await buildComponent(tools, libraries, folder, out, installed ? checkInstalled : undefined);
   writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
   writeFileSync(out.replace(/(\.wasm)?$/, '.own'), JSON.stringify(ownTools.forHost));
+  // A new file in one of these folders changes what the program gets, or what it is warned of.
+  if (readsFiles) inputs.push(...Object.keys(omitted).filter((path) => path !== '.'));
   const lines = new Set(
     [...modules, ...ownTools.modules, ...inputs].map((path) => `${resolve(path)}\n`),
   );

@@ -2,8 +2,11 @@
 
 import { log } from '../index.js';
 
-/** @param {() => boolean} isBuilding The build has no log. */
-export function warnOfLocales(isBuilding) {
+/**
+ * @param {() => boolean} isBuilding The build has no log.
+ * @param {() => string} advice Continues the warning.
+ */
+export function warnOfLocales(isBuilding, advice = () => '') {
   /** @type {[{ name: string, prototype: any }, string, number][]} With the number of arguments that count. */
   const methods = [
     [Date, 'toLocaleString', 0],
@@ -21,7 +24,7 @@ export function warnOfLocales(isBuilding) {
       if ((given[used] || given[used + 1]) && !hasWarned && !isBuilding()) {
         hasWarned = true;
         log.warn(
-          `${name} of ${type.name} ignores its locale and its options, because the sandbox has no locales or time zones`,
+          `${name} of ${type.name} ignores its locale and its options, because the sandbox has no locales or time zones${advice()}`,
         );
       }
       return method.apply(this, given);

@@ -2,25 +2,44 @@
 
 import { warnOnce } from './activation.js';
 import { atEnd } from './ending.js';
-import { outsideLine, worksOutside } from './own/advice.js';
+import { NATIVE_LINE, outsideLine, worksOutside } from './own/advice.js';
 import { isBuilding } from './snapshot.js';
 import { isServer, program } from './source.js';
 
 /** @param {string} problem The build does not see what a package imports, so the stack then shows the user's file. */
 function withAdvice(problem) {
-  if (isBuilding() || isServer() || !worksOutside(problem)) return problem;
+  if (isBuilding() || isServer() || problem.includes('is not installed')) return problem;
+  if (!worksOutside(problem)) return `${problem}. ${NATIVE_LINE}`;
   const stack = String(new Error().stack);
   const files = program.sources.filter(
     (path) => path !== program.source && stack.includes(`(${path}:`),
   );
-  return `${problem}. ${program.own.advice ?? outsideLine(files, program.source)}`;
+  return `${problem}. ${program.own.advice ?? outsideLine(files, program.source)}. ${NATIVE_LINE}`;
 }
 
-/** @param {string} problem Returns the error. A framework may show it only to the model, so success ends with a warning. */
-export function absence(problem) {
-  const message = withAdvice(problem);
+/** @param {string} message A framework may show an error only to the model, so success ends with a warning. */
+function warnIfCaught(message) {
   if (!isBuilding()) atEnd(() => warnOnce(`the program has caught this error: ${message}`));
-  return Object.assign(new Error(message), { code: 'ENOSYS' });
+}
+
+/** @type {(problem: string, Kind?: new (message: string) => Error) => Error} */
+export function absence(problem, Kind = Error) {
+  const message = withAdvice(problem);
+  warnIfCaught(message);
+  return Object.assign(new Kind(message), { code: 'ENOSYS' });
+}
+
+/** The messages for a global of Node that is missing, and for a module that cannot be loaded. */
+const GAP =
+  /^(Intl|WebAssembly|(Broadcast|Message)Channel|(Dec|C)ompressionStream) is not defined|^(\S+ cannot work in the sandbox|the sandbox (cannot run|has no hash)|the build cannot see|Dynamic require of)/;
+
+/** @param {Error} error A new one. If it comes from a gap of the sandbox, it gets the same treatment as an `absence`. */
+export function explainGap(error) {
+  const { value } = Object.getOwnPropertyDescriptor(error, 'message') ?? {};
+  if (isBuilding() || isServer() || typeof value !== 'string') return;
+  if (!GAP.test(value) || value.includes(NATIVE_LINE)) return;
+  error.message = `${value}${error instanceof ReferenceError ? ' in the sandbox' : ''}. ${NATIVE_LINE}`;
+  warnIfCaught(error.message);
 }
 
 /** @type {WeakSet<object>} */

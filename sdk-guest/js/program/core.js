@@ -3,11 +3,15 @@
 import { structuredClone } from '../component/clone.js';
 import { warnOfLocales } from '../component/locale.js';
 import { TextDecoder, TextEncoder } from '../component/text.js';
+import { absence } from './absent.js';
 import { Date, performance } from './clock.js';
 import { queueMicrotask } from './jobs.js';
+import { rememberMatches } from './matches.js';
+import { NATIVE_LINE } from './own/advice.js';
 import { Promise } from './promise.js';
 import { random } from './random.js';
 import { isBuilding } from './snapshot.js';
+import { isServer } from './source.js';
 import { clearTimeout, setImmediate, setInterval, setTimeout } from './timers.js';
 
 /**
@@ -42,13 +46,14 @@ for (const name of /** @type {const} */ ([
   /** @type {(this: Date, locale: unknown, options?: { timeZone?: string }) => string} */
   const inUtc = function (_locale, { timeZone = 'UTC' } = {}) {
     if (timeZone !== 'UTC')
-      throw new RangeError(`the sandbox has no time zone ${timeZone}; use UTC`);
+      throw absence(`the sandbox has no time zone ${timeZone}, only UTC`, RangeError);
     return format.call(this);
   };
   install(Date.prototype, { [name]: inUtc });
 }
 
-warnOfLocales(isBuilding);
+warnOfLocales(isBuilding, () => (isServer() ? '' : `. ${NATIVE_LINE}`));
+if ('manesReadsLastMatch' in globalThis) rememberMatches();
 install(Array, { fromAsync });
 install(Date.prototype, { constructor: Date });
 install(Math, { random });

@@ -2,6 +2,7 @@
 
 import { outages } from '#models';
 import { CallError, failure, isFailure, Reject } from '../errors.js';
+import { explainGap } from './absent.js';
 import { HandlerError } from './response.js';
 import { arrivals, placeAt, program } from './source.js';
 
@@ -10,6 +11,8 @@ const USER_CODE = '<input>';
 
 /** @type {(error: Error, sites: NodeJS.CallSite[]) => string} */
 export function prepareStackTrace(error, sites) {
+  // The engine calls this for each new error, so it also sees those that the program catches.
+  explainGap(error);
   // Unlike Node, the engine also lists the constructors of the exception's classes.
   const own = sites.findIndex((site) => site.getFunctionName() === error.constructor?.name);
   // Only the event loop comes after the user's last frame.

@@ -2,6 +2,7 @@
 
 import { isPlaceholder, placeholder } from './absent.js';
 import { loaded } from './libraries.js';
+import { rememberMatches } from './matches.js';
 
 /**
  * @typedef {object} Program
@@ -13,6 +14,8 @@ import { loaded } from './libraries.js';
  * @property {number[]} lines For each line of the code, an index of `sources` or -1, and a line there.
  * @property {Record<string, string>} files The data files by their paths in the project.
  * @property {Record<string, string>} withheld Why it lacks files and folders that its code names.
+ * @property {Record<string, number[]>} [omitted] For each folder that it knows, the digests of the names that it lacks there.
+ * @property {boolean} [readsLastMatch] Whether its code names a property such as `RegExp.$1`.
  * @property {string[]} dotenv The names of the variables in the project's `.env`.
  * @property {{ rules: string[], functions: string[], outside: string[], advice?: string }} own The names in its `own/` rules, the plain functions with a rule, those outside, and what else could be there.
  * @property {boolean} [usesMemory] Whether it keeps its state itself, so that nothing is lent to it.
@@ -115,6 +118,7 @@ export async function evaluate(own) {
     placeholder,
     entry: /** @type {any} */ (undefined),
   };
+  if (program.readsLastMatch) rememberMatches();
   await compiled()(link, {});
   return link;
 }

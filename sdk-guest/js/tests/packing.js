@@ -9,6 +9,7 @@ import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { dataFiles } from '../build/program/data.js';
 import { checkModule, mayHaveSecrets } from '../build/program/secrets.js';
+import { digestOfName } from '../program/files/omitted.js';
 
 const EXAMPLES = createRequire(import.meta.url)('../../tests/providers.json');
 const RANDOM = 'q7Zr2LmV'.repeat(6);
@@ -100,4 +101,18 @@ test('a module may have a placeholder, but no key', () => {
 test('a suspicion leaves out a data file', () => {
   for (const [name, text, isSuspect] of EXAMPLES.data_files)
     assert.equal(mayHaveSecrets(name, text), isSuspect, `${name}: ${text}`);
+});
+
+test('a listing finds the named file in each subfolder, and the rest is noted without names', () => {
+  const skills = [write('src/a/SKILL.md'), write('src/b/SKILL.md')];
+  for (const path of ['src/agent.js', 'src/b/notes.md', 'other/SKILL.md', 'run.log']) write(path);
+  assert.deepEqual(naming(['SKILL.md']).files, {});
+  const { files, omitted } = naming(['SKILL.md'], 'readdirSync(here);');
+  assert.deepEqual(Object.keys(files), skills);
+  assert.deepEqual(omitted, {
+    '.': [digestOfName('other')],
+    src: [],
+    'src/a': [],
+    'src/b': [digestOfName('notes.md')],
+  });
 });

@@ -9,10 +9,14 @@ import { CallError } from '../errors.js';
 import { tablesOf } from '../program/frameworks/ranks.js';
 import { placeholder } from '../program/absent.js';
 import { lastSteps } from '../program/ending.js';
+import { digestOfName } from '../program/files/omitted.js';
+import { azureKey } from '../program/frameworks/azure.js';
+import { PLACEHOLDER } from '../program/defaults.js';
 import { answerOfServer } from '../program/mcp/http.js';
 import { sectionForCommand } from '../program/mcp/sections.js';
 import { spawn } from '../program/node/child_process.js';
 import fs from '../program/node/fs.js';
+import { NATIVE_LINE } from '../program/own/advice.js';
 import xxhash from '../program/packages/xxhash.js';
 import { checkReferences, references } from '../program/references.js';
 import { settings } from '../program/settings.js';
@@ -40,7 +44,7 @@ test('a placeholder can be passed around, but yields no value', async () => {
   end();
   assert.deepEqual(
     logs.map(({ message }) => message),
-    ['the program has caught this error: no sockets'],
+    [`the program has caught this error: no sockets. ${NATIVE_LINE}`],
   );
 });
 
@@ -75,6 +79,27 @@ test('scratch files behave as in Node, and the program learns what it lacks or l
   end();
   assert.match(logs[0].message, /guide\.pdf, but was not given it, as it is no text file/);
   assert.match(logs[1].message, /written report\.md, but its files are gone/);
+});
+
+test('a partial listing, an omitted folder and a note in the home folder cause warnings', () => {
+  program.omitted = { '.': [digestOfName('docs')], prompts: [] };
+  fs.readdirSync('/app/prompts');
+  assert.deepEqual([fs.existsSync('/app/prompts/b.md'), logs], [false, []]);
+  program.omitted.prompts.push(digestOfName('b.md'));
+  fs.readdirSync('/app/prompts');
+  fs.existsSync('/app/docs/a.md');
+  fs.writeFileSync('/home/agent/notes.md', '');
+  assert.match(logs[0].message, /lists prompts, but sees only a part.*\[agent\.NAME\.native]/);
+  assert.match(logs[1].message, /looks for docs\/a\.md.*\[agent\.NAME\.native]/);
+  assert.match(logs[2].message, /~\/notes\.md, but its home folder is gone/);
+});
+
+test('the placeholder for Azure counts only with an address there', () => {
+  process.env.AZURE_OPENAI_API_KEY = PLACEHOLDER;
+  assert.equal(azureKey({ model: 'm' }), undefined);
+  assert.equal(azureKey({ azureOpenAIApiInstanceName: 'shop' }), PLACEHOLDER);
+  process.env.AZURE_OPENAI_API_KEY = 'secret:azure';
+  assert.equal(azureKey(), 'secret:azure');
 });
 
 test('the reference to a secret leaves only in a header', () => {

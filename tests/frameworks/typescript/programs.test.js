@@ -28,6 +28,12 @@ test('a package can count characters with `Intl.Segmenter`, and others still mis
   assert.deepEqual(JSON.parse(ask('e\u0301🇳🇴👩🏽‍💻\r\nx')), [5, 'undefined']);
 });
 
+test('a package can read the groups of the last match', () => {
+  install('older', 'exports.answer = (text) => /order (.+)/.test(text) && RegExp.$1;');
+  program(`export { answer } from 'older';`);
+  assert.equal(ask('order A7'), 'A7');
+});
+
 test('the function can have any usual form', () => {
   for (const [code, options] of [
     ['const two = await Promise.resolve(2); export const answer = (n: number) => n * two;'],
@@ -131,7 +137,9 @@ test('a source in a folder gets its siblings and prompts, but no file that a com
   const inputs = readFileSync(join(build, list), 'utf8').trimEnd().split('\n');
   assert.deepEqual(
     inputs.filter((path) => !path.endsWith('.gitignore')).sort(),
-    ['src/agent.ts', ...Object.keys(packed)].map((path) => join(folder, path)).sort(),
+    ['prompts', 'src', 'src/agent.ts', ...Object.keys(packed)]
+      .map((path) => join(folder, path))
+      .sort(),
   );
 });
 
@@ -159,9 +167,21 @@ test('a script and a function can run with arguments', () => {
   }
 });
 
+test('a gap of the sandbox names the native mode, even if the program catches its error', () => {
+  install('pg', '');
+  script(`const uses = [() => new Intl.NumberFormat(), () => import('pg'), () => new Date().toLocaleString('en', { timeZone: 'CET' })];
+    for (const use of uses) try { await use(); } catch {}`);
+  const { stderr } = manes('run', 'ask', '{}');
+  for (const gap of ['Intl is not defined', 'pg cannot work', 'no time zone CET'])
+    assert.match(stderr, new RegExp(`has caught this error: .*${gap}.*\\.native]`));
+});
+
 test('a locale that is ignored causes a warning', () => {
   script('console.log(1.5.toLocaleString("de"), "ä".localeCompare("z", "de"));');
-  assert.match(manes('run', 'ask', '{}').stderr, /toLocaleString of Number ignores[^]*localeCompare of String/);
+  assert.match(
+    manes('run', 'ask', '{}').stderr,
+    /toLocaleString of Number ignores[^]*localeCompare of String/,
+  );
 });
 
 test('a script that does nothing, ignores its text, forgets or misses a variable causes a warning', () => {
@@ -233,6 +253,8 @@ test('a script prints the same as in Node', () => {
     log(await sleep(9000, 0, { signal: AbortSignal.timeout(1) }).catch((error) => error.cause.name));
     log(new URL('../ø?a=b c', 'https://bücher.example/x/y').href, structuredClone({ a: [1] }, {}), 'to yield or not');
     log(await (await fetch('data:,a%20b')).text(), { yield: 1 }.yield + 1, [...(function* () { yield; yield* [1]; yield 2; })()]);
+    log(/(b)(x)?/.test('abc') && [RegExp.$1, RegExp.$2, RegExp.leftContext, RegExp["$'"], /z/.test('a'), RegExp.lastMatch].join());
+    log('a1b2'.replace(/([0-9])/g, '') + RegExp.$1, 'a1b2'.replace(/([0-9])/g, () => RegExp.$1 * 2), 'a1b2'.match(/([a-z])/g) + RegExp.$1);
     const depth = (n) => (n ? depth(n - 1) + 1 : 0);
     assert.equal(depth(500), 500);
     try { assert(false, 'wrong'); } catch ({ name, code, message }) { log(name, code, message); }

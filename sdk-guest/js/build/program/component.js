@@ -5,7 +5,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { usedWorld } from '../world.js';
 import { bundleLibraries } from './libraries.js';
-import { FAILS_ON_USE } from './packages.js';
+import { failsOnUse } from './packages.js';
 import { SDK } from './toolchain.js';
 
 /** @typedef {import('./toolchain.js').Library} Library */
@@ -85,7 +85,7 @@ async function snapshot(tools, libraries, code, witPath) {
         console.log(
           uses
             ? `${name} uses ${uses} when it is loaded, so each activation loads it anew`
-            : `${message}. ${FAILS_ON_USE}`,
+            : failsOnUse(message, !message.includes('is not installed')),
         );
       }
     }

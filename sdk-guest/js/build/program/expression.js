@@ -54,7 +54,10 @@ const namesOf = (nodes) => new Set(nodes.filter(isReference).map(({ name }) => n
 async function treeOf(tools, main, text) {
   try {
     // Only one whole expression also fits between other brackets.
-    await tools.esbuild.transform(`[${text.slice(1, -1)}]`, { loader: 'default', sourcefile: main });
+    await tools.esbuild.transform(`[${text.slice(1, -1)}]`, {
+      loader: 'default',
+      sourcefile: main,
+    });
     return parsed(tools, main, text).body[0].expression;
   } catch (/** @type {any} */ cause) {
     throw new Error(

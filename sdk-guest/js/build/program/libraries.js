@@ -2,6 +2,7 @@
 
 import { isBuiltin } from 'node:module';
 import { basename, sep } from 'node:path';
+import { readsLastMatch } from '../../program/matches.js';
 import { bundleAroundErrors, isNeeded, placeholder, throwing } from './absent.js';
 import { adapters } from './adapters.js';
 import { builtinText, RUNTIME } from './builtins.js';
@@ -46,6 +47,9 @@ export async function bundleLibraries(tools, libraries) {
   const { code } = await esbuild.transform(withVersion(withEngineGenerators(outputFiles[0].text)), {
     ...LOWERING,
     ...shorter,
+    banner: readsLastMatch(outputFiles[0].text.replace(/^\s*(\/?\*|\/\/).*/gm, ''))
+      ? 'globalThis.manesReadsLastMatch = true;'
+      : '',
   });
   /** @type {Array<{ imports: Array<{ path: string }> }>} */
   const [{ imports }] = Object.values(metafile.outputs);

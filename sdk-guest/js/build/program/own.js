@@ -10,7 +10,7 @@ import { isNeeded, throwing } from './absent.js';
 import { findBuiltin } from './builtins.js';
 import { endingFor } from './expression.js';
 import { withLines } from './lines.js';
-import { FAILS_ON_USE, findModule, isLibrary, PLAIN } from './packages.js';
+import { failsOnUse, findModule, isLibrary, PLAIN } from './packages.js';
 import { firstParameter } from './parameter.js';
 import { BUNDLING, filesOf, LOWERING } from './toolchain.js';
 import { withNotedVariables } from './variables.js';
@@ -168,7 +168,7 @@ const linkLibraries = (libraries, tools) => ({
         ? findBuiltin(wanted.path, tools.isServer)
         : await findModule(build, wanted, tools.isServer);
       if (problem && !file) return withoutPackage(tools, wanted, problem, isMissing);
-      if (problem) console.log(`${problem}. ${FAILS_ON_USE}`);
+      if (problem) console.log(failsOnUse(problem, !tools.isServer));
       if (!file || !isLibrary(file)) return undefined;
       const isRequired = wanted.kind === 'require-call';
       const namespace = isRequired ? 'required' : 'imported';
@@ -205,6 +205,6 @@ const linkLibraries = (libraries, tools) => ({
 function withoutPackage(tools, wanted, problem, isMissing) {
   const isAlwaysLoaded = isNeeded(tools, wanted);
   if (isAlwaysLoaded && (isMissing || tools.isServer)) return { errors: [{ text: problem }] };
-  console.log(`${problem}. ${FAILS_ON_USE}`);
+  console.log(failsOnUse(problem, !tools.isServer && !isMissing));
   return { path: problem, namespace: isAlwaysLoaded ? 'placeholder' : 'impossible' };
 }

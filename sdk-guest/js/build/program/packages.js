@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, join, sep } from 'node:path';
+import { NATIVE_LINE } from '../../program/own/advice.js';
 import { SDK } from './toolchain.js';
 
 const SOCKETS =
@@ -25,7 +26,12 @@ const REASONS = Object.entries({
   'it opens sockets. Send requests with fetch': 'node:http node:https got undici',
 });
 
+const nativeLine = NATIVE_LINE.replace('NAME', process.env.MANES_AGENT ?? 'NAME');
 export const FAILS_ON_USE = 'The program fails if it uses this import';
+
+/** @type {(problem: string, worksNatively: boolean) => string} */
+export const failsOnUse = (problem, worksNatively) =>
+  `${problem}. ${FAILS_ON_USE}${worksNatively ? `. ${nativeLine}` : ''}`;
 
 /** @type {Record<string, string>} The files in `program/packages` that take the place of packages. */
 const REPLACED = {

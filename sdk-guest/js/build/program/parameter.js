@@ -13,7 +13,8 @@ const HEAD = /^\s*(async\b\s*)?(function\b[^(]*\(|\((?=[^]*=>)|(?=[\w$]+\s*=>))/
  * @returns {import('../../program/input.js').Parameter}
  */
 export function firstParameter(bundle, entry) {
-  if (isExpression(entry)) return HEAD.test(entry) ? kindOf(entry.replace(HEAD, '').trim()) : 'data';
+  if (isExpression(entry))
+    return HEAD.test(entry) ? kindOf(entry.replace(HEAD, '').trim()) : 'data';
   if (entry.includes('.')) return 'data';
   const [, name] = bundle.match(/__manes\.entry = (?:\S+\.)?([\w$]+);/) ?? [];
   const offset = name && parametersOf(bundle, name);

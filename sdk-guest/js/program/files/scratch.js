@@ -5,9 +5,11 @@ import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { continueFiles } from '../kept/files.js';
 import { keptPrefix } from '../lending.js';
+import { NATIVE_LINE } from '../own/advice.js';
 import { isBuilding } from '../snapshot.js';
 import { HOME, program, ROOT } from '../source.js';
 import { File, Folder } from './memory.js';
+import { digestOfName } from './omitted.js';
 
 const NAMES_MAX = 3;
 
@@ -27,12 +29,26 @@ function warnAboutWritten() {
   );
 }
 
+const UNNAMED = `the sandbox has only the text files whose paths are written in the code. ${NATIVE_LINE}`;
+
 /** @param {string} path A path that the program has looked for. Warns if the project has more there. */
-function noteMissing(path) {
-  const name = inProject(path) ?? '';
+function noteMissing(path, isListed = false) {
+  const name = inProject(path);
+  if (name === undefined || isBuilding()) return;
+  const { withheld, omitted = {} } = program;
   const [, reason] =
-    Object.entries(program.withheld).find(([other]) => `${name}/`.startsWith(`${other}/`)) ?? [];
-  if (reason) warnOnce(`the program looks for ${name}, but was not given it, as ${reason}`);
+    Object.entries(withheld).find(([other]) => `${name}/`.startsWith(`${other}/`)) ?? [];
+  const isOmitted = name
+    .split('/')
+    .some((part, at, parts) =>
+      omitted[parts.slice(0, at).join('/') || '.']?.includes?.(digestOfName(part)),
+    );
+  if (isListed && (!name || isOmitted || omitted[name]?.length > 0))
+    warnOnce(
+      `the program lists ${name || 'its project'}, but sees only a part of it, as ${UNNAMED}`,
+    );
+  else if (reason || isOmitted)
+    warnOnce(`the program looks for ${name}, but was not given it, as ${reason ?? UNNAMED}`);
 }
 
 /** @type {<Result>(path: string, find: () => Result) => Result} */
@@ -57,7 +73,12 @@ class Root extends Folder {
     const open = () => super.openAt(links, path, how, access);
     const opened = how.create ? open() : explaining(path, open);
     const name = inProject(path);
-    if (how.directory) noteMissing(path);
+    if (how.directory) noteMissing(path, true);
+    if (access.write && `/${path}`.startsWith(`${HOME}/`) && !isBuilding())
+      warnOnce(
+        `the program writes into ~/${path.slice(HOME.length).split('/')[0]}, but its home folder is gone after this event; ` +
+          'write what must last into the project, and let the thread keep it with `keep = ["files"]`',
+      );
     if (name && access.write && !isBuilding()) activation.hasActed = true;
     if (name && access.write && !isBuilding() && !keptPrefix('files')) {
       written.add(name);

@@ -1,5 +1,9 @@
 // The advice for code that cannot work in the sandbox. The build uses it too.
 
+/** The host puts in the agent's name. */
+export const NATIVE_LINE =
+  'To run the whole program in Node, add this line to the end of the manifest: [agent.NAME.native]';
+
 /** @type {(problem: string) => boolean} It knows the reasons in `build/program/packages.js`. */
 export const worksOutside = (problem) =>
   /it (opens sockets\. Use|has native code|starts processes)|cannot run \S+\.(node|wasm)/.test(

@@ -1,0 +1,47 @@
+// `RegExp.$1` and its relatives, which the engine lacks. Remembering each match slows down all regular
+// expressions, so it happens only for code that names these properties.
+
+/** @type {(code: string) => boolean} */
+export const readsLastMatch = (code) =>
+  /\bRegExp(\[["'`]\$|\.(\$[1-9_]|input|lastMatch|lastParen|leftContext|rightContext))/.test(code);
+
+/** @type {Array<[names: string[], read: (match: RegExpExecArray) => string | undefined]>} */
+const PROPERTIES = [
+  [['$_', 'input'], ({ input }) => input],
+  [['$&', 'lastMatch'], ([whole]) => whole],
+  [['$+', 'lastParen'], (match) => match.slice(1).at(-1)],
+  [['$`', 'leftContext'], ({ input, index }) => input.slice(0, index)],
+  [["$'", 'rightContext'], (match) => match.input.slice(match.index + match[0].length)],
+];
+for (let group = 1; group <= 9; group += 1)
+  PROPERTIES.push([[`$${group}`], (match) => match[group]]);
+
+export function rememberMatches() {
+  if (Object.hasOwn(RegExp, '$1')) return;
+  const { exec } = RegExp.prototype;
+  /** @type {RegExpExecArray | undefined} */
+  let last;
+  // `test`, `match` and `replace` all call this method.
+  RegExp.prototype.exec = function (text) {
+    const match = exec.call(this, text);
+    // The caller may change its array.
+    if (match) last = Object.assign([], match);
+    return match;
+  };
+  const replace = RegExp.prototype[Symbol.replace];
+  // All matches are found before the first call of a replacing function.
+  RegExp.prototype[Symbol.replace] = function (text, /** @type {any} */ replacer) {
+    if (typeof replacer !== 'function') return replace.call(this, text, replacer);
+    return replace.call(this, text, (...given) => {
+      const end = given.findIndex((value) => typeof value === 'number');
+      last = /** @type {any} */ (
+        Object.assign(given.slice(0, end), { index: given[end], input: given[end + 1] })
+      );
+      return replacer(...given);
+    });
+  };
+  for (const [names, read] of PROPERTIES) {
+    const get = () => (last && read(last)) ?? '';
+    for (const name of names) Object.defineProperty(RegExp, name, { get, configurable: true });
+  }
+}
