@@ -1,9 +1,11 @@
 // `fetch` and the event loop of a program, with a host whose answers the test writes.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { register } from 'node:module';
 import { beforeEach, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import zlib from 'node:zlib';
 import { endBuild } from '../program/snapshot.js';
 import * as timers from '../program/timers.js';
 import { context } from '../testing/state.js';
@@ -154,4 +156,35 @@ test('a redirect takes no credential to another origin', async () => {
   assert.equal((await post('/a', 1, { redirect: 'manual' })).status, 302);
   await assert.rejects(post('/a', 1, { redirect: 'error' }), /redirects to \/a/);
   await assert.rejects(post('/a', 1), /more than 20 times/);
+});
+
+test('a compressed response is decoded, or else fails', async () => {
+  async function get(encoding, body) {
+    answers.push({ result: { status: 200, headers: [['content-encoding', encoding]], body } });
+    return Buffer.from(await (await post('/file', {})).arrayBuffer());
+  }
+  const code = readFileSync(new URL(import.meta.url));
+  const long = Buffer.concat([code, Buffer.alloc(20_000), zlib.gzipSync(code), code]);
+  for (const content of [Buffer.alloc(0), Buffer.from('blå'), long]) {
+    for (const options of [{}, { level: 0 }, { strategy: zlib.constants.Z_FIXED }]) {
+      assert.deepEqual(await get('GZIP', zlib.gzipSync(content, options)), content);
+      assert.deepEqual(await get('deflate', zlib.deflateSync(content, options)), content);
+      assert.deepEqual(
+        await get('deflate, gzip', zlib.gzipSync(zlib.deflateRawSync(content, options))),
+        content,
+      );
+    }
+  }
+  const tea = zlib.gzipSync('tea');
+  const named = Buffer.concat([
+    tea.subarray(0, 10),
+    Buffer.from('a.txt\0'),
+    tea.subarray(10),
+    tea,
+  ]).fill(8, 3, 4);
+  assert.equal(String(await get('gzip', named)), 'teatea');
+  assert.deepEqual(await get('utf-8', code), code);
+  for (let end = 1; end < tea.length; end += 1)
+    await assert.rejects(get('gzip', tea.subarray(0, end)), /damaged/);
+  await assert.rejects(get('br', tea), /compressed with br.*\[agent\.NAME\.native]/);
 });

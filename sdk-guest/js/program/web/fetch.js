@@ -10,10 +10,11 @@ import { checkReferences } from '../references.js';
 import { isBuilding, noteUse } from '../snapshot.js';
 import { bytesOf } from './blob.js';
 import { Body } from './body.js';
+import { decoded } from './encodings.js';
 import { REDIRECTS, Request, Response, WITHOUT_BODY } from './messages.js';
 
 const REDIRECTS_MAX = 20;
-/** The host owns the connection, and nothing here could read a compressed answer. */
+/** The host owns the connection, and decoding a compressed answer is slow here. */
 const HOST_HEADERS = [
   'accept-encoding',
   'connection',
@@ -65,7 +66,7 @@ async function follow({ method, url, headers, redirect, signal }, content) {
   for (let count = 0; count <= REDIRECTS_MAX; count += 1) {
     const { status, body, ...rest } = await send(outgoing, signal);
     const response = new Response(
-      WITHOUT_BODY.includes(status) || method === 'HEAD' ? null : body,
+      WITHOUT_BODY.includes(status) || method === 'HEAD' ? null : decoded(body, rest.headers),
       rest,
     );
     const location = REDIRECTS.includes(status) && response.headers.get('location');
