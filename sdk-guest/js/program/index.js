@@ -6,10 +6,11 @@ import { isFailure, Reject } from '../errors.js';
 import { hasStored } from './frameworks/stored.js';
 import { log } from '../index.js';
 import { activation } from './activation.js';
+import { finishBackground } from './background.js';
 import { lastSteps } from './ending.js';
 import { answer, entryOf, tryLoading } from './entry.js';
 import { failureOf, prepareStackTrace } from './failure.js';
-import { runJobs } from './jobs.js';
+import { runJobs, withOwnJobs } from './jobs.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
@@ -70,12 +71,14 @@ function handle(libraries, event) {
       return [];
     }
     const result = run(start(libraries, event, prints), prints);
-    for (const lastStep of lastSteps) lastStep();
+    const draft = draftOf(`${event.topic}.done`, result);
+    finishBackground();
+    withOwnJobs(runLastSteps);
     if (prints) reviewScript(event, result, scriptExports, hasStored());
     warnOfLostTurns();
     warnOfIdleRules();
     const { extensions = {} } = activation;
-    return [sent({ ...draftOf(`${event.topic}.done`, result), extensions })];
+    return [sent({ ...draft, extensions })];
   } catch (error) {
     if (error instanceof Error && !isFailure(error)) log.debug(String(error.stack));
     throw failureOf(error);
@@ -100,6 +103,16 @@ async function start(libraries, event, prints) {
   throw new Reject(
     `${program.name} in ${program.source} is no function, so it cannot run with \`args\``,
   );
+}
+
+function runLastSteps() {
+  /** @type {unknown[]} */
+  const errors = [];
+  for (const lastStep of lastSteps) {
+    Promise.resolve(lastStep()).catch((error) => errors.push(error));
+    runJobs();
+    if (errors.length > 0) throw errors[0];
+  }
 }
 
 /**

@@ -45,6 +45,7 @@ export const whenEnded = (id) =>
   });
 
 export const hasOpenCalls = () => watched.size > 0;
+export const asksModel = () => [...watched.values()].some(({ isModel }) => isModel);
 
 /** Returns whether Node would keep the process alive. */
 export const hasWork = () =>
@@ -52,8 +53,8 @@ export const hasWork = () =>
 
 /** Waits for a timer or a call, and handles it. Returns false if there is neither. */
 export function step() {
-  const asksModel = [...watched.values()].some(({ isModel }) => isModel);
-  const running = [...timers.values()].filter(({ delay }) => !asksModel || delay < SDK_TIMEOUT_MS);
+  const isPaused = asksModel();
+  const running = [...timers.values()].filter(({ delay }) => !isPaused || delay < SDK_TIMEOUT_MS);
   if (running.length === 0) return watched.size > 0 && report(wait(null));
 
   const first = running.reduce((best, timer) => (timer.left < best.left ? timer : best));

@@ -11,7 +11,6 @@ export class Timeout {
   #hasRef = true;
   #isClosed = false;
   #callback;
-  #repeats;
   /** Milliseconds until the timer is due. */
   left = 0;
 
@@ -24,14 +23,14 @@ export class Timeout {
   constructor(callback, ms, given, repeats) {
     if (typeof callback !== 'function') throw new TypeError('a timer needs a function');
     this.#callback = bound(() => callback.apply(this, given));
-    this.#repeats = repeats;
+    this.repeats = repeats;
     this.delay = Math.min(Math.max(repeats ? 1 : 0, Math.trunc(Number(ms)) || 0), 2 ** 31 - 1);
     this.refresh();
   }
 
   fire() {
     timers.delete(this.#id);
-    if (this.#repeats) this.refresh();
+    if (this.repeats) this.refresh();
     this.#callback();
   }
 
