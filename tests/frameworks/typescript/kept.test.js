@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { manes, program } from './project.js';
+import { failure, manes, program } from './project.js';
 
 const grants = 'memory = ["thread/*"]\nkeep = ["variables", "files"]';
 
@@ -131,4 +131,36 @@ test('without `keep`, it says what it forgets', () => {
   const warnings = turn('a', 'd').warnings.join('\n');
   assert.match(warnings, /forgets what it has added to `agent.ts:sessions`/);
   assert.match(warnings, /log.txt.*keep = \["files"\]/);
+});
+
+test('a session keeps its fulfilled promises, but a setup runs again', () => {
+  program(
+    `let ready;
+    class Desk {
+      sessions = {};
+      async answer(text) {
+        await (ready ??= (async () => void (globalThis.sign = '+'))());
+        const session = (this.sessions.ada ??= { tail: Promise.resolve([]) });
+        return (await (session.tail = session.tail.then((said) => [...said, text]))).join(sign);
+      }
+    }`,
+    { name: 'new Desk().answer', grants },
+  );
+  const { answer, warnings } = ['a', 'b', 'c'].map((text) => turn(text, 'i')).at(-1);
+  assert.equal(answer, 'a+b+c');
+  assert.match(warnings.join(), /^[^,]*`agent.ts:ready`, [^,]*$/);
+});
+
+test('the answer to a question after a write does not go to an earlier question', () => {
+  program(
+    `import { writeFileSync } from 'node:fs';
+    import { createInterface } from 'node:readline/promises';
+    const terminal = createInterface({ input: process.stdin });
+    writeFileSync('topic.txt', await terminal.question('Topic? '));
+    await terminal.question('Period? ');`,
+    { name: '__main__', grants },
+  );
+  const cause = /no event can answer "Period\?".*takes all answers/;
+  assert.match(turn('tea', 'j').warnings.join(), cause);
+  assert.match(failure('run', 'ask', '1900', '--thread', 'j'), cause);
 });

@@ -24,13 +24,31 @@ function prototypesOf(objects) {
   return new Map(classes.map(({ name, prototype }) => [name, prototype]));
 }
 
-/** @param {Objects} objects The result throws for a value that cannot be kept, and is then as it was before. */
-export function encoder(objects) {
+/**
+ * The result throws for a value that cannot be kept, and is then as it was before.
+ *
+ * @param {Objects} objects
+ * @param {Map<Promise<unknown>, unknown[]>} promises Those that it has met. The list gets the value of a fulfilled
+ *   one a moment later, so the result counts only if this map has not grown.
+ */
+export function encoder(objects, promises) {
   const paths = new Map([...objects].map(([path, object]) => [object, path]));
   /** @type {Map<unknown, number>} The number of each new object. */
   const seen = new Map();
   /** @type {Map<string, object> | undefined} */
   let prototypes;
+  /** @param {Promise<unknown>} promise */
+  function valueOf(promise) {
+    const known = promises.get(promise);
+    if (known?.length === 0) throw new Error('it holds a promise that is not fulfilled');
+    if (known) return known[0];
+    promises.set(promise, []);
+    promise.then(
+      (value) => promises.set(promise, [value]),
+      () => {},
+    );
+    return undefined;
+  }
   /** @type {(value: any) => unknown} */
   function encode(value) {
     if (value === undefined) return ['undefined'];
@@ -41,6 +59,7 @@ export function encoder(objects) {
     if (seen.has(value)) return ['same', seen.get(value)];
     const prototype = Object.getPrototypeOf(value) ?? Object.prototype;
     if (prototype === Date.prototype) return ['date', value.getTime()];
+    if (value instanceof Promise) return ['promise', encode(valueOf(value))];
     seen.set(value, seen.size);
     const { name } = prototype.constructor;
     /** @type {(pairs: Iterable<unknown[]>) => unknown[]} */
@@ -49,7 +68,7 @@ export function encoder(objects) {
     if (prototype === COLLECTIONS[name]?.prototype)
       return [name, ...[.../** @type {any} */ (value)].map(encode)];
     if (prototype === Object.prototype) return ['object', '', ...flat(Object.entries(value))];
-    const isBuiltIn = [Array, Date, Error, Map, Promise, Set].some((kind) => value instanceof kind);
+    const isBuiltIn = [Array, Date, Error, Map, Set].some((kind) => value instanceof kind);
     if (isBuiltIn || (prototypes ??= prototypesOf(objects)).get(name) !== prototype)
       throw new Error(`it holds an object of the type ${name}`);
     // Nothing can read private fields.
@@ -97,6 +116,7 @@ export function decoder(objects) {
     if (kind === 'bigint') return BigInt(first);
     if (kind === 'number') return Number(first);
     if (kind === 'date') return new Date(first);
+    if (kind === 'promise') return Promise.resolve(decode(first));
     if (kind === 'undefined') return undefined;
     const isFields = kind === 'object';
     const prototype =

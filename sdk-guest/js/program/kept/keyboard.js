@@ -1,7 +1,7 @@
 // Lets each event of a thread answer one question of a script. Until the script makes a request, typing its
 // earlier answers again brings it back there. After that, only its variables can be kept.
 
-import { callCount } from '../../errors.js';
+import { callCount, Reject } from '../../errors.js';
 import { load, store } from '../frameworks/stored.js';
 import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
@@ -9,10 +9,18 @@ import { keptPrefix } from '../lending.js';
 import { stdout } from '../stdio.js';
 import { continueVariables } from './variables.js';
 
+/** @type {(prompt: string) => string} */
+const unanswerable = (prompt) =>
+  `no event can answer "${prompt.trim()}", because the script would have to repeat its requests or writes to get there; ` +
+  'let `function` name a function that takes all answers at once, or start afresh in a new thread';
+
+/** @type {(one: string, other: string) => boolean} A chat may count its turns in its prompt. */
+const isAlike = (one, other) => one.replace(/\d+/g, '') === other.replace(/\d+/g, '');
+
 export class Keyboard {
   #text;
   #prefix = keptPrefix('variables')?.replace(/\/$/, '-answers/');
-  /** @type {Array<[prompt: string, answer: string]>} */
+  /** @type {Array<[prompt: string, answer?: string]>} A question without an answer cannot be reached again. */
   #earlier = (this.#prefix && load(this.#prefix)) || [];
   /** @type {string[]} */
   #asked = [];
@@ -22,6 +30,8 @@ export class Keyboard {
   /** @param {string} text */
   constructor(text) {
     this.#text = text;
+    const open = this.#earlier.find((question) => question.length === 1);
+    if (open) throw new Reject(unanswerable(open[0]));
     // After a script that has ended by itself, the next event starts a new one.
     atEnd(
       () => this.#hasEnded || this.#earlier.length === 0 || store(String(this.#prefix), undefined),
@@ -70,10 +80,13 @@ export class Keyboard {
       warnOnce(
         'the script asks for more input, and ends there; name a thread to answer it with the next event',
       );
-    } else if (number < this.#earlier.length || this.#hasActed()) {
+    } else if (number < this.#earlier.length || (this.#hasActed() && isAlike(answered, prompt))) {
       warnOnce(
         `the next event cannot answer "${prompt.trim()}", so it answers "${answered.trim()}" again`,
       );
+    } else if (this.#hasActed()) {
+      warnOnce(unanswerable(prompt));
+      store(this.#prefix, [[prompt]]);
     } else {
       if (number === 1)
         warnOnce(`the text has answered the first question of the script: ${answered.trim()}`);

@@ -89,20 +89,21 @@ function restore(objects, stored) {
 const warnOfLoss = (name, why) =>
   warnOnce(`the next event starts without the change of \`${name}\`, because ${why}`);
 
-/** @type {(encode: (value: unknown) => unknown, changes: Change[]) => Change[]} Takes the changes of one holder. */
-function encoded(encode, changes) {
+/** @type {(encode: (value: unknown) => unknown, changes: Change[], losses: string[][]) => Change[]} Takes the changes of one holder. */
+function encoded(encode, changes, losses) {
   const isFlag = (/** @type {Change} */ { value }) => Number(typeof value === 'boolean');
   let hasLost = false;
   return changes
     .sort((one, other) => isFlag(one) - isFlag(other))
     .flatMap((change) => {
       try {
-        if (hasLost && isFlag(change))
+        // A promise in a variable often stands for a setup, which the next event has to repeat.
+        if ((hasLost && isFlag(change)) || change.value instanceof Promise)
           throw new Error('it may claim that something is ready which is not');
         return [{ ...change, value: encode(change.value) }];
       } catch (/** @type {any} */ error) {
         hasLost = true;
-        warnOfLoss([change.path, change.key].filter(Boolean).join('.'), error.message);
+        losses.push([[change.path, change.key].filter(Boolean).join('.'), error.message]);
         return [];
       }
     });
@@ -129,13 +130,22 @@ export function continueVariables(withLibraries, goesOn = () => true) {
   } catch (/** @type {any} */ error) {
     warnOnce(`the program forgets the earlier turns, because it no longer has ${error.message}`);
   }
-  atEnd(() => {
-    if (!goesOn()) return store(prefix, undefined);
-    const encode = encoder(objects);
-    const kept = [...holders].flatMap(([path, holder]) => encoded(encode, changesOf(path, holder)));
-    for (const [path, isChanged, why] of unseen) if (isChanged()) warnOfLoss(path, why);
-    if (kept.length > 0 || stored) store(prefix, kept);
-  });
+  const promises = new Map();
+  atEnd(
+    /** @returns {unknown} */ function keep() {
+      if (!goesOn()) return store(prefix, undefined);
+      const [encode, known] = [encoder(objects, promises), promises.size];
+      /** @type {string[][]} */
+      const losses = [];
+      const kept = [...holders].flatMap(([path, holder]) =>
+        encoded(encode, changesOf(path, holder), losses),
+      );
+      if (promises.size > known) return Promise.resolve().then(keep);
+      for (const [name, why] of losses) warnOfLoss(name, why);
+      for (const [path, isChanged, why] of unseen) if (isChanged()) warnOfLoss(path, why);
+      if (kept.length > 0 || stored) store(prefix, kept);
+    },
+  );
   return Boolean(stored);
 }
 
