@@ -1,9 +1,10 @@
 // Gives an event to a handler from `Request` to `Response`, or to an app with the method `fetch`.
 
 import { Reject } from '../errors.js';
+import { people } from './frameworks/people.js';
 import { converse } from './frameworks/turns.js';
-import { messagesField, textOf } from './input.js';
-import { resultOf } from './response.js';
+import { inputOf, messagesField, textOf } from './input.js';
+import { isChatStream, resultOf } from './response.js';
 import { settings } from './settings.js';
 import { program } from './source.js';
 
@@ -28,19 +29,29 @@ export async function askRoute(entry, route, shaped, event) {
     const response = await (typeof entry === 'function'
       ? entry(request, { params: Promise.resolve({}) })
       : entry?.fetch?.(request, process.env));
-    if (response instanceof Response) return resultOf(response);
+    if (response instanceof Response) return response;
     throw new Reject(
       `${program.name} in ${program.source} has returned no Response, as \`route\` requires`,
     );
   }
 
+  /** @type {(body: any, field: string) => import('./response.js').Resend} */
+  const resending = (body, field) => (message) =>
+    send(JSON.stringify({ ...body, [field]: [...body[field], message] }));
+
   const text = textOf(event);
-  if (text === undefined) return send(event.data);
+  if (text === undefined) {
+    const [response, body] = [await send(event.data), /** @type {any} */ (inputOf(event))];
+    // Without people, whoever sends the messages can also send an approval.
+    const asks = isChatStream(response) && Array.isArray(body?.messages) && people();
+    return resultOf(response, asks ? resending(body, 'messages') : undefined);
+  }
   const field = shaped ? messagesField(settings().input) : 'messages';
-  if (!field) return send(JSON.stringify(shaped));
+  if (!field) return resultOf(await send(JSON.stringify(shaped)));
   return converse(event, text, async (turns) => {
     const { messages, ...rest } = chatBody(turns, event);
-    return { result: await send(JSON.stringify({ ...rest, ...shaped, [field]: messages })) };
+    const body = { ...rest, ...shaped, [field]: messages };
+    return { result: await resultOf(await send(JSON.stringify(body)), resending(body, field)) };
   });
 }
 

@@ -1,6 +1,7 @@
 // Reads the response of a handler to its end, and makes a result of it.
 
 import { Reject } from '../errors.js';
+import { UiMessage } from './frameworks/ui-message.js';
 
 const ERROR_CHARS_MAX = 2000;
 /** A line in the stream of the AI SDK before version 5, such as `0:"Hello"`. */
@@ -9,8 +10,13 @@ const NUMBERED = /^[\da-k]:["[{]/;
 /** The handler has caught the cause, and may have hidden it. */
 export class HandlerError extends Error {}
 
-/** @type {(response: Response) => Promise<unknown>} */
-export async function resultOf(response) {
+/** @type {(response: Response) => boolean} */
+export const isChatStream = ({ headers }) => headers.has('x-vercel-ai-ui-message-stream');
+
+/** @typedef {(message: UiMessage) => Promise<Response>} Resend Repeats the request with one more message. */
+
+/** @type {(response: Response, resend?: Resend, message?: UiMessage) => Promise<unknown>} */
+export async function resultOf(response, resend, message = new UiMessage()) {
   const type = response.headers.get('content-type') ?? 'text/plain';
   if (response.status >= 400) {
     const text = (await response.text()).slice(0, ERROR_CHARS_MAX);
@@ -26,7 +32,7 @@ export async function resultOf(response) {
   if (type.startsWith('application/json') && text) return JSON.parse(text);
 
   const lines = text.split(/\r?\n/).filter(Boolean);
-  if (response.headers.has('x-vercel-ai-ui-message-stream')) return textOfParts(lines);
+  if (isChatStream(response)) return textOfParts(lines, message, resend);
   // Early versions have no header for this format.
   return lines.length > 0 && lines.every((line) => NUMBERED.test(line))
     ? textOfNumbered(lines)
@@ -36,18 +42,22 @@ export async function resultOf(response) {
 /** @type {(reason: unknown) => Error} */
 const brokenOff = (reason) => new HandlerError(`the stream of the handler has an error: ${reason}`);
 
-/** @param {string[]} lines The stream for `useChat`. Without any text, its parts are the result. */
-function textOfParts(lines) {
+/**
+ * @param {string[]} lines The stream for `useChat`. Without any text, its parts are the result.
+ * @param {UiMessage} message The stream continues it.
+ * @param {Resend} [resend]
+ */
+async function textOfParts(lines, message, resend) {
   const parts = lines
     .filter((line) => line.startsWith('data: {'))
     .map((line) => JSON.parse(line.slice(6)));
-  let text = '';
-  for (const { type, delta, errorText } of parts) {
-    if (type === 'error') throw brokenOff(errorText);
-    if (type === 'text-start' && text) text += '\n\n';
-    if (type === 'text-delta') text += delta;
+  for (const part of parts) {
+    if (part.type === 'error') throw brokenOff(part.errorText);
+    message.add(part);
   }
-  return text || parts;
+  if (resend && message.decide()) return resultOf(await resend(message), resend, message);
+  message.warnOfOpenCalls();
+  return message.text || parts;
 }
 
 /** @param {string[]} lines Without any text, they stay as they are. */
