@@ -66,10 +66,10 @@ impl AgentSection {
 
     /// Lets the agent publish the results of its function.
     fn publish_results(&mut self, function: &str) -> Result<(), Invalid> {
-        let is_part = |c: char| c.is_alphanumeric() || c == '_' || c == '$';
-        let mut names = function.strip_suffix("()").unwrap_or(function).split('.');
-        if names.any(|name| name.is_empty() || !name.chars().all(is_part)) {
-            let why = "`function` is the name of a function in the source file, such as \"answer\", or \"make_graph()\" for a factory, or \"__main__\" for a script";
+        // Only the language can judge an expression, so the build does that.
+        if function.trim().is_empty() || function.contains('\0') || function == crate::MCP_FUNCTION
+        {
+            let why = "`function` is a name in the source file, such as \"answer\", or an expression, such as \"Agent().graph\", or \"__main__\" for a script";
             return Err(("function", why.to_owned()));
         }
         for topic in &self.subscribe {
