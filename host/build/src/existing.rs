@@ -9,7 +9,7 @@ mod survey;
 mod variables;
 
 pub use section::Draft;
-pub use survey::{Entry, Survey, Surveyor};
+pub use survey::{Entry, Mode, Survey, Surveyor};
 
 use crate::language::Language;
 use anyhow::{Context as _, Result};

@@ -1,7 +1,7 @@
 //! Writes the manifest for an entry. It grants the models, the memory and the variables, but nothing that reaches the outside.
 
 use super::models::{self, DEFAULT_MODEL, EMBEDDINGS, Model};
-use super::survey::{Entry, Survey};
+use super::survey::{Entry, Mode, Survey};
 use super::variables::{Secret, Variables};
 use crate::language::Language;
 use crate::sources::program::project_of;
@@ -12,6 +12,8 @@ use std::path::Path;
 /// The defaults suit small agents. A framework computes much longer, and programs sleep between their requests.
 const LIMITS: &str = "# For each event: ten minutes without the waits for models, and two minutes of computing.\n\
                       limits = { deadline_ms = 600_000, fuel = 420_000_000_000, memory_mib = 512 }\n";
+const NATIVE_LIMITS: &str = "# For each event: ten minutes without the waits for models.\n\
+                             limits = { deadline_ms = 600_000 }\n";
 
 /// A manifest that is not written yet.
 #[derive(Debug, Default)]
@@ -31,7 +33,7 @@ fn commented(text: &str) -> String {
 impl Draft {
     /// Drafts the manifest in `folder`, with the agent `name`.
     #[must_use]
-    pub fn new(name: &str, entry: &Entry, survey: &Survey, folder: &Path) -> Self {
+    pub fn new(name: &str, entry: &Entry, survey: &Survey, mode: Mode, folder: &Path) -> Self {
         let project = project_of(&entry.source, folder);
         let variables = Variables::read(&project);
         let relative = |path: &Path| path.strip_prefix(folder).unwrap_or(path).to_owned();
@@ -51,6 +53,9 @@ impl Draft {
             .agent
             .extend(entry.input.iter().map(|input| line("input", input)));
         draft.agent += &line("subscribe", &[name]);
+        if mode == Mode::Native {
+            draft.add_native(name);
+        }
         draft.add_models(survey, &variables);
         let mut fields = entry.input.iter().flat_map(|input| input.values());
         let is_chat = fields.any(|value| value == "{messages}");
@@ -78,15 +83,19 @@ impl Draft {
                 ),
             });
         }
+        draft.steps.extend_from_slice(&entry.steps);
         let sorted = variables.sort(survey);
         if !sorted.settings.is_empty() || !sorted.unknown.is_empty() {
             draft.agent += "# The values of these variables are recorded. A credential belongs in `secrets`.\n";
             draft.agent += &line("env", &sorted.settings);
             draft.agent += &line("env_file", &relative(&dotenv::file(&project)));
         }
-        draft.add_unknown(&sorted.unknown);
+        draft.add_unknown(&sorted.unknown, mode);
         draft.add_secrets(&sorted.secrets, &variables);
-        draft.agent += LIMITS;
+        draft.agent += match mode {
+            Mode::Sandbox => LIMITS,
+            Mode::Native => NATIVE_LIMITS,
+        };
         draft.agent += "# The program can do nothing else. If a run is denied something, `manes grants suggest` shows the lines to add.\n\
                         # budget = [\"200000 tokens per flow\"]\n";
         draft
@@ -96,6 +105,14 @@ impl Draft {
     #[must_use]
     pub fn text(&self) -> String {
         format!("{}{}", self.agent, self.others)
+    }
+
+    fn add_native(&mut self, name: &str) {
+        self.others += &format!(
+            "\n# The program runs in a confined process instead of the sandbox, so you must trust its code and its libraries.\n\
+             # This section can have the keys directories, connect, env, memory_mib and repeats.\n\
+             [agent.{name}.native]\n"
+        );
     }
 
     fn add_models(&mut self, survey: &Survey, variables: &Variables) {
@@ -166,15 +183,19 @@ impl Draft {
         }
     }
 
-    fn add_unknown(&mut self, names: &[String]) {
+    fn add_unknown(&mut self, names: &[String], mode: Mode) {
         if names.is_empty() {
             return;
         }
         let names = names.join(", ");
+        let process = match mode {
+            Mode::Sandbox => "the outside code",
+            Mode::Native => "the native section",
+        };
         self.agent += &commented(&format!(
             "Not granted, because they may hold credentials: {names}\n\
              Add the harmless ones to `env`. Give each other one a [secret.NAME], and add that name to `secrets`.\n\
-             For the address of a database, write VARIABLE = \"secret:NAME\" in the `env` of the outside code instead."
+             For the address of a database, write VARIABLE = \"secret:NAME\" in the `env` of {process} instead."
         ));
         self.steps.push(format!(
             "add each of these variables to `env` if its value may be recorded, or else make it a [secret.NAME]: {names}"
@@ -221,7 +242,7 @@ mod tests {
             ..Entry::default()
         };
         let survey = serde_json::from_value(survey).unwrap();
-        let draft = Draft::new("a", &entry, &survey, folder.path());
+        let draft = Draft::new("a", &entry, &survey, Mode::Sandbox, folder.path());
         (
             Manifest::parse(&draft.text(), folder.path()).unwrap(),
             draft,
@@ -259,7 +280,7 @@ mod tests {
                 function: "graph".to_owned(),
                 ..Entry::default()
             };
-            let draft = Draft::new("a", &entry, &survey, Path::new("/nowhere"));
+            let draft = Draft::new("a", &entry, &survey, Mode::Sandbox, Path::new("/nowhere"));
             let manifest = Manifest::parse(&draft.text(), Path::new("/nowhere"));
             (manifest.unwrap(), survey.obstacles)
         };

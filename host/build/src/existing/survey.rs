@@ -21,7 +21,7 @@ use tokio::process::Command;
 pub struct Entry {
     /// The source file.
     pub source: PathBuf,
-    /// The name in that file.
+    /// A name or an expression in that file.
     pub function: String,
     /// What it is, such as "a graph of LangGraph".
     pub about: String,
@@ -35,6 +35,8 @@ pub struct Entry {
     pub input: Option<Map<String, Json>>,
     /// The fields that `input` lacks. If no field takes a text, these are all of them.
     pub fields: Vec<String>,
+    /// What else the user has to check or fill in.
+    pub steps: Vec<String>,
 }
 
 impl Entry {
@@ -43,6 +45,27 @@ impl Entry {
     pub fn is_named(&self, function: &str) -> bool {
         self.function == function || self.function.strip_suffix("()") == Some(function)
     }
+
+    /// This entry with other arguments, as `Agent("fast").graph` is for `Agent().graph`. `None` if more than those differs.
+    #[must_use]
+    pub fn called_as(&self, expression: &str) -> Option<Self> {
+        fn around(text: &str) -> Option<(&str, &str)> {
+            Some((text.split_once('(')?.0, text.rsplit_once(')')?.1))
+        }
+        (around(&self.function)? == around(expression)?).then(|| Self {
+            function: expression.to_owned(),
+            ..self.clone()
+        })
+    }
+}
+
+/// Where a program runs. Only the user chooses this, never the program's sources.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// In WebAssembly.
+    Sandbox,
+    /// In a confined process of the project's own Python or Node.
+    Native,
 }
 
 /// What an entry and the local modules that it imports need.
@@ -67,11 +90,22 @@ pub struct Survey {
     pub(super) asks: bool,
     /// The keys of a section for each MCP server to which the program connects.
     pub(super) mcp: BTreeMap<String, Map<String, Json>>,
-    /// What will stop the build, or fail when it is used.
-    pub obstacles: Vec<String>,
+    pub(super) obstacles: Vec<String>,
+    pub(super) native_obstacles: Vec<String>,
+    /// What the sandbox cannot hold, or is not known to hold, the weightiest first.
+    pub native_reasons: Vec<String>,
 }
 
 impl Survey {
+    /// What will stop the build, or fail when it is used.
+    #[must_use]
+    pub fn obstacles(&self, mode: Mode) -> &[String] {
+        match mode {
+            Mode::Sandbox => &self.obstacles,
+            Mode::Native => &self.native_obstacles,
+        }
+    }
+
     /// Adds the index that a `langgraph.json` sets for the store, if the file has one.
     pub fn add_store_index(&mut self, listing: &Json) {
         let Some(embed) = listing.pointer("/store/index/embed").and_then(Json::as_str) else {
@@ -89,9 +123,11 @@ impl Survey {
         if models.iter().any(|model| model.name == EMBEDDINGS) {
             self.store_model = Some(embed);
         } else {
-            self.obstacles.push(format!(
+            let obstacle = format!(
                 "the store cannot embed with {embed}; name a model in [model.embeddings], and add it to `models`"
-            ));
+            );
+            self.native_obstacles.push(obstacle.clone());
+            self.obstacles.push(obstacle);
         }
     }
 }

@@ -27,9 +27,12 @@ pub(crate) struct NewArgs {
     /// current folder. PATH is a folder, a langgraph.json or a source file, and NAME names the agent
     #[arg(long, value_name = "PATH", conflicts_with_all = ["capability", "toolbox", "lang", "pattern", "list"])]
     pub(crate) from: Option<PathBuf>,
-    /// The function, graph or agent in PATH that gets the events [default: the likeliest one]
+    /// The function, graph or agent in PATH that gets the events, as a name or an expression [default: the likeliest one]
     #[arg(long, value_name = "NAME", requires = "from")]
     pub(crate) function: Option<String>,
+    /// Run the program in the project's own Python or Node, which is confined less strictly than the sandbox
+    #[arg(long, requires = "from")]
+    pub(crate) native: bool,
     /// List the languages, and the tools that are installed for them
     #[arg(long, conflicts_with_all = ["folder", "capability", "toolbox", "pattern"])]
     pub(crate) list: bool,

@@ -5,7 +5,7 @@ use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{build, paths, render};
 use anyhow::Context as _;
-use manes_build::existing::{self, Draft, Entry, LANGGRAPH_FILE, Surveyor};
+use manes_build::existing::{self, Draft, Entry, LANGGRAPH_FILE, Mode, Surveyor};
 use manes_build::language::Language;
 use manes_build::project::SERVICE_SETTINGS;
 use manes_build::toolchain::Toolchain;
@@ -16,6 +16,9 @@ use std::path::{Path, PathBuf, absolute};
 
 /// The most entries that a message lists.
 const LISTED_MAX: usize = 12;
+/// The most reasons for the native mode that a message lists.
+const REASONS_MAX: usize = 6;
+const NATIVE_MEANS: &str = "grants and the record still apply, but a process is confined less strictly than the sandbox, so you must trust the code";
 
 pub(super) async fn write_manifest(
     global: &Global,
@@ -42,7 +45,11 @@ pub(super) async fn write_manifest(
     // The project may be in a repository, and the ledger will have its conversations.
     std::fs::create_dir_all(folder.join(".manes"))?;
     std::fs::write(folder.join(".manes/.gitignore"), "*\n")?;
-    let project = Project { folder, name };
+    let project = Project {
+        folder,
+        name,
+        is_native: args.native,
+    };
     let entry = project.entry(&place, args.function.as_deref()).await?;
     let language = language_of(&entry.source)?;
     let survey = project.surveyor(language).await?.survey(&entry).await;
@@ -50,14 +57,25 @@ pub(super) async fn write_manifest(
     if let Some(file) = listing_of(&place) {
         survey.add_store_index(&existing::listing(&file)?);
     }
-    let Project { folder, name } = &project;
-    let draft = Draft::new(name, &entry, &survey, folder);
+    let Project { folder, name, .. } = &project;
+    let reasons = &survey.native_reasons;
+    let is_proposed = !args.native && !reasons.is_empty();
+    let asks = is_proposed && !global.json && build::can_ask();
+    let mode = match args.native || (asks && agrees_to_native(reasons)?) {
+        true => Mode::Native,
+        false => Mode::Sandbox,
+    };
+    let draft = Draft::new(name, &entry, &survey, mode, folder);
     let text = draft.text();
     Manifest::parse(&text, folder).map_err(usage)?;
     match File::create_new(&global.manifest)
         .and_then(|mut new| write!(new, "{SERVICE_SETTINGS}\n{text}"))
     {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            if is_proposed && !asks && !global.json {
+                print_reasons(reasons);
+                print_native_line(name);
+            }
             return Err(usage(format!(
                 "{manifest} exists already; add the sections that it lacks:\n\n{text}"
             )));
@@ -67,7 +85,8 @@ pub(super) async fn write_manifest(
     if global.json {
         let created = serde_json::json!({
             "folder": folder, "name": name, "language": language.name(), "function": entry.function,
-            "source": project.relative(&entry.source), "obstacles": survey.obstacles, "steps": draft.steps,
+            "source": project.relative(&entry.source), "obstacles": survey.obstacles(mode), "steps": draft.steps,
+            "native": mode == Mode::Native, "native_reasons": reasons,
         });
         print_line!("{created}");
         return Ok(CommandExit::Done);
@@ -76,17 +95,64 @@ pub(super) async fn write_manifest(
         "created {manifest}: the agent {name} runs {}",
         project.describe(&entry)
     );
-    for obstacle in &survey.obstacles {
+    for obstacle in survey.obstacles(mode) {
         print_note!("obstacle: {}", render::lines(obstacle));
     }
     for step in &draft.steps {
         print_note!("to do: {}", render::plain(step));
     }
-    if let Err(error) = Toolchain::of(language).find(&paths::home()?).await {
+    if !asks {
+        print_reasons(reasons);
+    }
+    match mode {
+        Mode::Native => print_note!("the agent runs natively: {NATIVE_MEANS}"),
+        Mode::Sandbox if is_proposed => print_native_line(name),
+        Mode::Sandbox => {}
+    }
+    if mode == Mode::Sandbox
+        && let Err(error) = Toolchain::of(language).find(&paths::home()?).await
+    {
         print_note!("{error}");
     }
     print_note!("check {manifest}, then: manes run {name} \"Hello\"");
     Ok(CommandExit::Done)
+}
+
+fn print_reasons(reasons: &[String]) {
+    if !reasons.is_empty() {
+        print_note!("the native mode suits this program better than the sandbox:");
+    }
+    for reason in reasons.iter().take(REASONS_MAX) {
+        print_note!("  {}", render::plain(reason));
+    }
+    if reasons.len() > REASONS_MAX {
+        print_note!("  and {} more", reasons.len() - REASONS_MAX);
+    }
+}
+
+fn print_native_line(name: &str) {
+    print_note!(
+        "if you trust the program's code, add this line to the end of the manifest, as --native does:\n  [agent.{name}.native]"
+    );
+}
+
+/// Only a clear yes weakens the confinement.
+fn agrees_to_native(reasons: &[String]) -> anyhow::Result<bool> {
+    print_reasons(reasons);
+    print_note!("In the native mode, {NATIVE_MEANS}.\nRun the program natively? [y/N]");
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer)?;
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+}
+
+/// The entries that `function` names, or else those that it calls with other arguments.
+fn matching(entries: &[Entry], function: &str) -> Vec<Entry> {
+    let named = entries.iter().filter(|entry| entry.is_named(function));
+    let mut found: Vec<Entry> = named.cloned().collect();
+    if found.is_empty() {
+        found.extend(entries.iter().filter_map(|entry| entry.called_as(function)));
+    }
+    found
 }
 
 /// The `langgraph.json` that `place` names, or that is in this folder.
@@ -116,6 +182,8 @@ fn language_of(file: &Path) -> anyhow::Result<Language> {
 struct Project {
     folder: PathBuf,
     name: String,
+    /// The commands that a message suggests repeat `--native`.
+    is_native: bool,
 }
 
 impl Project {
@@ -134,7 +202,7 @@ impl Project {
     /// The entry with this name in a file. The user knows better than the parser that it is one.
     async fn named(&self, source: &Path, function: &str) -> anyhow::Result<Entry> {
         let entries = self.entries(language_of(source)?, source).await?;
-        let found = entries.into_iter().find(|entry| entry.is_named(function));
+        let found = matching(&entries, function).into_iter().next();
         Ok(found.unwrap_or_else(|| Entry {
             source: source.to_owned(),
             function: function.to_owned(),
@@ -171,10 +239,10 @@ impl Project {
         }
         if let Some(function) = function.filter(|_| !entries.is_empty()) {
             let known: Vec<String> = entries.iter().map(|entry| self.describe(entry)).collect();
-            entries.retain(|entry| entry.is_named(function));
+            entries = matching(&entries, function);
             if entries.is_empty() {
                 return Err(usage(format!(
-                    "no entry is named {function}; these fit:\n  {}",
+                    "no entry is named {function}; these fit:\n  {}\nfor any other name or expression, give its file to --from",
                     known.join("\n  ")
                 )));
             }
@@ -200,13 +268,14 @@ impl Project {
         if rivals > 1 && build::can_ask() {
             return self.ask(&entries);
         }
+        let flag = if self.is_native { " --native" } else { "" };
         let commands = |entries: &[Entry]| -> String {
             let command = |entry: &Entry| {
                 let source = self.relative(&entry.source).display().to_string();
                 let [source, function] =
                     [&source, &entry.function].map(|word| paths::shell_word(&render::plain(word)));
                 format!(
-                    "\n  manes new {} --from {source} --function {function}   # {}",
+                    "\n  manes new {} --from {source} --function {function}{flag}   # {}",
                     self.name,
                     render::plain(&entry.about)
                 )

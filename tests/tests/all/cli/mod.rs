@@ -24,6 +24,7 @@ mod keys;
 pub(crate) mod killed;
 mod lasting;
 mod manifest;
+mod new_from;
 mod patterns;
 mod private;
 mod project;

@@ -7,7 +7,7 @@ use super::cmd::{Cmd, binary};
 use super::desk::{Desk, component};
 
 /// Python code that runs its arguments as a command in a pseudo-terminal, with the same exit code.
-const PTY: &str =
+pub(super) const PTY: &str =
     "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))";
 
 fn desk() -> Desk {
