@@ -6,7 +6,10 @@ from typing import Any
 
 from manes import _failure
 
-if sys.platform == "wasi":
+#: True in a component and in a native program, and False in a unit test.
+HAS_HOST = sys.platform == "wasi" or "manes_native.interfaces" in sys.modules
+
+if HAS_HOST:
     import importlib
 
     from componentize_py_types import Err

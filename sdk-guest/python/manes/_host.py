@@ -4,9 +4,10 @@ In a unit test there is no host. Then the functions use the variables of this mo
 ``manes.testing`` sets.
 """
 
-import sys
 from dataclasses import dataclass, field
 from typing import TypeVar, overload
+
+from manes._call import HAS_HOST
 
 _Default = TypeVar("_Default")
 
@@ -20,7 +21,7 @@ class Line:
     fields: dict[str, str] = field(default_factory=dict)
 
 
-if sys.platform == "wasi":
+if HAS_HOST:
     from wit_world.imports import manes_agent_context_0_1_0 as _context
     from wit_world.imports import manes_agent_log_0_1_0 as _log
 

@@ -4,10 +4,9 @@ A component imports these interfaces only if it needs them, and a unit test has 
 interface is None. Its users then make the call that waits, which a test can replace with a mock.
 """
 
-import sys
 from typing import TYPE_CHECKING, Any
 
-from manes._call import call, interface
+from manes._call import HAS_HOST, call, interface
 
 if TYPE_CHECKING:
     import asyncio
@@ -15,7 +14,7 @@ if TYPE_CHECKING:
 
 def _optional(name: str) -> Any:
     try:
-        return interface(f"manes_calls_{name}_0_1_0") if sys.platform == "wasi" else None
+        return interface(f"manes_calls_{name}_0_1_0") if HAS_HOST else None
     except ModuleNotFoundError:
         return None
 

@@ -11,16 +11,15 @@ the current flow, and ``shared/*`` the keys of all agents::
 The attempt itself sees its changes at once. All others see them when the attempt ends successfully.
 """
 
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from manes import _data
-from manes._call import call, interface
+from manes._call import HAS_HOST, call, interface
 
 _memory: Any
-if sys.platform == "wasi":
+if HAS_HOST:
     _memory = interface("manes_memory_memory_0_1_0")
 else:
     from manes import _test_memory as _memory

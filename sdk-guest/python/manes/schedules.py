@@ -11,15 +11,14 @@ needs the grants ``publish = ["report.due"]`` and
 The changes count when the attempt ends successfully.
 """
 
-import sys
 from dataclasses import dataclass
 from typing import Any
 
 from manes import _data
-from manes._call import call, interface
+from manes._call import HAS_HOST, call, interface
 
 _schedules: Any
-if sys.platform == "wasi":
+if HAS_HOST:
     _schedules = interface("manes_schedule_schedules_0_1_0")
 else:
     from manes import _test_schedules as _schedules

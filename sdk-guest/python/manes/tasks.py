@@ -15,14 +15,13 @@ Its open tasks are cancelled when it has finished with its own event.
 In unit tests, the agents that answer have to be on the same ``testing.Bus``.
 """
 
-import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from manes import _data, _event
 from manes._agent import decode
-from manes._call import call
+from manes._call import HAS_HOST, call
 from manes._event import Draft
 from manes._failure import Reject
 from manes._outcome import Done, Failed, Open, Outcome
@@ -43,7 +42,7 @@ __all__ = [
 ]
 
 _tasks: Any
-if sys.platform == "wasi":
+if HAS_HOST:
     from manes._component import tasks as _tasks
 else:
     from manes import _test_tasks as _tasks

@@ -10,6 +10,10 @@ from manes._event import Event
 
 #: The event of a program. It is None during the build, and in an agent written for the SDK.
 event: Event | None = None
+#: True in a process of the project's own Python.
+is_native = False
+#: The folder of the project, with a slash at its end.
+root = "/"
 #: The paths of the program's own files.
 own_files: Container[str] = ()
 #: True while the top level of the program or its factory runs, before its entry gets the event.
@@ -34,9 +38,14 @@ def warn_once(message: str) -> None:
     log.warn(message)
 
 
+def shown(path: str) -> str:
+    """Returns a path as the author knows it."""
+    return path.removeprefix(root)
+
+
 def place() -> str:
     """Returns `` (FILE:LINE)`` for the line of the program that is running, if there is one."""
     frame: FrameType | None = sys._getframe(1)
     while frame and not (frame.f_code.co_filename in own_files and frame.f_lineno):
         frame = frame.f_back
-    return f" ({frame.f_code.co_filename.removeprefix('/')}:{frame.f_lineno})" if frame else ""
+    return f" ({shown(frame.f_code.co_filename)}:{frame.f_lineno})" if frame else ""

@@ -1,5 +1,6 @@
 """Keeps the state of the build out of activations, which all start from one snapshot."""
 
+import contextlib
 import os
 import random
 import sys
@@ -8,6 +9,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
+from manes._program import activation
 from manes._program.hooks import replace
 
 #: Random values that libraries create when they are imported: module, name and a new value.
@@ -18,7 +20,7 @@ _CONSTANTS: list[tuple[str, str, Callable[[], object]]] = [
         "_INTERNAL_CALL_TOKEN",
         lambda: os.urandom(16).hex(),
     ),
-    ("logging", "_startTime", time.time_ns),
+    ("logging", "_startTime", time.time_ns if sys.version_info >= (3, 13) else time.time),
     ("uuid", "_node", lambda: None),
 ]
 
@@ -33,7 +35,8 @@ def watch() -> None:
     replace(random.Random, seed=_seed)
     replace(random, seed=random._inst.seed)
     # An activation is like a forked process, and libraries know what they must renew in one.
-    replace(os, register_at_fork=_register_at_fork)
+    if not activation.is_native:
+        replace(os, register_at_fork=_register_at_fork)
 
 
 def renew() -> None:
@@ -47,10 +50,10 @@ def renew() -> None:
         if module in sys.modules:
             setattr(sys.modules[module], name, create())
     # It registers this function only where `os.fork` exists.
-    if uuid_utils := sys.modules.get("uuid_utils"):
-        uuid_utils.reseed_rng()
-    if langsmith := sys.modules.get("langsmith.utils"):
-        langsmith.get_env_var.cache_clear()
+    with contextlib.suppress(AttributeError, KeyError):
+        sys.modules["uuid_utils"].reseed_rng()
+    with contextlib.suppress(AttributeError, KeyError):
+        sys.modules["langsmith.utils"].get_env_var.cache_clear()
 
 
 def _seed(self: random.Random, a: Any = None, version: int = 2) -> None:

@@ -24,12 +24,17 @@ class _Buffer(io.BytesIO):
         pass
 
 
+def standard_streams(given: bytes) -> tuple[io.BytesIO, io.BytesIO]:
+    """Returns the input and the output of a script."""
+    return _Buffer(given), _Buffer()
+
+
 def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread) -> str:
     """Calls ``main`` as the program ``name``, and returns what it has printed."""
     activation.is_script = True
     text, arguments = turn.text(event), settings.get("args")
     is_binary = isinstance(values.data(event), bytes)
-    given, printed = _Buffer(values.data(event) if is_binary else text.encode()), _Buffer()
+    given, printed = standard_streams(values.data(event) if is_binary else text.encode())
     sys.stdin = io.TextIOWrapper(given, "utf-8")
     output = io.TextIOWrapper(printed, "utf-8", write_through=True)
 

@@ -2,10 +2,10 @@
 
 import functools
 import json
-import sys
 from typing import Any
 
 from manes import _host
+from manes._call import HAS_HOST
 from manes._program import activation
 
 
@@ -16,7 +16,7 @@ def _all() -> dict[str, Any]:
 
 def get(name: str) -> Any:
     """Returns a field of ``ProgramSetting`` in the host, or None."""
-    is_build = sys.platform == "wasi" and activation.event is None
+    is_build = HAS_HOST and activation.event is None
     return None if is_build else _all().get(name)
 
 

@@ -1,10 +1,10 @@
 """A text in the memory of the thread that may be longer than an entry."""
 
 import functools
-import sys
 from urllib.parse import quote
 
 from manes import memory
+from manes._call import HAS_HOST
 from manes._program import activation
 
 #: Characters in one entry. A text that grows at its end rewrites only its last entry.
@@ -55,4 +55,4 @@ class Document:
 
 
 #: Returns a document, which an activation reads only once. A unit test spans many activations.
-open_document = functools.lru_cache(None if sys.platform == "wasi" else 0)(Document)
+open_document = functools.lru_cache(None if HAS_HOST else 0)(Document)

@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from manes._failure import Denied
-from manes._program import files, settings, withheld
+from manes._program import activation, files, settings, withheld
 
 
 def for_command(command: Sequence[str]) -> str | None:
@@ -43,13 +43,15 @@ def missing_command(command: Sequence[str], folder: object = None) -> Denied:
     words = list(map(_on_the_host, arguments))
     words.insert(0, ".venv/bin/python" if _is_python(program) else program)
     lines = [f"command = {json.dumps(words, ensure_ascii=False)}"]
-    if place := str(folder or "").strip("/"):
+    if place := activation.shown(f"{folder or ''}/").strip("/"):
         lines.append(f"cwd = {json.dumps(place, ensure_ascii=False)}")
     return _missing(lines, "env")
 
 
 def _on_the_host(word: str) -> str:
     """The project is at the root of the sandbox, and the host starts a server in its folder."""
+    if activation.is_native:
+        return _in_project(word) if f"{word}/".startswith(activation.root) else word
     if not word.startswith("/") or word.split("/")[1] in ("home", "tmp"):
         return word
     is_own = re.search(r"\.(py|[cm]?[jt]s)$", word) or withheld.has(word)
@@ -97,7 +99,11 @@ def _essence(command: Sequence[str]) -> list[str]:
     """A command without what differs between the sandbox and the host."""
     program = "python" if _is_python(command[0]) else posixpath.basename(command[0])
     words = [each for each in command[1:] if program != "npx" or each not in ("-y", "--yes")]
-    return [program, *(posixpath.normpath(each).lstrip("/") or "." for each in words)]
+    return [program, *map(_in_project, words)]
+
+
+def _in_project(path: str) -> str:
+    return activation.shown(posixpath.normpath(path) + "/").strip("/") or "."
 
 
 def _is_python(program: str) -> bool:

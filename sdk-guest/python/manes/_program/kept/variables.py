@@ -131,9 +131,14 @@ def _scopes() -> dict[str, MutableMapping[str, Any]]:
     while frame:
         code = frame.f_code
         if code.co_filename in activation.own_files and code.co_name != "<module>":
-            found.setdefault(f"{frame.f_globals['__name__']}.{code.co_qualname}()", frame.f_locals)
+            found.setdefault(f"{frame.f_globals['__name__']}.{code.co_qualname}()", locals_of(frame))
         frame = frame.f_back
     return dict(sorted(found.items()))
+
+
+def locals_of(frame: FrameType) -> MutableMapping[str, Any]:
+    """Returns the variables of a running function, which sees changes to them."""
+    return frame.f_locals
 
 
 def _in_cell(cell: CellType) -> object:

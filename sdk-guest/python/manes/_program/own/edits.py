@@ -3,6 +3,7 @@
 import ast
 import builtins
 import copy
+import os
 from collections.abc import Mapping
 from importlib.machinery import SourceFileLoader
 from typing import Any, TypedDict
@@ -79,7 +80,7 @@ def install(hook: object, texts: Mapping[str, str], edits: Mapping[str, Edits]) 
     real = SourceFileLoader.get_code
 
     def get_code(loader: SourceFileLoader, name: str) -> Any:
-        if (path := loader.path) not in edits:
+        if (path := os.path.normpath(loader.path)) not in edits:
             return real(loader, name)
         tree = ast.parse(texts[path].removeprefix("\ufeff"), path)
         return compile(apply(tree, edits[path]), path, "exec", dont_inherit=True)
