@@ -2,32 +2,24 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import http from 'node:http';
-import https from 'node:https';
-import { syncBuiltinESMExports } from 'node:module';
-import { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { urlToHttpOptions } from 'node:url';
+import { bypassesHost, connectTo, redirectClients } from './sockets.js';
 
 /** @typedef {(request: object) => Promise<any>} Ask */
 
 const WITHOUT_BODY = [204, 205, 304];
-const CONNECT = process.env.MANES_CONNECT?.split(',') ?? [];
-
-/** @type {(url: URL) => boolean} */
-const isDirect = ({ protocol, hostname, port }) =>
-  !protocol.startsWith('http') ||
-  CONNECT.includes(`${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`);
 
 /** @param {Ask} ask */
 export function relayHttp(ask) {
   const direct = fetch;
   globalThis.fetch = async (target, options) =>
-    isDirect(new URL(target instanceof Request ? target.url : target))
+    bypassesHost(new URL(target instanceof Request ? target.url : target))
       ? direct(target, options)
       : fetched(ask, new Request(target, options));
-  relayModule(ask, http, 'http:');
-  relayModule(ask, https, 'https:');
-  syncBuiltinESMExports();
+  // Packages such as axios do not use `fetch`.
+  redirectClients((url) =>
+    bypassesHost(url) ? undefined : connection(AsyncResource.bind(ask), url.origin),
+  );
 }
 
 /** @type {(ask: Ask, request: Request) => Promise<Response>} */
@@ -41,34 +33,8 @@ async function fetched(ask, request) {
   return Object.defineProperty(new Response(content, answer), 'url', { value: answer.url });
 }
 
-/** @type {(ask: Ask, module: any, protocol: string) => void} Packages such as axios do not use `fetch`. */
-function relayModule(ask, module, protocol) {
-  const direct = module.request;
-  module.request = (/** @type {any[]} */ ...given) => {
-    const parts = given.map((part) =>
-      typeof part === 'string' || part instanceof URL ? urlToHttpOptions(new URL(part)) : part,
-    );
-    const options = Object.assign({}, ...parts);
-    const host = (options.hostname ?? options.host ?? 'localhost').replace(
-      /^[\da-f]*:.*:.*/,
-      '[$&]',
-    );
-    const url = new URL(`${protocol}//${host}${options.port ? `:${options.port}` : ''}`);
-    if (options.socketPath || isDirect(url)) return direct(...given);
-    const createConnection = () => connection(AsyncResource.bind(ask), url.origin);
-    return new http.ClientRequest(
-      { ...options, protocol: 'http:', agent: undefined, createConnection },
-      given.find((part) => typeof part === 'function'),
-    );
-  };
-  module.get = (/** @type {any[]} */ ...given) => module.request(...given).end();
-}
-
-/** @type {(ask: Ask, origin: string) => Duplex} Returns a socket to a server in memory. */
+/** @type {(ask: Ask, origin: string) => import('node:stream').Duplex} Returns a socket to a server in memory. */
 function connection(ask, origin) {
-  /** @type {Duplex} */
-  const near = socketTo(() => far);
-  const far = socketTo(() => near);
   const server = http.createServer(async (request, response) => {
     try {
       const { status, headers, body } = await ask({
@@ -83,23 +49,6 @@ function connection(ask, origin) {
       near.destroy(error);
     }
   });
-  server.emit('connection', far);
+  const near = connectTo(server);
   return near;
-}
-
-/** @type {(peer: () => Duplex) => Duplex} */
-function socketTo(peer) {
-  /** @type {(bytes: Buffer | null, done: () => void) => void} */
-  const pass = (bytes, done) =>
-    process.nextTick(() => {
-      peer().push(bytes);
-      done();
-    });
-  const socket = new Duplex({
-    read() {},
-    write: (bytes, _, done) => pass(bytes, done),
-    final: (done) => pass(null, done),
-  });
-  const ignore = () => socket;
-  return Object.assign(socket, { setKeepAlive: ignore, setNoDelay: ignore, setTimeout: ignore });
 }

@@ -45,12 +45,13 @@ export async function entryOf(root) {
   return program.parameter === 'none' ? entry() : entry({ configurable: graphSettings() });
 }
 
-/** @type {(own: { tryProcess: () => unknown }) => Promise<void>} Fails if the program could not start. It runs neither the entry nor its factory or expression. */
-export async function tryLoading(own) {
+/** @type {(own: { tryProcess: () => unknown }, handlerOf?: (app: unknown) => unknown) => Promise<void>} Fails if the program could not start. It runs neither the entry nor its factory or expression. */
+export async function tryLoading(own, handlerOf) {
   if (program.own.outside.length > 0) own.tryProcess();
   if (isScript()) return void compiled();
   const entry = await entryOf((await evaluate(own)).entry);
   if (typeof entry === 'function' || (settings().route && entry?.fetch)) return;
+  if (settings().route && typeof (await handlerOf?.(entry)) === 'function') return;
   const isGraph = entry?.addNode ?? entry?.handleManesEvent ?? entry?.graph?.handleManesEvent;
   if (!isGraph && !agentOf(entry)) throw unknown(entry);
 }

@@ -23,9 +23,10 @@ export const outages = [];
  *
  * @param {Request} request
  * @param {string | Uint8Array} content
+ * @param {typeof askModel} [ask]
  * @returns {Promise<Response> | Response | undefined}
  */
-export function answerOfModel(request, content) {
+export function answerOfModel(request, content, ask = askModel) {
   const { method, url, headers } = request;
   const route =
     method === 'POST' && routes.routeOf(url, content, headers.get('anthropic-beta') ?? '');
@@ -34,7 +35,7 @@ export function answerOfModel(request, content) {
   let onEmbeddings;
   if (route && !(routes.mayBePlain(route) && hasGrantedKey(request))) {
     const model = routes.modelOf(route);
-    if (model !== undefined) return askModel(route, model, request);
+    if (model !== undefined) return ask(route, model, request);
     warnOnce((onEmbeddings = routes.adviceOnEmbeddings(route)));
   }
   const onKeys = withholdPlaceholder(request, content);
@@ -116,7 +117,7 @@ const answer = (body, type) =>
  * @param {{ code: string, message: string }} error
  * @param {Request['headers']} headers
  */
-function refusal({ code, message }, headers) {
+export function refusal({ code, message }, headers) {
   const status = STATUS[code] ?? 500;
   const ofGemini = headers.has('x-goog-api-key') && { code: status, status: code };
   return Response.json(

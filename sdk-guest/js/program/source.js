@@ -52,7 +52,7 @@ export function placeAt(line) {
 export const variables = new Map();
 
 /** @type {(name: string, get: () => unknown, set?: (value: unknown) => void) => void} A function may run several times. */
-function note(name, get, set) {
+export function note(name, get, set) {
   if (Object.isFrozen(variables)) return;
   const free = ['', '#2', '#3', '#4', '#5']
     .map((ending) => name + ending)

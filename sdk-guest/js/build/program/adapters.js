@@ -58,10 +58,11 @@ const tokenTables = (code) =>
 
 /** @type {Adapter} */
 function gateway(code, path) {
-  const provider = folderOf('@ai-sdk/openai', dirname(path))
-    ? "require('@ai-sdk/openai').openai"
-    : '';
-  return `${code}\n${ours('gateway.js')}.replaceGateway(${provider});`;
+  const replace = `${code}\n${ours('gateway.js')}.replaceGateway`;
+  if (!folderOf('@ai-sdk/openai', dirname(path))) return `${replace}();`;
+  return /^export /m.test(code)
+    ? `${replace}(manesOpenAi.openai);\nimport * as manesOpenAi from '@ai-sdk/openai';`
+    : `${replace}(require('@ai-sdk/openai').openai);`;
 }
 
 /**
@@ -87,21 +88,25 @@ const requestScope = (code) =>
   );
 
 /** The adapters by patterns for the paths of their modules, without the ending. */
-const ADAPTERS = {
+export const ADAPTERS = {
   '@anthropic-ai/sdk/client': messageThreads,
-  '@google/genai/dist/web/index': googleKey,
   '@langchain/core/dist/utils/async_caller': retries,
-  '@langchain/core/dist/utils/tiktoken': tokenTables,
   '@langchain/langgraph/dist/interrupt': interrupts,
   '@langchain/langgraph/dist/pregel/index': graphs,
   '@langchain/openai/dist/(chat_models|embeddings|legacy|llms)': azureKey,
   '@mastra/core/dist/[^/]+': mastraStorage,
   '@mastra/libsql/dist/index': libSqlStore,
   'ai/dist/index': gateway,
-  'js-tiktoken/dist/[^/]+': compactRanks,
-  'langchain/dist/chat_models/universal': modelPackages,
   'langchain/dist/(chat_models|embeddings|llms)/openai(-chat)?': azureKey,
   'next/dist/.*/(request|work-unit)-async-storage.external': requestScope,
+};
+
+/** A native program does not need these. */
+const FOR_THE_SANDBOX = {
+  '@google/genai/dist/web/index': googleKey,
+  '@langchain/core/dist/utils/tiktoken': tokenTables,
+  'js-tiktoken/dist/[^/]+': compactRanks,
+  'langchain/dist/chat_models/universal': modelPackages,
   'web-streams-polyfill/dist/polyfill': privateFields,
 };
 
@@ -109,7 +114,7 @@ const ADAPTERS = {
 export const adapters = {
   name: 'manes',
   setup(build) {
-    for (const [module, adapt] of Object.entries(ADAPTERS)) {
+    for (const [module, adapt] of Object.entries({ ...ADAPTERS, ...FOR_THE_SANDBOX })) {
       const filter = new RegExp(`/node_modules/${module}\\.[cm]?js$`);
       build.onLoad({ filter }, ({ path }) => ({
         contents: adapt(readFileSync(path, 'utf8'), path),

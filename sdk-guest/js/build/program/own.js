@@ -87,8 +87,9 @@ export async function withoutComments({ esbuild }, modules) {
  * @param {Toolchain} tools
  * @param {string} main
  * @param {string} wanted The manifest's `function`.
+ * @param {object} [options] For the bundler.
  */
-async function accessTo(tools, main, wanted) {
+export async function accessTo(tools, main, wanted, options = BUNDLING) {
   const { esbuild, isServer } = tools;
   const name = wanted.replace(/[.(].*/, '');
   const run = `import ${quote(main)};`;
@@ -100,7 +101,7 @@ async function accessTo(tools, main, wanted) {
     ending: '',
   };
   const { metafile } = await esbuild.build({
-    ...BUNDLING,
+    ...options,
     entryPoints: [main],
     packages: 'external',
   });
@@ -130,8 +131,8 @@ async function accessTo(tools, main, wanted) {
   );
 }
 
-/** @type {(tools: Toolchain, main: string, ending: string, ownTools: OwnTools) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
-const ownFiles = (tools, main, ending, { standIns, forGuest }) => ({
+/** @type {(tools: Toolchain, main: string, ending: string, ownTools: OwnTools, prepare?: (path: string, text: string) => string) => import('esbuild').Plugin} Gives each file its own `import.meta`. */
+export const ownFiles = (tools, main, ending, { standIns, forGuest }, prepare) => ({
   name: 'manes',
   setup(build) {
     build.onLoad({ filter: /\.[cm]?[jt]sx?$/, namespace: 'file' }, ({ path }) => {
@@ -140,9 +141,10 @@ const ownFiles = (tools, main, ending, { standIns, forGuest }) => ({
       let text = readFileSync(path, 'utf8').replace(/^#!.*/, '');
       if (!tools.isServer) text = withNotedVariables(tools, relative('', path), text);
       if (forGuest.rules.length > 0) text = withRules(tools, path, text, forGuest.functions);
+      if (prepare) text = prepare(path, text);
       // The additions share the first line, so that all lines keep their numbers.
       let start = '';
-      if (/import\.meta|__dirname|__filename|require\.main/.test(text)) {
+      if (/import\.meta|__dirname|__filename|require\.main|__manesMeta/.test(text)) {
         start = `var __manesMeta = __manes.meta(${quote(relative('', path))});`;
       }
       if (text.includes('require.main'))

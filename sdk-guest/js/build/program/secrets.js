@@ -14,7 +14,7 @@ const RANDOM = new RegExp(providers.random_part);
 const PLACEHOLDER = new RegExp(providers.dummy_key, 'i');
 
 /** @type {(text: string) => RegExpExecArray | undefined} */
-const keyIn = (text) =>
+export const keyIn = (text) =>
   KEYS.flatMap((form) => [...text.matchAll(form)]).find(
     ([key, ...parts]) => parts.every((part) => RANDOM.test(part)) && !PLACEHOLDER.test(key),
   );

@@ -84,7 +84,7 @@ export async function buildProcess(tools, main, { plan, exports, standIns }) {
 }
 
 /** @type {(path: string) => boolean} Whether Node loads it as an ES module. */
-function isModule(path) {
+export function isModule(path) {
   if (/\.(mjs|cjs|json|node)$/.test(path) || dirname(path) === path) return path.endsWith('.mjs');
   const manifest = join(dirname(path), 'package.json');
   return existsSync(manifest)

@@ -4,9 +4,8 @@ import { CallError } from '../../errors.js';
 import { decoded, isSame, summaryOf } from '../../outside/values.js';
 import { call } from '../../tools.js';
 import { activation, warnOnce } from '../activation.js';
-import { runAlone } from '../loop.js';
-import { fetch } from '../web/fetch.js';
 import { exceptionOf } from './exceptions.js';
+import { answerRequest } from './requests.js';
 import { noteChange, refusals } from './telling.js';
 
 /**
@@ -33,9 +32,7 @@ export function exchange(name, given, contextOf) {
   let last = first;
   while (last.request) {
     const { request } = last;
-    const response = request.context
-      ? { context: contextOf?.() }
-      : runAlone(() => fetched(request));
+    const response = request.context ? { context: contextOf?.() } : answerRequest(request);
     last = dataOf(`${name}:continue`, { call: first.call, response });
   }
   if (last.lost) return exchange(name, given, contextOf);
@@ -62,25 +59,6 @@ function dataOf(name, given) {
   } catch (/** @type {any} */ error) {
     refusals.add(error);
     throw error;
-  }
-}
-
-/** @param {any} request */
-async function fetched({ url, body, ...options }) {
-  try {
-    const response = await fetch(url, {
-      ...options,
-      body: body ? Buffer.from(body, 'base64') : null,
-    });
-    const content = Buffer.from(await response.arrayBuffer()).toString('base64');
-    return {
-      status: response.status,
-      url: response.url,
-      headers: [...response.headers],
-      body: content,
-    };
-  } catch (/** @type {any} */ error) {
-    return { error: error.message };
   }
 }
 

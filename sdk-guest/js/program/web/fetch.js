@@ -11,25 +11,15 @@ import { isBuilding, noteUse } from '../snapshot.js';
 import { bytesOf } from './blob.js';
 import { Body } from './body.js';
 import { decoded } from './encodings.js';
-import { REDIRECTS, Request, Response, WITHOUT_BODY } from './messages.js';
-
-const REDIRECTS_MAX = 20;
-/** The host owns the connection, and decoding a compressed answer is slow here. */
-const HOST_HEADERS = [
-  'accept-encoding',
-  'connection',
-  'content-length',
-  'host',
-  'keep-alive',
-  'transfer-encoding',
-];
-const BODY_HEADERS = ['content-encoding', 'content-language', 'content-location', 'content-type'];
-const CREDENTIALS = ['authorization', 'cookie', 'proxy-authorization'];
-
-/** @typedef {{ method: string, url: string, headers: string[][], body: Uint8Array }} Outgoing */
-
-/** @type {(headers: string[][], names: string[]) => string[][]} */
-const without = (headers, names) => headers.filter(([name]) => !names.includes(name));
+import { Request, Response } from './messages.js';
+import {
+  HOST_HEADERS,
+  redirected,
+  REDIRECTS,
+  REDIRECTS_MAX,
+  without,
+  WITHOUT_BODY,
+} from './redirects.js';
 
 /** @param {ConstructorParameters<typeof Request>} given */
 export async function fetch(...given) {
@@ -84,18 +74,8 @@ async function follow({ method, url, headers, redirect, signal }, content) {
   throw new TypeError(`fetch failed: ${url} redirects more than ${REDIRECTS_MAX} times`);
 }
 
-/** @type {(request: Outgoing, status: number, target: URL) => Outgoing} */
-function redirected({ method, url, headers, body }, status, target) {
-  const kept = target.origin === new URL(url).origin ? headers : without(headers, CREDENTIALS);
-  const next = { method, url: target.href.split('#')[0], headers: kept, body };
-  const becomesGet = status === 303 ? method !== 'HEAD' : status < 303 && method === 'POST';
-  return becomesGet
-    ? { ...next, method: 'GET', headers: without(kept, BODY_HEADERS), body: new Uint8Array() }
-    : next;
-}
-
 /**
- * @param {Outgoing} request
+ * @param {import('./redirects.js').Outgoing} request
  * @param {Request['signal']} signal
  * @returns {Promise<{ status: number, headers: string[][], body: Uint8Array }>}
  */

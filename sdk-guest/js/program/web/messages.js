@@ -1,6 +1,7 @@
 import { AbortSignal } from './abort.js';
 import { Body } from './body.js';
 import { Headers } from './headers.js';
+import { REDIRECTS, WITHOUT_BODY } from './redirects.js';
 
 /** @typedef {import('./headers.js').HeadersInit} HeadersInit */
 /** @typedef {{ status?: number, statusText?: string, headers?: HeadersInit }} ResponseInit */
@@ -14,8 +15,6 @@ import { Headers } from './headers.js';
  * @property {AbortSignal | null} [signal]
  */
 
-export const REDIRECTS = [301, 302, 303, 307, 308];
-export const WITHOUT_BODY = [204, 205, 304];
 
 export class Request extends Body {
   /**
