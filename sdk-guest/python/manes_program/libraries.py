@@ -37,6 +37,13 @@ def imports(sources: Sources, installed: Installed) -> list[Import]:
         raise Problem("\n".join(problems))
     for problem in missing(sources, installed, Need.POSSIBLE):
         print(f"warning: {problem}")
+    if uses(sources.imports, "zoneinfo") and "tzdata" not in installed.modules:
+        print("warning: the sandbox has time zones only if the package tzdata is installed")
+    return present(sources, installed)
+
+
+def present(sources: Sources, installed: Installed) -> list[Import]:
+    """Returns the installed modules that the program imports, or that its libraries will import for it."""
     found = [each for each in sources.imports if _is_present(each, installed)]
     found += map(Import, _providers(sources, installed))
     needed = [name for module in _NEEDS if uses(found, module) for name in _NEEDS[module].split()]
@@ -45,8 +52,6 @@ def imports(sources: Sources, installed: Installed) -> list[Import]:
         "beta" in each.attributes for each in sources.outlines.values()
     ):
         found.append(Import("anthropic.resources.beta"))
-    if uses(sources.imports, "zoneinfo") and "tzdata" not in installed.modules:
-        print("warning: the sandbox has time zones only if the package tzdata is installed")
     return found
 
 
