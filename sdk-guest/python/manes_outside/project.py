@@ -9,7 +9,7 @@ from importlib.machinery import PathFinder, SourceFileLoader
 from pathlib import Path
 from typing import Any
 
-from manes._program import environment, hooks
+from manes._program import environment, hooks, keys
 from manes._program.own import edits
 from manes._program.patches import for_tiktoken
 
@@ -25,6 +25,7 @@ def function(key: int) -> Callable[[Any], Any]:
 def load(plan: dict[str, Any], copy: Path) -> None:
     """Runs the top level of the outside code."""
     environment.fill()
+    hooks.after_import("botocore.session", keys.adapt_botocore)
     hooks.after_import("dotenv.main", _adapt_dotenv)
     if (tables := Path(sys.prefix, "lib/manes/tiktoken/tables")).is_dir():
         hooks.after_import("tiktoken", lambda tiktoken: for_tiktoken.adapt(tiktoken, tables))
