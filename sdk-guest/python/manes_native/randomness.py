@@ -1,0 +1,72 @@
+"""Derives random values from the seed of the event. OpenSSL and other machine code keep their own sources."""
+
+import functools
+import hashlib
+import os
+import random
+import sys
+import tempfile
+from typing import Any
+
+from manes._program import fresh
+from manes._program.hooks import replace
+
+from manes_native import channel, strands
+from manes_native.wrapping import wrap
+
+#: These modules only pass a request for random values on.
+_BETWEEN = {__name__, fresh.__name__, "random", "secrets", "tempfile", "uuid"}
+#: True if the program has chosen the sequence of the module ``random``.
+_is_chosen = False
+
+
+def install() -> None:
+    """Call it before any library is imported. Values are truly random until the event arrives."""
+    fresh.watch()
+    wrap(os, "urandom", _urandom)
+    replace(random, _urandom=os.urandom)
+    for name in filter(str.islower, random.__all__):
+        wrap(random, name, _choose if name in ("seed", "setstate") else functools.partial(_draw, name))
+    replace(vars(tempfile)["_RandomNameSequence"], rng=property(lambda _: _generator()))
+
+
+def renew() -> None:
+    """Seeds the generators that libraries have created before the event."""
+    fresh.renew()
+    if numpy := sys.modules.get("numpy.random"):
+        numpy.seed(list(_derive("numpy", 32)))
+
+
+def _consumer() -> str:
+    frame = sys._getframe(2)
+    while frame.f_back and frame.f_globals.get("__name__") in _BETWEEN:
+        frame = frame.f_back
+    return f"{frame.f_globals.get('__name__')}:{frame.f_code.co_name}"
+
+
+def _derive(consumer: str, size: int) -> bytes:
+    return hashlib.shake_256((channel.opening["seed"] + strands.current().next_name(consumer)).encode()).digest(size)
+
+
+def _urandom(real: Any, size: int) -> Any:
+    is_real = not strands.first or channel.opening.get("real_random") or size < 0
+    return real(size) if is_real else _derive(_consumer(), size)
+
+
+def _generator() -> random.Random:
+    if not strands.first:
+        return random.Random()
+    generators, consumer = strands.current().generators, _consumer()
+    if consumer not in generators:
+        generators[consumer] = random.Random(_derive(consumer, 32))
+    return generators[consumer]
+
+
+def _draw(name: str, real: Any, /, *given: Any, **named: Any) -> Any:
+    return (real if _is_chosen or not strands.first else getattr(_generator(), name))(*given, **named)
+
+
+def _choose(real: Any, /, *given: Any, **named: Any) -> None:
+    global _is_chosen
+    real(*given, **named)
+    _is_chosen = bool(strands.first) and [*given, *named.values(), None][0] is not None
