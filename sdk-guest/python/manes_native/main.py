@@ -1,0 +1,104 @@
+"""The start of the process."""
+
+import ctypes
+import gc
+import json
+import os
+import sys
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+from manes import _started
+from manes._program import activation, environment, exchange, failures, graphs
+from manes._program.hooks import after_import, replace
+from manes._program.kept import variables
+from manes._program.patches import for_huggingface, for_tiktoken, for_vercel
+from manes._program.threads import scheduler
+
+from manes_native import (
+    background,
+    clock,
+    interfaces,
+    missing,
+    network,
+    parent,
+    preloading,
+    randomness,
+    strands,
+    streams,
+    turn,
+)
+
+
+def main(folder: Path) -> None:
+    """Follows ``plan.json`` in the folder with the binding."""
+    plan, runner = json.loads((folder / "plan.json").read_bytes()), os.environ.get("MANES_RUNNER")
+    gc.disable()
+    _adapt_layer()
+    _adapt_libraries(plan)
+    preloading.run(plan, is_parent=bool(runner))
+    after_import("langgraph.pregel", lambda _: graphs.adapt())
+    notes = _differences(plan)
+    if runner:
+        gc.collect()
+        first, second = parent.serve(runner)
+    else:
+        gc.freeze()
+        first, second = map(int, os.environ["MANES_CHANNEL"].split(","))
+    os.set_inheritable(second, False)
+    # Most turns end before a collection would be of any use.
+    gc.set_threshold(20_000)
+    gc.enable()
+    turn.serve(plan, first, notes)
+
+
+def _adapt_layer() -> None:
+    """Replaces what ``manes._program`` expects of a component."""
+    activation.is_native = True
+    replace(_started, ready=lambda number: interfaces.started[number].ready(_started.waiting), report=lambda _: None)
+    replace(exchange, _wait=_wait)
+    replace(scheduler, finish=background.finish)
+    failures._HINTS[ModuleNotFoundError] = "install its package into the project's virtual environment"
+    failures._HINTS[FileNotFoundError] = "if it is the host's, grant it with `directories` in `[agent.NAME.native]`"
+    if sys.version_info < (3, 13):
+        replace(variables, locals_of=_Locals)
+
+
+def _adapt_libraries(plan: dict[str, Any]) -> None:
+    environment.fill()
+    for module in (streams, clock, randomness, network, for_huggingface, for_vercel):
+        module.install()
+    missing.install(plan)
+    after_import("anyio._backends._asyncio", strands.adapt_anyio)
+    after_import("langgraph.pregel._utils", graphs.cache_disassembly)
+    if (tables := Path(sys.prefix, "lib/manes/tiktoken/tables")).is_dir():
+        after_import("tiktoken", lambda tiktoken: for_tiktoken.adapt(tiktoken, tables))
+
+
+def _differences(plan: dict[str, Any]) -> list[str]:
+    """Returns a warning if the interpreter or a library is not that of the build."""
+    here = {path.stem for path in Path(sys.prefix).glob("lib/*/site-packages/*.dist-info")}
+    lacking = [each for each in plan["versions"] if each not in here and each != f"Python {sys.version.split()[0]}"]
+    listed = ", ".join(lacking[:5]) + (f" and {len(lacking) - 5} more" if lacking[5:] else "")
+    advice = "install these versions, or deploy the program again"
+    return [f"the program was built with {listed}, which this machine lacks; {advice}"] if lacking else []
+
+
+def _wait(number: int, seconds: float) -> None:
+    if not interfaces.started[number].wait(min(seconds, 1e9)):
+        interfaces.started.pop(number).cancel()
+        raise TimeoutError("timed out")
+
+
+class _Locals(dict[str, Any]):
+    """Before Python 3.13, ``f_locals`` is only a copy."""
+
+    def __init__(self, frame: FrameType) -> None:
+        super().__init__(frame.f_locals)
+        self._frame = frame
+
+    def __setitem__(self, name: str, value: object) -> None:
+        super().__setitem__(name, value)
+        self._frame.f_locals[name] = value
+        ctypes.pythonapi.PyFrame_LocalsToFast(ctypes.py_object(self._frame), 0)
