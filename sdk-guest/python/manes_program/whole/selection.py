@@ -1,0 +1,110 @@
+"""Chooses the files of a native program. The ledger stores them, and each turn gets a copy."""
+
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from manes_program import bundle, private
+from manes_program.sources import Sources
+
+#: The most bytes of all files, and the total beyond which only files that the program names are added.
+BYTES_MAX, UNNAMED_BYTES_MAX = 16 << 20, 4 << 20
+FILES_MAX = 3000
+
+#: A program does not miss these.
+_FOREIGN = re.compile(r"\.env.*|\.(git|hg|manes|svn|venv)|__pycache__|node_modules|manes\.(toml|lock)")
+_CODE = (".py", ".pyi", ".js", ".mjs", ".ts", ".tsx", ".so")
+_PROSE = (".md", ".mdx", ".rst", ".html", ".j2", ".jinja", ".jinja2")
+_OF_LOGINS = re.compile(r"(^|/)\.(aws|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh)(/|$)|\.(jks|p12|pfx)$")
+#: The rest of a value, and the values that only say where a key belongs.
+_REST = re.compile(rb"[\w+/-]*")
+_NO_KEY = re.compile(rb"[:=] *[\"']?([A-Z_]+_(KEY|TOKEN|SECRET|PASSWORD)|held-by-the-host)$|:(\$\{?\w+\}?|\{\w+\})@")
+_SECRET, _LARGE, _UNNAMED = "it may have a secret", "the project is too large", "it is hidden, a log or ignored by Git"
+
+
+class Selection:
+    """The files below ``top``, which is the folder of the manifest."""
+
+    def __init__(self, top: Path, sources: Sources) -> None:
+        self.top, self._sources = top, sources
+        above = set(sources.source.resolve().parents)
+        self.granted = {Path(each).resolve() for each in os.environ.get("MANES_OUTSIDE_FOLDERS", "").splitlines()}
+        self.reserved = (private.of_the_host() | self.granted) - above
+        self._words = {word for text in sources.texts if "\n" not in text for word in text.split("/")}
+        self.files = sorted(sources.outlines)
+        #: The reason for each file or whole folder that the program may miss.
+        self.left_out: dict[Path, str] = {}
+        #: The files and folders whose changes need a new build.
+        self.inputs = [*self.files, *bundle._ignore_files(sources.source)]
+        self._choose([file for file in self._walk(top) if file not in sources.outlines])
+
+    def name(self, path: Path) -> str:
+        """Returns a path in the copy."""
+        return path.relative_to(self.top).as_posix()
+
+    def report(self) -> None:
+        """Prints what is left out although the program names it."""
+        for path, why in [each for each in self.left_out.items() if each[0].name in self._words][:10]:
+            if path not in self.reserved:
+                print(f"{self.name(path)} is left out, as {why}")
+
+    def _walk(self, folder: Path) -> Iterator[Path]:
+        self.inputs.append(folder)
+        for path in sorted(folder.iterdir()):
+            if _is_foreign(path) or not path.name.isprintable():
+                continue
+            if why := self._objection(path):
+                self.left_out[path] = why
+            elif path.is_dir():
+                yield from self._walk(path)
+            elif path.is_file():
+                yield path
+
+    def _objection(self, path: Path) -> str | None:
+        if not os.access(path, os.R_OK):
+            return "it cannot be read"
+        real = path.resolve()
+        if any(map(real.is_relative_to, self.reserved)):
+            return "the manifest keeps it out of the ledger"
+        if not real.is_relative_to(self.top) or (path.is_symlink() and real in map(Path.resolve, path.parents)):
+            return "it is a link that leaves its folder"
+        if _OF_LOGINS.search(self.name(real)) or any(map(_FOREIGN.fullmatch, self.name(real).split("/"))):
+            return _SECRET
+        is_aside = path.name.startswith(".") or path.suffix == ".log" or os.path.exists(path / "CACHEDIR.TAG")
+        return _UNNAMED if is_aside and path.name not in self._words else None
+
+    def _is_named(self, file: Path) -> bool:
+        return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/"))
+
+    def _choose(self, found: list[Path]) -> None:
+        ignored, used = bundle._ignored(self._sources, [file.resolve() for file in found]), 0
+        for is_unnamed, size, file in sorted((not self._is_named(each), each.stat().st_size, each) for each in found):
+            if file.resolve() in ignored and is_unnamed:
+                self.left_out[file] = _UNNAMED
+            elif used + size > (UNNAMED_BYTES_MAX if is_unnamed else BYTES_MAX) or len(self.files) >= FILES_MAX:
+                self.left_out[file] = _LARGE
+            else:
+                self.inputs.append(file)
+                if _may_have_secret(self.name(file.resolve()), file.read_bytes()):
+                    self.left_out[file] = _SECRET
+                else:
+                    self.files.append(file)
+                    used += size
+
+
+def _is_foreign(path: Path) -> bool:
+    marks = ("pyvenv.cfg", "conda-meta")
+    return bool(_FOREIGN.fullmatch(path.name)) or any(os.path.exists(path / mark) for mark in marks)
+
+
+def _may_have_secret(name: str, content: bytes) -> bool:
+    """Code talks about tokens without having any, and examples of settings have placeholders."""
+    if private._line_of_key(content) or (private._NAME.search(name) and not name.endswith(_CODE + _PROSE)):
+        return True
+    for found in () if name.endswith(_CODE) else private._CONTENT.finditer(content):
+        rest = _REST.match(content, found.end())
+        value = found[0] + (rest[0] if rest and not found[0].endswith(b"@") else b"")
+        if not (private._PLACEHOLDER.search(value) or _NO_KEY.search(value)):
+            return True
+    return False
