@@ -15,7 +15,6 @@ import { REDIRECTS, WITHOUT_BODY } from './redirects.js';
  * @property {AbortSignal | null} [signal]
  */
 
-
 export class Request extends Body {
   /**
    * @param {Request | URL | string} input
