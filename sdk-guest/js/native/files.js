@@ -1,0 +1,99 @@
+// The files that the program changes. `keep = ["files"]` stores those in its project, in the same form as the sandbox.
+
+import fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { activation, warnOnce } from '../program/activation.js';
+import { atEnd } from '../program/ending.js';
+import { load, store } from '../program/frameworks/stored.js';
+import { keptPrefix } from '../program/lending.js';
+import { ROOT } from './layer/source.js';
+import { wrap } from './wrap.js';
+
+const NAMES_MAX = 3;
+const CACHES = ['.cache', '.npm', 'node_modules'];
+const { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } = fs;
+
+/** @type {(root: string, granted: string[]) => Map<string, string>} Returns a text for each file that changes with it. */
+function stampsIn(root, granted) {
+  const [stamps, folders, { dev }] = [new Map(), [''], lstatSync(root)];
+  for (const folder of folders) {
+    for (const name of readdirSync(join(root, folder))) {
+      const path = join(folder, name);
+      if (CACHES.includes(name) || granted.includes(path)) continue;
+      const stats = lstatSync(join(root, path), { throwIfNoEntry: false });
+      if (stats?.isDirectory() && stats.dev === dev) folders.push(path);
+      else if (stats?.isFile()) stamps.set(path, `${stats.size} ${stats.ctimeMs}`);
+    }
+  }
+  return stamps;
+}
+
+/** @type {(paths: string[], advice: string) => void} */
+function warnOfLoss(paths, advice) {
+  if (paths.length === 0) return;
+  const names =
+    paths.slice(0, NAMES_MAX).join(', ') + (paths.length > NAMES_MAX ? ' and more' : '');
+  warnOnce(`the program has written ${names}, but its files are gone after this event; ${advice}`);
+}
+
+/** @param {string[]} granted The folders of the project that the host mounts. */
+export function continueFiles(granted) {
+  const [given, prefix] = [stampsIn(ROOT, granted), keptPrefix('files')];
+  /** @type {Array<[path: string, base64?: string, isExecutable?: boolean]>} */
+  const stored = (prefix && load(prefix)) || [];
+  const own = stored.filter(([path]) => !granted.some((folder) => path.startsWith(`${folder}/`)));
+  for (const [path] of own) if (existsSync(path)) rmSync(path, { recursive: true });
+  for (const [path, base64, isExecutable] of own) {
+    if (base64 === undefined) continue;
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, base64, { encoding: 'base64', mode: isExecutable ? 0o755 : 0o644 });
+  }
+  atEnd(() => {
+    const now = stampsIn(ROOT, granted);
+    const changed = [...now.keys()].filter((path) => now.get(path) !== given.get(path));
+    if (!prefix)
+      return warnOfLoss(
+        changed,
+        'return what must last, or let the thread keep them with `keep = ["files"]`',
+      );
+    const kept = [
+      ...changed.map((path) => {
+        const file = join(ROOT, path);
+        return [path, readFileSync(file, 'base64'), (lstatSync(file).mode & 0o100) > 0];
+      }),
+      ...[...given.keys()].filter((path) => !now.has(path)).map((path) => [path]),
+    ];
+    if (JSON.stringify(kept) !== JSON.stringify(stored)) store(prefix, kept);
+  });
+  watchHome();
+  watchWrites();
+}
+
+function watchHome() {
+  const { HOME, TMPDIR = '/tmp' } = process.env;
+  if (!HOME || HOME === TMPDIR || !existsSync(HOME) || readdirSync(HOME).length > 0) return;
+  atEnd(() =>
+    warnOfLoss(
+      [...stampsIn(HOME, []).keys()].map((path) => `~/${path}`),
+      'let it write into its project with `keep = ["files"]`, or into `directories` of `[agent.NAME.native]`',
+    ),
+  );
+}
+
+/** A terminal chat must not repeat a turn that has written a file. */
+function watchWrites() {
+  for (const name of [
+    'appendFile',
+    'appendFileSync',
+    'createWriteStream',
+    'writeFile',
+    'writeFileSync',
+  ]) {
+    for (const module of [fs, fs.promises]) {
+      wrap(module, name, (real, given) => {
+        activation.hasActed = true;
+        return real(...given);
+      });
+    }
+  }
+}

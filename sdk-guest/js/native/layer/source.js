@@ -1,0 +1,55 @@
+// The user's own code, which runs as one script in the copy of the project.
+
+import Module, { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { runInThisContext } from 'node:vm';
+import { placeholder } from '../../program/absent.js';
+import { isScript, note, program } from '../../program/source.js';
+import { library, load } from './libraries.js';
+
+export * from '../../program/source.js';
+
+export const ROOT = process.cwd();
+export const BUNDLE = join(__dirname, 'code.js');
+
+/** @type {Record<string, object>} The modules of the SDK that the program imports, by their paths. */
+export const sdk = {};
+
+/** @type {(filename: string) => (...given: unknown[]) => Promise<unknown>} Returns `import` as that file has it. */
+function importAt(filename) {
+  const module = /** @type {any} */ (new Module(filename));
+  module._compile(
+    'module.exports = (name, options) => import(name, options)',
+    filename,
+    'commonjs',
+  );
+  return module.exports;
+}
+
+/** @param {string} path Returns `import.meta` for this file, with what loads modules whose names the build cannot see. */
+function meta(path) {
+  const filename = join(ROOT, path);
+  const [url, require] = [pathToFileURL(filename).href, createRequire(filename)];
+  return {
+    filename,
+    dirname: dirname(filename),
+    url,
+    main: isScript() && path === program.source,
+    require,
+    import: (/** @type {unknown[]} */ ...given) => importAt(filename)(...given),
+    resolve: (/** @type {string} */ name) =>
+      new URL(/^[./]/.test(name) ? name : require.resolve(name), url).href,
+  };
+}
+
+export const compiled = () => runInThisContext(program.code, BUNDLE);
+
+/** @param {object} own The module `own/index.js`. */
+export async function evaluate(own) {
+  const entry = /** @type {any} */ (undefined);
+  const { require } = meta(program.source);
+  const link = { entry, library, load, meta, note, own, placeholder, require, sdk };
+  await compiled()(link, {}, require);
+  return link;
+}

@@ -1,0 +1,58 @@
+// Connects the standard streams and `readline` of Node with those of the layer.
+
+import fs from 'node:fs';
+import readline from 'node:readline';
+import { Readable, Writable } from 'node:stream';
+import { Interface } from '../program/node/readline.js';
+import { stderr, stdin, stdout } from '../program/stdio.js';
+import { wrap } from './wrap.js';
+
+let isMuted = false;
+
+/** Drops what the program prints from now on. */
+export function mute() {
+  isMuted = true;
+}
+
+/** @param {typeof stdout} output */
+const writerTo = (output) =>
+  new Writable({
+    write(chunk, _, done) {
+      if (!isMuted) output.write(chunk);
+      done();
+    },
+  });
+
+class Questions extends Interface {
+  input = process.stdin;
+  output = process.stdout;
+  line = '';
+  pause = () => this;
+  resume = () => this;
+  write() {}
+}
+
+export function hookTerminal() {
+  const input = new Readable({
+    read() {
+      // If `function` names the agent of a chat, the chat itself waits for its user forever.
+      if (stdout.isResult) this.push(stdin.read());
+    },
+  });
+  const streams = { stdin: input, stdout: writerTo(stdout), stderr: writerTo(stderr) };
+  Object.entries(streams).forEach(([name, stream], fd) => {
+    const value = Object.assign(stream, { fd, ref: () => stream, unref: () => stream });
+    Object.defineProperty(process, name, { value });
+  });
+  for (const module of [readline, readline.promises]) {
+    wrap(module, 'createInterface', (real, given) =>
+      (given[0]?.input ?? given[0]) === input ? new Questions() : real(...given),
+    );
+  }
+  wrap(fs, 'readFileSync', (real, [path, options]) => {
+    if (path !== 0 && path !== '/dev/stdin') return real(path, options);
+    const bytes = Buffer.from(stdin.read() ?? '');
+    const encoding = typeof options === 'string' ? options : options?.encoding;
+    return encoding ? bytes.toString(encoding) : bytes;
+  });
+}
