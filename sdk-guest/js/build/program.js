@@ -6,13 +6,14 @@
 // own code goes to OUT.program, and OUT.inputs lists the files on which that depends. OUT.own describes its
 // tools, for the rules in MANES_OWN_RULES and the modules in MANES_OUTSIDE.
 // TOOLCHAIN and FOLDER are the same as for `index.js`. With the FUNCTION `<mcp>`, the source is an MCP
-// server, and the component is a toolbox.
+// server, and the component is a toolbox. With MANES_NATIVE=1, there is no component.
 //
 // Progress goes to standard output. Errors go to standard error, and the exit code is then 1.
 
 import { realpathSync, writeFileSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { readsLastMatch } from '../program/matches.js';
+import { buildNative } from './native/index.js';
 import { buildComponent } from './program/component.js';
 import { dataFiles, packageFiles } from './program/data.js';
 import { checkInstalled, packageAround } from './program/installed.js';
@@ -27,9 +28,8 @@ const PROGRAM_MIB_MAX = 4;
 const [source, name, out, toolchain, folder] = process.argv.slice(2);
 const tools = openToolchain(resolve(toolchain), name === '<mcp>');
 
-try {
-  const main = realpathSync(source);
-  const ownTools = await ownToolsOf(tools, main);
+/** @type {(main: string, ownTools: import('./tools/index.js').OwnTools) => Promise<{ text: string, inputs: string[] }>} */
+async function buildSandboxed(main, ownTools) {
   const { libraries, modules, ...own } = await bundleOwnCode(tools, main, name, ownTools);
   if (ownTools.forGuest.advice) console.log(ownTools.forGuest.advice);
   for (const path of [...modules, ...ownTools.modules]) checkModule(path, main);
@@ -74,13 +74,21 @@ try {
   }
   if (installed) checkInstalled(modules);
   await buildComponent(tools, libraries, folder, out, installed ? checkInstalled : undefined);
-  writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
-  writeFileSync(out.replace(/(\.wasm)?$/, '.own'), JSON.stringify(ownTools.forHost));
   // A new file in one of these folders changes what the program gets, or what it is warned of.
   if (readsFiles) inputs.push(...Object.keys(omitted).filter((path) => path !== '.'));
-  const lines = new Set(
-    [...modules, ...ownTools.modules, ...inputs].map((path) => `${resolve(path)}\n`),
-  );
+  return { text, inputs: [...modules, ...inputs] };
+}
+
+try {
+  const main = realpathSync(source);
+  const ownTools = await ownToolsOf(tools, main);
+  const { text, inputs } =
+    process.env.MANES_NATIVE === '1'
+      ? await buildNative(tools, main, name, ownTools)
+      : await buildSandboxed(main, ownTools);
+  writeFileSync(out.replace(/(\.wasm)?$/, '.program'), text);
+  writeFileSync(out.replace(/(\.wasm)?$/, '.own'), JSON.stringify(ownTools.forHost));
+  const lines = new Set([...ownTools.modules, ...inputs].map((path) => `${resolve(path)}\n`));
   writeFileSync(out.replace(/(\.wasm)?$/, '.inputs'), [...lines].join(''));
 } catch (/** @type {any} */ error) {
   const errors = error.errors?.map((/** @type {object} */ found) => ({ ...found, pluginName: '' }));
