@@ -4,11 +4,9 @@ import base64
 from collections.abc import Iterator
 from typing import Any
 
-import ormsgpack  # type: ignore[import-not-found]
-from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
-
 from manes._program import activation
 from manes.frameworks._document import Document
+from manes.frameworks._releases import InMemorySaver, msgpack
 from manes.frameworks._versions import Versions
 
 _TABLES = ("storage", "writes", "blobs", "transcripts", "transcript_entries")
@@ -61,7 +59,7 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
             return
         for thread, (document, saver) in _unsaved.pop(self._name).threads.items():
             # With the messages first, most entries of a long conversation stay as they are.
-            rows = [ormsgpack.packb(row) for row in saver._rows(thread)]
+            rows = [msgpack.packb(row) for row in saver._rows(thread)]
             rows.sort(key=len, reverse=True)
             document.write(" ".join(base64.b64encode(row).decode() for row in rows))
 
@@ -76,7 +74,7 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
         document = self._document(thread, is_first=not shared.threads)
         shared.threads[thread] = document, self
         for row in document.read().split():
-            value, table, *key = _tuples(ormsgpack.unpackb(base64.b64decode(row)))
+            value, table, *key = _tuples(msgpack.unpackb(base64.b64decode(row)))
             if table == "storage":
                 self.storage[thread][key[0]][key[1]] = value
             else:

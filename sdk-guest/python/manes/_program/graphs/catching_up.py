@@ -6,10 +6,9 @@ from typing import Any
 
 from langchain_core.messages import convert_to_messages  # type: ignore[import-not-found]
 from langgraph.channels import LastValue  # type: ignore[import-not-found]
-from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
-from langgraph.types import Command  # type: ignore[import-not-found]
 
 from manes._program import activation, unfinished, values
+from manes.frameworks._releases import Command, InMemorySaver
 
 
 def is_due(graph: Any) -> bool:
@@ -22,7 +21,7 @@ def is_due(graph: Any) -> bool:
 
 def input_of(graph: Any, given: Any, config: Any) -> Any:
     """Returns the input for a run of the graph."""
-    if given is None or isinstance(given, Command):
+    if given is None or isinstance(given, Command or ()):
         _amend_checkpoint(graph, config)
     elif isinstance(given, dict) and (said := given.get("messages")):
         if amended := _amended(graph, said if isinstance(said, list) else [said], is_input=True):

@@ -12,14 +12,13 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import aclosing, closing
 from typing import Any
 
-from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
 from langgraph.errors import GraphInterrupt  # type: ignore[import-not-found]
-from langgraph.types import Command  # type: ignore[import-not-found]
 
 from manes import tools
 from manes._failure import Denied, Reject
 from manes._program import activation, turn, values
 from manes._program.graphs import catching_up, request
+from manes.frameworks._releases import Command, InMemorySaver, id_of, unfinished
 
 _NOBODY = (
     'nobody is asked; to ask people, grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
@@ -199,8 +198,11 @@ def _announces(chunk: Any) -> bool:
 
 def _answers(state: Any) -> Any:
     """Asks the open questions. Returns the command that resumes, or None if there are none."""
-    waiting = [each for task in state.tasks if not task.result for each in task.interrupts]
-    answers = {each.id: _ask(each.value) for each in waiting}
+    waiting = [each for task in unfinished(state) for each in task.interrupts]
+    if waiting and not id_of(waiting[0]):
+        # Without ids, LangGraph takes `no` for a missing answer, and gives one answer to all who wait.
+        raise Reject("people can answer an interrupt only with LangGraph 0.4 or newer; upgrade it")
+    answers = {id_of(each): _ask(each.value) for each in waiting}
     return Command(resume=answers) if answers else None
 
 

@@ -10,7 +10,6 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from langgraph.checkpoint.memory import InMemorySaver  # type: ignore[import-not-found]
 from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-found]
 
 from manes import memory
@@ -19,6 +18,7 @@ from manes._program.graphs import store_index
 from manes._program.graphs.store import LentStore
 from manes.frameworks._checkpoints import ThreadSaver
 from manes.frameworks._document import Document
+from manes.frameworks._releases import InMemorySaver
 
 _numbers = itertools.count()
 
@@ -55,7 +55,8 @@ def lend(graph: Any) -> Any:
     if graph.checkpointer in (None, True) and _keep_checkpoints(saver := InMemorySaver(), "graph"):
         lent["checkpointer"] = saver
     if graph.store is None and turn.store_place():
-        lent["store"] = LentStore(index=store_index.of_manifest())
+        index = store_index.of_manifest()
+        lent["store"] = LentStore(index=index) if index else LentStore()
     return graph.copy(lent) if lent else graph
 
 

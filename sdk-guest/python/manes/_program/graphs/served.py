@@ -8,12 +8,12 @@ from typing import Any
 
 from langchain_core.messages import convert_to_messages  # type: ignore[import-not-found]
 from langgraph.channels import LastValue  # type: ignore[import-not-found]
-from langgraph.types import Command  # type: ignore[import-not-found]
 
 from manes._event import Draft, Event
 from manes._failure import Reject
 from manes._program import activation, turn, values
 from manes._program.graphs import interrupts, request
+from manes.frameworks._releases import Command, id_of, unfinished
 
 _MAX_STATE_BYTES = 512 * 1024
 
@@ -33,7 +33,7 @@ async def serve(
         chunks += await run(None, stream_mode=stream_mode)
     state, questions = _outcome(chunks)
     after = await _snapshot(graph, config)
-    waiting = [task.name for task in after.tasks if not task.result] if after else []
+    waiting = [task.name for task in unfinished(after)] if after else []
 
     is_replaced = not continues and isinstance(graph.channels.get("messages"), LastValue)
     known = _messages(before.values) if before and not is_replaced else []
@@ -68,8 +68,10 @@ def _continuation(asked: dict[str, Any], before: Any) -> Any:
         raise Reject("the graph does not wait in this thread; send a message instead")
     if "resume" not in asked:
         return None
+    if not Command:
+        raise Reject("this version of LangGraph takes no answer to an interrupt; upgrade it")
     answer = asked["resume"]
-    ids = [_id(each) for task in before.tasks if not task.result for each in task.interrupts]
+    ids = [id_of(each) for task in unfinished(before) for each in task.interrupts]
     if isinstance(answer, dict) and answer.keys() & ids:
         return Command(resume=answer)
     if len(ids) > 1:
@@ -78,17 +80,13 @@ def _continuation(asked: dict[str, Any], before: Any) -> Any:
     return Command(resume={ids[0]: answer} if any(ids) else answer)
 
 
-def _id(interrupt: Any) -> Any:
-    return getattr(interrupt, "id", None) or getattr(interrupt, "interrupt_id", None)
-
-
 def _outcome(chunks: list[Any]) -> tuple[Any, list[dict[str, Any]]]:
     """Returns the last state and the open interrupts."""
     state = None
     questions: dict[Any, Any] = {}
     for mode, chunk in chunks:
         if mode != "custom" and isinstance(chunk, dict) and "__interrupt__" in chunk:
-            questions |= {_id(each): each.value for each in chunk["__interrupt__"]}
+            questions |= {id_of(each): each.value for each in chunk["__interrupt__"]}
         elif mode == "values":
             state = chunk
     return state, [{"id": key, "value": value} for key, value in questions.items()]

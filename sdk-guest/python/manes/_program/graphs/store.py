@@ -2,6 +2,7 @@
 
 import datetime
 import json
+from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any
 from urllib.parse import quote
@@ -21,6 +22,10 @@ class LentStore(InMemoryStore):  # type: ignore[misc]
     """
 
     __slots__ = ()
+
+    if not hasattr(SearchOp, "query"):
+        # Early releases have no search by meaning.
+        index_config, _vectors = None, defaultdict[Any, dict[str, Any]](dict)
 
     @property
     def place(self) -> str | None:
@@ -53,7 +58,7 @@ class LentStore(InMemoryStore):  # type: ignore[misc]
             items = [entry.value for entry in entries]
             for item in items:
                 self._add(item)
-            if isinstance(op, SearchOp) and op.query:
+            if isinstance(op, SearchOp) and getattr(op, "query", None):
                 store_index.check_search(self.index_config, items)
         return ops
 
