@@ -43,7 +43,8 @@ def evaluate(function: str, module: ModuleType) -> Any:
         return functools.reduce(getattr, function.removesuffix("()").split("."), module)
     node, attributes = parse(function), list[str]()
     while isinstance(node, ast.Attribute):
-        node, attributes = node.value, [node.attr, *attributes]
+        attributes.insert(0, node.attr)
+        node = node.value
     # It counts as the program's own code, but has no line in the file.
     for part in ast.walk(node):
         if hasattr(part, "lineno"):

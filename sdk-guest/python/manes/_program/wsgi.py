@@ -28,7 +28,7 @@ async def serve(app: Any, scope: Message, receive: Any, send: Any) -> None:
     """Acts as an ASGI app."""
     if scope["type"] != "http":
         return
-    if isinstance(app, getattr(sys.modules.get("flask"), "Flask", ())):
+    if hasattr(app, "wsgi_app") and "PROPAGATE_EXCEPTIONS" in getattr(app, "config", ()):
         # Flask's error page would hide the cause, which decides whether the event is retried.
         app.config["PROPAGATE_EXCEPTIONS"] = True
     # A view may start an event loop of its own.
