@@ -37,6 +37,8 @@ pub struct Entry {
     pub fields: Vec<String>,
     /// What else the user has to check or fill in.
     pub steps: Vec<String>,
+    /// Its [`Survey`], if the parser has added that so as not to read the sources twice.
+    pub survey: Option<Json>,
 }
 
 impl Entry {
@@ -54,6 +56,7 @@ impl Entry {
         }
         (around(&self.function)? == around(expression)?).then(|| Self {
             function: expression.to_owned(),
+            survey: None,
             ..self.clone()
         })
     }
@@ -184,6 +187,9 @@ impl Surveyor {
         let mut entries: Vec<Entry> = self.ask("entries", &project, file.as_slice()).await?;
         for entry in &mut entries {
             entry.source = project.join(&entry.source);
+            if project_of(&entry.source, &self.folder) != project {
+                entry.survey = None;
+            }
         }
         Ok(entries)
     }
@@ -193,6 +199,9 @@ impl Surveyor {
     /// # Errors
     /// A source cannot be parsed.
     pub async fn survey(&self, entry: &Entry) -> Result<Survey> {
+        if let Some(known) = &entry.survey {
+            return Ok(Survey::deserialize(known)?);
+        }
         let project = project_of(&entry.source, &self.folder);
         let source = entry.source.strip_prefix(&project)?;
         let arguments = [source.as_os_str(), entry.function.as_ref()];
