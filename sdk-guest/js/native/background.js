@@ -4,6 +4,7 @@
 import timers from 'node:timers';
 import { warnOnce } from '../program/activation.js';
 import { realMs } from './clock.js';
+import { withoutTask } from './moments.js';
 import { busyProcesses } from './processes.js';
 import { hasOpenCalls } from './requests.js';
 import { traffic } from './sockets.js';
@@ -86,7 +87,8 @@ export const whenQuiet = (isEnough, patience = 0) =>
       clearInterval(poll);
       process.off('beforeExit', idle);
       awaitsQuiet = false;
-      setImmediate(resolve, isQuiet);
+      // The number of polls differs between runs, so it must not move the program's clock.
+      withoutTask(() => setImmediate(resolve, isQuiet));
     }
     const idle = () => end(true);
     const poll = repeat(look, POLL_MS).unref();
@@ -100,7 +102,7 @@ export async function finishBackground() {
   const left = [
     ...(hasOpenCalls() ? ['a request'] : []),
     ...busyProcesses().map((name) => `the process ${name}`),
-    ...openWaits().flatMap(({ place }) => (place ? `the timer at ${place}` : [])),
+    ...openWaits().map(({ place }) => (place ? `the timer at ${place}` : 'a timer of a library')),
   ];
   if (isQuiet && left.length === 0) return;
   warnOnce(

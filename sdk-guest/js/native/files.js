@@ -1,4 +1,4 @@
-// The files that the program changes. `keep = ["files"]` stores those in its project, in the same form as the sandbox.
+// The files that the program changes. `keep = ["files"]` stores them in the same form as the sandbox.
 
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -6,15 +6,15 @@ import { activation, warnOnce } from '../program/activation.js';
 import { atEnd } from '../program/ending.js';
 import { load, store } from '../program/frameworks/stored.js';
 import { keptPrefix } from '../program/lending.js';
-import { ROOT } from './layer/source.js';
+import { HOME, ROOT } from './layer/source.js';
 import { wrap } from './wrap.js';
 
 const NAMES_MAX = 3;
 const CACHES = ['.cache', '.npm', 'node_modules'];
 const { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } = fs;
 
-/** @type {(root: string, granted: string[]) => Map<string, string>} Returns a text for each file that changes with it. */
-function stampsIn(root, granted) {
+/** @type {(root: string, granted: string[], shown?: string) => Map<string, string>} Returns a text for each file that changes with it. */
+function stampsIn(root, granted, shown = '') {
   const [stamps, folders, { dev }] = [new Map(), [''], lstatSync(root)];
   for (const folder of folders) {
     for (const name of readdirSync(join(root, folder))) {
@@ -22,62 +22,60 @@ function stampsIn(root, granted) {
       if (CACHES.includes(name) || granted.includes(path)) continue;
       const stats = lstatSync(join(root, path), { throwIfNoEntry: false });
       if (stats?.isDirectory() && stats.dev === dev) folders.push(path);
-      else if (stats?.isFile()) stamps.set(path, `${stats.size} ${stats.ctimeMs}`);
+      else if (stats?.isFile()) stamps.set(join(shown, path), `${stats.size} ${stats.ctimeMs}`);
     }
   }
   return stamps;
 }
 
-/** @type {(paths: string[], advice: string) => void} */
-function warnOfLoss(paths, advice) {
+/** @param {string[]} paths */
+function warnOfLoss(paths) {
   if (paths.length === 0) return;
   const names =
     paths.slice(0, NAMES_MAX).join(', ') + (paths.length > NAMES_MAX ? ' and more' : '');
-  warnOnce(`the program has written ${names}, but its files are gone after this event; ${advice}`);
+  warnOnce(
+    `the program has written ${names}, but its files are gone after this event; ` +
+      'return what must last, or let the thread keep them with `keep = ["files"]`',
+  );
 }
 
 /** @param {string[]} granted The folders of the project that the host mounts. */
 export function continueFiles(granted) {
-  const [given, prefix] = [stampsIn(ROOT, granted), keptPrefix('files')];
+  const { HOME: home = '', TMPDIR = '/tmp' } = process.env;
+  // Any other home folder does not belong to this turn alone.
+  const hasHome = home !== TMPDIR && existsSync(home) && readdirSync(home).length === 0;
+  const stamps = () =>
+    new Map([...stampsIn(ROOT, granted), ...(hasHome ? stampsIn(home, [], HOME) : [])]);
+  /** @param {string} path */
+  const fileAt = (path) =>
+    path.startsWith(HOME) ? home + path.slice(HOME.length) : join(ROOT, path);
+  const foreign = hasHome ? granted : [...granted, HOME];
+
+  const [given, prefix] = [stamps(), keptPrefix('files')];
   /** @type {Array<[path: string, base64?: string, isExecutable?: boolean]>} */
   const stored = (prefix && load(prefix)) || [];
-  const own = stored.filter(([path]) => !granted.some((folder) => path.startsWith(`${folder}/`)));
-  for (const [path] of own) if (existsSync(path)) rmSync(path, { recursive: true });
+  const own = stored.filter(([path]) => !foreign.some((folder) => path.startsWith(`${folder}/`)));
+  for (const [path] of own) if (existsSync(fileAt(path))) rmSync(fileAt(path), { recursive: true });
   for (const [path, base64, isExecutable] of own) {
     if (base64 === undefined) continue;
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, base64, { encoding: 'base64', mode: isExecutable ? 0o755 : 0o644 });
+    mkdirSync(dirname(fileAt(path)), { recursive: true });
+    writeFileSync(fileAt(path), base64, { encoding: 'base64', mode: isExecutable ? 0o755 : 0o644 });
   }
   atEnd(() => {
-    const now = stampsIn(ROOT, granted);
+    const now = stamps();
     const changed = [...now.keys()].filter((path) => now.get(path) !== given.get(path));
-    if (!prefix)
-      return warnOfLoss(
-        changed,
-        'return what must last, or let the thread keep them with `keep = ["files"]`',
-      );
+    if (!prefix) return warnOfLoss(changed);
     const kept = [
-      ...changed.map((path) => {
-        const file = join(ROOT, path);
-        return [path, readFileSync(file, 'base64'), (lstatSync(file).mode & 0o100) > 0];
-      }),
+      ...changed.map((path) => [
+        path,
+        readFileSync(fileAt(path), 'base64'),
+        (lstatSync(fileAt(path)).mode & 0o100) > 0,
+      ]),
       ...[...given.keys()].filter((path) => !now.has(path)).map((path) => [path]),
     ];
     if (JSON.stringify(kept) !== JSON.stringify(stored)) store(prefix, kept);
   });
-  watchHome();
   watchWrites();
-}
-
-function watchHome() {
-  const { HOME, TMPDIR = '/tmp' } = process.env;
-  if (!HOME || HOME === TMPDIR || !existsSync(HOME) || readdirSync(HOME).length > 0) return;
-  atEnd(() =>
-    warnOfLoss(
-      [...stampsIn(HOME, []).keys()].map((path) => `~/${path}`),
-      'let it write into its project with `keep = ["files"]`, or into `directories` of `[agent.NAME.native]`',
-    ),
-  );
 }
 
 /** A terminal chat must not repeat a turn that has written a file. */

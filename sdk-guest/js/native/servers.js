@@ -8,6 +8,7 @@ import net from 'node:net';
 import { Readable } from 'node:stream';
 import { bypassesHost, connectTo, portOf } from '../outside/sockets.js';
 import { Response as Answer } from './layer/messages.js';
+import { moment, reach } from './moments.js';
 import { wrap } from './wrap.js';
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[?::1?\]?)$/;
@@ -63,6 +64,9 @@ export function hookServers() {
     const port = Number(given[0]?.port ?? given[0]) || ANY_PORT + inMemory.size;
     server.once('listening', () => servers.add(server)).once('close', () => servers.delete(server));
     if (isWebServer(server)) {
+      // A request comes after the work that has set the server up.
+      const ready = moment;
+      server.prependListener('request', () => reach(ready));
       wrap(server, 'emit', (emit, [name, ...values]) => {
         if (name !== 'error' || !/^(listen|bind|getaddrinfo)$/.test(values[0]?.syscall))
           return emit(name, ...values);

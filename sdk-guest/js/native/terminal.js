@@ -49,6 +49,15 @@ export function hookTerminal() {
       (given[0]?.input ?? given[0]) === input ? new Questions() : real(...given),
     );
   }
+  // Loggers such as pino write to the descriptor.
+  for (const name of ['write', 'writeSync']) {
+    wrap(fs, name, (real, given) => {
+      if (given[0] !== 1 || typeof given[1] !== 'string') return real(...given);
+      streams.stdout.write(given[1]);
+      const size = Buffer.byteLength(given[1]);
+      return name === 'write' ? process.nextTick(given.at(-1), null, size, given[1]) : size;
+    });
+  }
   wrap(fs, 'readFileSync', (real, [path, options]) => {
     if (path !== 0 && path !== '/dev/stdin') return real(path, options);
     const bytes = Buffer.from(stdin.read() ?? '');

@@ -1,6 +1,7 @@
 // Bundles the binding with the layer for programs, and leaves out the layer's imitation of Node.
 
-/** @import {} from '../modules.d.ts' */
+// oxlint-disable-next-line triple-slash-reference -- Only the toolchain has the package esbuild.
+/// <reference path="../modules.d.ts" />
 
 import { readFileSync } from 'node:fs';
 import { basename, join, relative, resolve } from 'node:path';
