@@ -23,6 +23,7 @@ manes_build.py interfaces PROJECT
     Writes modules for the interfaces in PROJECT/wit, for editors and unit tests.
 """
 
+import gc
 import json
 import os
 import re
@@ -224,6 +225,8 @@ if __name__ == "__main__":
 
             commands.build(Path(project), source, function, Path(wit), Path(out))
         case ["entries" | "survey" as question, project, *rest]:
+            # The syntax trees stay until the end, so searching them for garbage only takes time.
+            gc.disable()
             from manes_program import commands
 
             answer = commands.list_entries if question == "entries" else commands.describe

@@ -50,9 +50,12 @@ def _pip_download(release: Release, folder: Path, *kind: str) -> None:
 def find_pip() -> list[str]:
     """Returns the command for pip. An active environment of uv has none, but the Python behind it does."""
     pythons = [sys.executable, os.path.realpath(sys.executable)]
-    for command in [*([python, "-m", "pip"] for python in pythons), ["pip3"]]:
-        if ask(*command, "--version"):
-            return command
+    for python in pythons:
+        # Starting pip itself takes a second.
+        if ask(python, "-c", "import pip; print(pip.__version__)"):
+            return [python, "-m", "pip"]
+    if ask("pip3", "--version"):
+        return ["pip3"]
     raise Unavailable(
         "pip is not installed; on Debian and Ubuntu run `sudo apt install python3-pip`"
     )

@@ -57,12 +57,6 @@ class Outline(ast.NodeVisitor):
         self.tree = tree = parse(name, content)
         self.visit(apply(tree, edits) if edits else tree)
         self.paths = paths.used_in(tree)
-        symbols = symtable.symtable(ast.unparse(tree), name, "exec").get_symbols()
-        self.globals = {
-            s.get_name()
-            for s in symbols
-            if s.is_assigned() or s.is_imported() or s.is_declared_global()
-        }
         kinds = ast.FunctionDef | ast.AsyncFunctionDef
         self.functions = {node.name: node for node in tree.body if isinstance(node, kinds)}
 
@@ -70,6 +64,12 @@ class Outline(ast.NodeVisitor):
         """Adds what an expression needs that is evaluated in this file."""
         self.visit(expression)
         self.paths |= paths.used_in(ast.Module([ast.Expr(expression)], []))
+
+    @property
+    def globals(self) -> set[str]:
+        """The names that the top level has."""
+        symbols = symtable.symtable(ast.unparse(self.tree), self._name, "exec").get_symbols()
+        return {s.get_name() for s in symbols if s.is_assigned() or s.is_imported() or s.is_declared_global()}
 
     def visit_Import(self, node: ast.Import) -> None:
         for alias in node.names:

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 from collections.abc import Container, Iterable
+from functools import cached_property
 from importlib.metadata import PathDistribution
 from pathlib import Path
 
@@ -28,6 +29,12 @@ def environment(project: Path) -> Path | None:
     if active := os.environ.get("VIRTUAL_ENV"):
         folders.append(Path(active))
     return next((folder for folder in folders if (folder / "lib").is_dir()), None)
+
+
+def site_of(project: Path) -> Path | None:
+    """Returns the folder with the packages of a project."""
+    folder = environment(project)
+    return max(folder.glob("lib/*/site-packages"), default=None) if folder else None
 
 
 def _normal(name: str) -> str:
@@ -72,17 +79,21 @@ class Package:
         contents = (hashlib.sha256(file.read_bytes()).digest() for file in self.linked.values())
         self.digest = hashlib.sha256(b"".join([self.digest.encode(), *contents])).hexdigest()
 
-    @property
+    @cached_property
     def is_native(self) -> bool:
         """Whether it has machine code. Some packages also work without theirs."""
         return any(map(_NATIVE.search, self.files))
+
+    @cached_property
+    def _requires(self) -> list[str]:
+        return PathDistribution(self.info).requires or []
 
     def requirements(self, extra: str) -> list[tuple[str, str]]:
         """Returns the names and extras that an extra needs. The empty extra is the package itself."""
         found = []
         # A port in Python needs no other package.
         is_ported = self.name in manes_extensions.PORTS
-        for line in [] if is_ported else PathDistribution(self.info).requires or []:
+        for line in [] if is_ported else self._requires:
             wanted = re.match(r"([\w.-]+)\s*(?:\[(.*?)\])?", line)
             extras = re.findall(r"extra\s*==\s*[\"'](.+?)[\"']", line) or [""]
             if wanted and extra in map(_normal, extras):
@@ -103,8 +114,7 @@ class Installed:
     """All packages of a project."""
 
     def __init__(self, project: Path) -> None:
-        folder = environment(project)
-        self.site = max(folder.glob("lib/*/site-packages"), default=None) if folder else None
+        self.site = site_of(project)
         records = sorted(self.site.glob("*.dist-info/RECORD")) if self.site else []
         packages = [Package(file.parent, project) for file in records]
         self.packages = {each.name: each for each in packages}

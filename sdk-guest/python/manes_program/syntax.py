@@ -17,16 +17,38 @@ def last_name(node: ast.AST | None) -> str:
     return ""
 
 
+def nodes_in(node: ast.AST) -> list[ast.AST]:
+    """Returns the nodes of ``ast.walk`` without the contexts of names, and does so faster."""
+    found = [node]
+    for each in found:
+        for field in each._fields:
+            value = getattr(each, field, None)
+            if type(value) is list:
+                found += [item for item in value if isinstance(item, ast.AST)]
+            elif field != "ctx" and isinstance(value, ast.AST):
+                found.append(value)
+    return found
+
+
 def names_in(node: ast.AST) -> set[str]:
     """Returns the variables that a node reads."""
-    names = (each for each in ast.walk(node) if isinstance(each, ast.Name))
+    names = (each for each in nodes_in(node) if isinstance(each, ast.Name))
     return {each.id for each in names if isinstance(each.ctx, ast.Load)}
 
 
 def calls_in(node: ast.AST) -> Iterator[ast.Call]:
     """Yields the calls in a node, in the order of the source."""
-    calls = [each for each in ast.walk(node) if isinstance(each, ast.Call)]
+    calls = [each for each in nodes_in(node) if isinstance(each, ast.Call)]
     yield from sorted(calls, key=lambda call: (call.lineno, call.col_offset))
+
+
+def statements(body: list[ast.stmt]) -> Iterator[ast.stmt]:
+    """Yields these statements and those in their blocks, but not those of inner functions."""
+    for node in body:
+        yield node
+        if not isinstance(node, Function):
+            for block in ("body", "cases", "handlers", "orelse", "finalbody"):
+                yield from statements(getattr(node, block, []))
 
 
 def keyword(call: ast.Call, *names: str) -> ast.expr | None:
