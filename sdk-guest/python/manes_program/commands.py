@@ -1,5 +1,6 @@
 """The commands of ``manes_build.py`` for existing programs."""
 
+import contextlib
 import io
 import json
 import os
@@ -9,10 +10,10 @@ from pathlib import Path
 
 import manes_build
 
-from manes_program import bundle, entries, libraries, obstacles, private, survey
+from manes_program import Problem, bundle, entries, libraries, obstacles, private, survey
 from manes_program.component import Component
 from manes_program.own import advice, plan
-from manes_program.packages import Installed
+from manes_program.packages import Installed, site_of
 from manes_program.sources import Sources
 
 
@@ -68,13 +69,18 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
 
 def list_entries(project: Path, source: str | None = None) -> list[dict[str, object]]:
     """Returns what could get the events, in a source file or in the whole project."""
-    return entries.find(project.resolve(), _installed(project), source)
+    found = entries.find(project.resolve(), _site(project), source)
+    if found and not source:
+        # This saves a second start. If the entry has a problem and is chosen, the host asks again.
+        with contextlib.suppress(Problem):
+            found[0]["survey"] = describe(project, str(found[0]["source"]), str(found[0]["function"]))
+    return found
 
 
 def describe(project: Path, source: str, function: str) -> dict[str, object]:
     """Returns what a program needs, and what stands in its way."""
     installed, sources = _read(project, source, function)
-    return survey.of(sources) | {"obstacles": obstacles.of(sources, installed)}
+    return survey.of(sources) | obstacles.of(sources, installed)
 
 
 def _read(project: Path, source: str, function: str) -> tuple[Installed, Sources]:
@@ -83,10 +89,14 @@ def _read(project: Path, source: str, function: str) -> tuple[Installed, Sources
 
 
 def _installed(project: Path) -> Installed:
-    installed = Installed(project.resolve())
-    if installed.site:
-        _prefer_python_of(installed.site)
-    return installed
+    _site(project)
+    return Installed(project.resolve())
+
+
+def _site(project: Path) -> Path | None:
+    if site := site_of(project.resolve()):
+        _prefer_python_of(site)
+    return site
 
 
 def _prefer_python_of(site: Path) -> None:

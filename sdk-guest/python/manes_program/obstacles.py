@@ -8,7 +8,8 @@ from pathlib import PurePosixPath
 
 import manes_extensions
 
-from manes_program import Problem, bundle, libraries, native, private
+from manes_program import Problem, bundle, fit, libraries, native, private
+from manes_program.entries.code import ID_FIELDS
 from manes_program.outline import Need
 from manes_program.own import advice
 from manes_program.packages import Installed
@@ -17,16 +18,7 @@ from manes_program.syntax import required
 
 #: The host refuses a folder that contains the ledger.
 _WHOLE_PROJECT = ', which also shows it .env, and needs `ledger = "/A/FOLDER/OUTSIDE"` at the top of manes.toml'
-#: Modules that load, and whose purpose the sandbox does not serve.
-_POINTLESS = {
-    **dict.fromkeys(
-        ["multiprocessing", "playwright", "selenium", "subprocess"], "starts processes"
-    ),
-    **dict.fromkeys(
-        "aiosmtplib imaplib neo4j psycopg pymongo pymysql redis smtplib socket websockets".split(),
-        "opens sockets",
-    ),
-}
+_CONNECT = "if the agent needs that, name the server in `connect` of the native section"
 #: Classes of libraries in plain Python, each with the package with machine code that they need.
 _NEED_NATIVE = {
     r"crewai_tools:(CSV|CodeDocs|DOCX|Directory|JSON|MDX|PDF|TXT|Website|XML)SearchTool": "chromadb",
@@ -37,33 +29,41 @@ _NEED_NATIVE = {
 }
 
 
-def of(sources: Sources, installed: Installed) -> list[str]:
-    """Returns a message for each obstacle."""
+def of(sources: Sources, installed: Installed) -> dict[str, list[str]]:
+    """Returns the obstacles in each mode, and the reasons for the native one."""
     found = libraries.missing(sources, installed, Need.CERTAIN)
     for check in (sources.check_function, lambda: private.check_modules(sources)):
         try:
             check()
         except Problem as problem:
             found.append(str(problem))
-    found += _unusable(sources, installed)
     found += _arguments(sources)
+    suspects = native.suspects(installed)
+    reasons = fit.misfits(sources, installed, suspects)
+    sockets = [f"{each}; {_CONNECT}" for each in reasons if each.endswith(fit.SOCKETS)]
+    of_sandbox = _unusable(sources, suspects)
     for verdict, files in bundle.data_files(sources).items():
         if verdict != bundle.PACKED:
-            found.append(f"{bundle.listed(sources, files)}: {verdict}")
-    found += _databases(sources)
+            of_sandbox.append(f"{bundle.listed(sources, files)}: {verdict}")
+    of_sandbox += _databases(sources)
+    unbuilt = []
     if installed.site:
         names = {name for each in sources.imports for name in installed.owners(each.module)}
         packages = installed.closure(names, native.HOPELESS)
-        found += manes_extensions.obstacles(installed.site, [each.name for each in packages])
-    return found
+        unbuilt = manes_extensions.obstacles(installed.site, [each.name for each in packages])
+    return {
+        "obstacles": [*found, *of_sandbox, *unbuilt],
+        "native_obstacles": [*found, *sockets],
+        "native_reasons": [*reasons, *unbuilt],
+    }
 
 
-def _unusable(sources: Sources, installed: Installed) -> list[str]:
-    reasons = native.suspects(installed)
-    reasons |= {name: f"it {what}" for name, what in _POINTLESS.items()}
+def _unusable(sources: Sources, suspects: dict[str, str]) -> list[str]:
+    reasons = suspects | {name: f"it {what}" for name, what in fit.POINTLESS.items()}
     found: dict[str, str] = {}
     for each in sources.imports:
-        for top in (top for top in reasons if libraries.uses([each], top) and each.need):
+        near = (top for top in reasons if top.startswith(each.module[:1]) and top not in found)
+        for top in (top for top in near if each.need and libraries.uses([each], top)):
             move = advice.for_import(sources, each)
             message = f"{each.place}: {top} will fail if it is used, because {reasons[top]}. {move}"
             found.setdefault(top, message)
@@ -94,7 +94,8 @@ def _databases(sources: Sources) -> Iterator[str]:
 def _arguments(sources: Sources) -> Iterator[str]:
     node = sources.outlines[sources.source].functions.get(sources.function)
     if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and not node.decorator_list:
-        if len(needed := required(node)) > 1:
+        needed = required(node)
+        if len([name for name in needed if name not in ID_FIELDS]) > 1:
             yield (
                 f"{sources.source.name}:{node.lineno}: `{node.name}` needs the arguments "
                 f"{', '.join(needed)}; write them in `input`, or send them as a JSON object"

@@ -5,32 +5,34 @@ import re
 from collections.abc import Iterator
 
 from manes_program.entries.code import variables
-from manes_program.syntax import Function, calls_in, keyword, last_name, literal
+from manes_program.entries.commands import ASKING
+from manes_program.entries.routes import APPS
+from manes_program.syntax import Function, keyword, last_name, literal, nodes_in, statements
 
-_ASKING = ("input", "Prompt.ask", "click.prompt", "typer.prompt")
 _CHANGING = {"add", "append", "extend", "insert", "pop", "remove", "setdefault", "update"}
 _SAVERS = {"AsyncSqliteSaver", "DatabaseSessionService", "SQLiteSession", "SqliteSaver"}
+_OF_CONVERSATION = re.compile(r"(chat|conversation|history|memory|message|session|turn)s?$")
 #: Classes of libraries whose objects collect a conversation.
 _REMEMBERING = re.compile(r".*(Agent|Chat|History|Memory|Runner|SessionService)|start_chat")
 
 
 def to_keep(trees: list[ast.Module], function: str) -> list[str]:
     """Returns the key ``keep`` for an entry. The first tree is that of its file."""
-    calls = [call for tree in trees for call in calls_in(tree)]
-    names = {last_name(node) for tree in trees for node in ast.walk(tree)}
+    nodes = [node for tree in trees for node in nodes_in(tree)]
+    calls = [node for node in nodes if isinstance(node, ast.Call)]
+    names = {last_name(node) for node in nodes if isinstance(node, ast.Name | ast.Attribute)}
     entry = next((each for each in trees[0].body if getattr(each, "name", "") == function), None)
     value = variables(trees[0].body).get(function)
     is_command = function == "__main__" or (isinstance(entry, Function) and not entry.args.args)
     if is_command:
-        has_state = any(ast.unparse(call.func).endswith(_ASKING) for call in calls)
+        has_state = any(ast.unparse(call.func).endswith(ASKING) for call in calls)
     else:
-        is_lent = not entry and last_name(value) not in ("FastAPI", "Starlette")
+        is_lent = not entry and last_name(value) not in APPS
         has_state = any(_shared(trees, is_lent or function.endswith("()")))
+        has_state |= _remembers_in_object(nodes, function)
     reads_back = any(map(_writes, calls)) and not names.isdisjoint({"exists", "is_file", "isfile"})
     # A program that creates its tables expects to find them again.
-    texts = (
-        node.value for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant)
-    )
+    texts = (node.value for node in nodes if isinstance(node, ast.Constant))
     has_tables = "sqlite3" in names and any(
         "table if not exists" in str(each).lower() for each in texts
     )
@@ -42,12 +44,19 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
     return ["variables"] * has_state + ["files"] * has_files
 
 
+def _remembers_in_object(nodes: list[ast.AST], function: str) -> bool:
+    """Returns whether the entry is a method, and objects have attributes for a conversation."""
+    is_method = any(isinstance(node, Function) and function.endswith(f".{node.name}") for node in nodes)
+    stored = (node.attr for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
+    return is_method and any(map(_OF_CONVERSATION.search, stored))
+
+
 def _shared(trees: list[ast.Module], is_lent: bool) -> Iterator[object]:
     """Yields what outlasts a call of a function, and may change in it."""
     tops = {name: value for tree in trees for name, value in variables(tree.body).items()}
     classes = {node.name for tree in trees for node in tree.body if isinstance(node, ast.ClassDef)}
-    functions = [node for tree in trees for node in ast.walk(tree) if isinstance(node, Function)]
-    for node in (node for function in functions for node in ast.walk(function)):
+    functions = [node for tree in trees for node in statements(tree.body) if isinstance(node, Function)]
+    for node in (node for function in functions for node in nodes_in(function)):
         if isinstance(node, ast.Global) and not is_lent:
             yield node
         elif (owner := _changed(node)) in tops and not isinstance(tops[owner], ast.Call):

@@ -9,7 +9,7 @@ from manes._program.frameworks import FRAMEWORKS
 
 from manes_program import bundle, libraries, state
 from manes_program.sources import Sources
-from manes_program.syntax import calls_in, keyword, last_name, literal
+from manes_program.syntax import calls_in, keyword, last_name, literal, nodes_in
 
 #: The classes of models whose own names do not show their provider, by a word in the class.
 _PROVIDERS = ("ollama", "groq", "mistral", "openrouter", "together", "fireworks")
@@ -31,8 +31,8 @@ _INTERRUPTS = {
 def of(sources: Sources) -> dict[str, object]:
     """Returns the fields of ``Survey`` in the host, except for the obstacles."""
     trees = [outline.tree for outline in sources.outlines.values()]
-    nodes = [node for tree in trees for node in ast.walk(tree)]
-    calls = [call for tree in trees for call in calls_in(tree)]
+    nodes = [node for tree in trees for node in nodes_in(tree)]
+    calls = [node for node in nodes if isinstance(node, ast.Call)]
     # Templates pass empty lists of interrupts.
     used = (node for node in nodes if not isinstance(node, ast.keyword) or literal(node.value) != [])
     words = {last_name(node) or getattr(node, "arg", "") for node in used}

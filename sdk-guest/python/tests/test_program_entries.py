@@ -21,7 +21,8 @@ def write(tmp_path, monkeypatch):
 
 
 def best(project, source=None):
-    entries = [each for each in commands.list_entries(project, source) if each["rank"] == 1]
+    found = commands.list_entries(project, source)
+    entries = [each for each in found if each["rank"] == found[0]["rank"]]
     return [
         {key: each[key] for key in ("function", "args", "route", "input") if each[key] is not None}
         for each in entries
@@ -278,3 +279,108 @@ def test_a_graph_names_the_fields_that_it_needs_beside_the_text(write, head, lac
     project = write({"main.py": f"{GRAPH}{state}\ngraph = StateGraph(Given).compile()"})
     [entry] = commands.list_entries(project)
     assert (entry["input"], entry["fields"]) == ({"topic": "{text}"}, lacking)
+
+
+DESK = GRAPH + "class Desk:\n def __init__(self):\n  self.builder = StateGraph(MessagesState)\n"
+COMPILED = DESK + "  self.graph = self._build()\n def _build(self): return self.builder.compile()\n"
+
+
+@pytest.mark.parametrize(
+    ("agent", "main", "function", "given"),
+    [
+        (DESK + "  self.graph = self.builder.compile()", "", "Desk().graph", None),
+        (COMPILED, "", "Desk().graph", None),
+        (DESK + " def build(self): return self.builder.compile()", "", "Desk().build()", None),
+        (COMPILED + "graph = Desk().graph", "", "graph", None),
+        (COMPILED + "desk = Desk()", "", "desk.graph", None),
+        (
+            COMPILED + " def judge(self, firm, day): self.graph.invoke(firm)",
+            "desk = Desk()\nprint(desk.judge('ACME', '2024-05-10'))",
+            "Desk().judge",
+            {"firm": "{text}", "day": "2024-05-10"},
+        ),
+        (
+            "import openai\nclass Desk:\n def __init__(self, key): ...\n def chat(self, message, thread_id=''): ...",
+            "import os\ndef page():\n key = os.getenv('KEY')\n Desk(key)",
+            "Desk(os.getenv('KEY')).chat",
+            {"message": "{text}", "thread_id": "{thread}"},
+        ),
+        (
+            GRAPH + "class S:\n draft: str\n idea: str\n tries: int\ngraph = StateGraph(S).compile()",
+            "def page(): graph.invoke({'idea': typed, 'draft': '', 'tries': 0})",
+            "graph",
+            {"idea": "{text}", "draft": "", "tries": 0},
+        ),
+    ],
+)
+def test_the_entry_follows_the_use_that_the_project_makes_of_it(write, agent, main, function, given):
+    [entry] = best(write({"desk.py": agent, "main.py": f"from desk import Desk\n{main}"}))
+    assert (entry["function"], entry.get("input")) == (function, given)
+
+
+def test_no_credential_of_the_source_becomes_a_part_of_an_entry(write):
+    desk = "import openai\nclass Desk:\n def __init__(self, a=None): ...\n def chat(self, text, token): ...\n"
+    [entry] = commands.list_entries(write({"a.py": desk + "def page(): Desk('canary').chat('Hi', 'canary')"}), "a.py")
+    assert "canary" not in str(entry) and entry["steps"] == ("add the field token to `input`",)
+
+
+@pytest.mark.parametrize(
+    ("main", "views", "function", "route"),
+    [
+        (
+            "def create_app():\n app = Flask('a')\n app.register_blueprint(views.part, url_prefix='/v2')\n return app",
+            "part = Blueprint('a', url_prefix='/v1')\n@part.route('/chat/<session_id>', methods=['POST'])\n"
+            "def talk(session_id): return ask(request.get_json().get('message'))['messages']",
+            "create_app()",
+            "/v2/chat/{thread}",
+        ),
+        (
+            "app = Flask('a')\n@app.route('/chat')\ndef page(): ...\n@app.post('/')\ndef a(): request.json['message']\n"
+            "app.run()",
+            "",
+            "app",
+            "/",
+        ),
+        (
+            "TOP = os.getenv('TOP', '/api')\napp = FastAPI()\napp.include_router(views.part, prefix=TOP)",
+            "part = APIRouter(prefix='/v1')\n@part.post('/ask')\ndef talk(message: str): ...",
+            "app",
+            "/api/v1/ask?message={text}",
+        ),
+    ],
+)
+def test_a_route_has_its_whole_path(write, main, views, function, route):
+    project = write({"main.py": f"from shop import views\n{main}", "shop/views.py": views})
+    assert best(project) == [{"function": function, "route": f"POST {route}", "input": {"message": "{text}"}}]
+
+
+def test_a_command_wins_over_the_agents_behind_it(write):
+    files = {
+        "setup.py": "setup(entry_points={'console_scripts': ['work=cli:app']})",
+        "cli.py": "import typer, team\n@app.command()\ndef go(task: str = typer.Option(None, '--job')): ...",
+        "team.py": AGENTS + "planner = Agent('a')\nwriter = Agent('b')",
+    }
+    assert best(write(files)) == [{"function": "app", "args": ["--job={text}"]}]
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (GRAPH + "import json, openai, requests\ntry: import lxml\nexcept ImportError: ...", ""),
+        ("import quotes", "quotes depends on numpy, which needs machine code"),
+        ("try: import numpy\nexcept ImportError: ...", "numpy needs machine code"),
+        ("from bs4 import BeautifulSoup", "bs4 is not known to work in the sandbox"),
+        ("def tool(): os.system('date')", "os.system starts processes"),
+        ("from langgraph.checkpoint.postgres import PostgresSaver", "langgraph.checkpoint.postgres opens sockets"),
+    ],
+)
+def test_the_reasons_for_the_native_mode(write, text, reason):
+    site = ".venv/lib/python3.11/site-packages"
+    files = {f"{site}/{name}-1.dist-info/RECORD": f"{name}/__init__.py,," for name in ("numpy", "quotes")}
+    files |= {
+        f"{site}/quotes-1.dist-info/METADATA": "Requires-Dist: numpy",
+        f"{site}/numpy-1.dist-info/METADATA": "Name: numpy",
+    }
+    found = commands.describe(write(files | {"a.py": text}), "a.py", "__main__")
+    assert found["native_reasons"] == ([f"a.py:1: {reason}"] if reason else [])
+    assert all("not installed" in each or "`connect`" in each for each in found["native_obstacles"])

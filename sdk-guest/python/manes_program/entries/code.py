@@ -1,12 +1,16 @@
 """The syntax trees of a project, and the description of an entry in them."""
 
 import ast
+import re
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import IntEnum, auto
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from manes_program.entries.files import File, Files
 from manes_program.syntax import Function, assigned, is_main_guard, keyword, last_name
 
 #: Names of a field for the text of the event, the likeliest first.
@@ -14,10 +18,19 @@ TEXT_FIELDS = (
     "message question query user_input user_query input prompt text task topic content request goal "
     "description"
 ).split()
-_ID_FIELDS = {
-    **dict.fromkeys(["conversation_id", "session_id", "thread_id"], "{thread}"),
-    "user_id": "{user}",
+ID_FIELDS = {
+    **dict.fromkeys(
+        "chat_id conversation_id conversationId session_id sessionId thread_id threadId".split(), "{thread}"
+    ),
+    **dict.fromkeys(["user_id", "userId"], "{user}"),
 }
+_OF_MODELS = re.compile(
+    r"^agents\b|agno|anthropic|autogen|boto3|cohere|crewai|deepagents|dspy|gen(erative)?ai|google.adk|groq|haystack"
+    r"|lang(chain|graph)|llama|llm|mistral|openai|pydantic_ai|semantic_kernel|smolagents|strands|agent_(framework|sdk)"
+)
+
+#: The annotation of each field, and whether it needs a value.
+Fields = dict[str, tuple[str, bool]]
 
 
 class Rank(IntEnum):
@@ -33,6 +46,15 @@ class Rank(IntEnum):
     ROUTE = auto()
     CONSOLE_SCRIPT = auto()
     SCRIPT = auto()
+    #: A method that runs the graph or the agent of its object, and so knows its input.
+    WRAPPER = auto()
+    HELD = auto()
+    ANSWERING_FUNCTION = auto()
+    METHOD = auto()
+    OTHER_ROUTE = auto()
+    #: Commands that take no text.
+    DEAF_CONSOLE_SCRIPT = auto()
+    DEAF_SCRIPT = auto()
     FUNCTION = auto()
     UNLIKELY = auto()
 
@@ -50,31 +72,72 @@ class Entry:
     source: str = ""
     #: The fields that ``input`` lacks. If no field takes a text, these are all of them.
     fields: tuple[str, ...] = ()
+    #: What else the user has to check.
+    steps: tuple[str, ...] = ()
 
 
 class Code:
     """All files. A name counts for the whole project, which is exact enough for a first manifest."""
 
-    def __init__(self, trees: dict[str, ast.Module], site: Path | None = None) -> None:
-        self.trees = trees
+    def __init__(self, files: list[File], site: Path | None = None) -> None:
+        self.files = files
         self.site = site
         self.definitions = {
             node.name: node
-            for tree in trees.values()
-            for node in tree.body
+            for file in files
+            for node in file.tree.body
             if isinstance(node, ast.ClassDef | Function)
         }
         #: The module from which each name is imported.
-        self.origins = {
-            alias.asname or alias.name: getattr(node, "module", None) or alias.name
-            for node in self.walk()
-            if isinstance(node, ast.Import | ast.ImportFrom)
-            for alias in node.names
-        }
+        self.origins = {local: module for file in files for local, module, _ in file.imports}
+        self.calls = [call for file in files for call in file.calls]
+
+    def prefer(self, file: File) -> None:
+        """Lets a name that several files have mean what it means in this one."""
+        nodes = (node for each in file.loaded[::-1] for node in each.tree.body)
+        self.definitions |= {node.name: node for node in nodes if isinstance(node, ast.ClassDef | Function)}
+        self.origins |= {local: module for each in file.loaded[::-1] for local, module, _ in each.imports}
 
     def walk(self) -> Iterator[ast.AST]:
         """Yields the nodes of all files."""
-        return (node for tree in self.trees.values() for node in ast.walk(tree))
+        return (node for file in self.files for node in file.nodes)
+
+    @cached_property
+    def passed(self) -> set[str]:
+        """The names that are used in another way than by calling them."""
+        called = {call.func for call in self.calls}
+        names = (node for node in self.walk() if isinstance(node, ast.Name))
+        return {node.id for node in names if node not in called and isinstance(node.ctx, ast.Load)}
+
+    @cached_property
+    def passed_members(self) -> set[str]:
+        """The methods that their own object makes the nodes of a graph."""
+        given = (each for call in self.calls if last_name(call) == "add_node" for each in call.args)
+        return {last_name(each) for each in given if ast.unparse(each) == f"self.{last_name(each)}"}
+
+    @cached_property
+    def unique_methods(self) -> dict[str, Function]:
+        """The methods whose name alone tells which one a call means."""
+        kinds = (each for each in self.definitions.values() if isinstance(each, ast.ClassDef))
+        methods = [node for kind in kinds for node in kind.body if isinstance(node, Function)]
+        counts = Counter(each.name for each in methods)
+        return {each.name: each for each in methods if counts[each.name] == 1}
+
+    @cached_property
+    def _with_models(self) -> set[File]:
+        return {file for file in self.files if any(map(_OF_MODELS.search, file.libraries))}
+
+    def asks_model(self, file: File) -> bool:
+        """Returns whether a file imports a library for models, directly or not."""
+        return not self._with_models.isdisjoint(file.loaded)
+
+    def methods(self, kind: ast.ClassDef) -> dict[str, Function]:
+        """Returns the methods of a class, with those of its bases in the project."""
+        kinds = [kind]
+        for each in kinds:
+            bases = (self.definitions.get(last_name(base)) for base in each.bases)
+            kinds += [base for base in bases if isinstance(base, ast.ClassDef) and base not in kinds]
+        return {node.name: node for each in kinds[::-1] for node in each.body if isinstance(node, Function)}
 
     def fields(self, name: str) -> dict[str, tuple[str, bool]]:
         """Returns the fields of a class: the annotation of each, and whether it needs a value."""
@@ -104,13 +167,10 @@ class Code:
 
     def _fields_in_library(self, name: str) -> dict[str, tuple[str, bool]]:
         module = self.origins.get(name, "").replace(".", "/")
-        if not self.site or module.startswith(("pydantic", "typing")):
+        if not self.site or module.startswith(("/", "pydantic", "typing")):
             return {}
-        file = self.site / f"{module}.py"
-        try:
-            return Code({module: ast.parse(file.read_bytes())}).fields(name)
-        except (OSError, SyntaxError):
-            return {}
+        files = Files(self.site, [f"{module}.py"])
+        return Code(list(files.named.values())).fields(name)
 
 
 def _is_needed(default: ast.expr | None) -> bool:
@@ -129,7 +189,7 @@ def unlikeness(name: str) -> int:
 
 def template(fields: dict[str, tuple[str, bool]]) -> dict[str, Any] | None:
     """Returns ``input`` for an object with these fields, or None if none of them takes a text."""
-    ids = {name: value for name, value in _ID_FIELDS.items() if name in fields}
+    ids = {name: value for name, value in ID_FIELDS.items() if name in fields}
     if "content" in fields:
         ids |= {name: "user" for name in ("role", "source") if name in fields}
     texts = [name for name, (kind, _) in fields.items() if _is_text(kind) and name not in ids]
@@ -142,6 +202,22 @@ def template(fields: dict[str, tuple[str, bool]]) -> dict[str, Any] | None:
             **ids,
         }
     return {texts[0]: "{text}", **ids} if texts else None
+
+
+def completed(
+    given: dict[str, Any] | None, fields: Fields
+) -> tuple[dict[str, Any] | None, tuple[str, ...]]:
+    """Returns ``input`` with an empty history if it needs one, and a step for each field that is left to the user."""
+    if not given:
+        return None, ()
+    lacking = [name for name, (_, is_needed) in fields.items() if is_needed and name not in given]
+    empty: dict[str, Any] = {name: [] for name in lacking if name.endswith("history")}
+    return given | empty, tuple(
+        f'`input` passes an empty {name}; "{{messages}}" would pass the conversation'
+        if name in empty
+        else f"add the field {name} to `input`"
+        for name in lacking
+    )
 
 
 def _is_text(annotation: str) -> bool:

@@ -1,11 +1,13 @@
 """Scripts and console scripts, with the argument that takes the text."""
 
 import ast
+import functools
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from manes_program.entries.code import Code, Entry, Rank, unlikeness
+from manes_program.entries.code import Entry, Rank, unlikeness
+from manes_program.entries.files import File
 from manes_program.syntax import (
     Function,
     assigned,
@@ -22,29 +24,57 @@ _WORKING = re.compile(
     r"a?invoke|a?stream|create|generate_content|input|kickoff|main|parse_args|print_response|run|run_sync"
 )
 _PAGES = ("chainlit", "gradio", "streamlit")
+_MENUS = ("InquirerPy", "curses", "inquirer", "questionary", "textual")
+_COMMANDS = ("app", "cli", "main", "run")
+ASKING = ("input", "Prompt.ask", "click.prompt", "typer.prompt")
 _ASIDE = ("replay", "test", "train")
 
 
-def find(project: Path, name: str, code: Code) -> Iterator[Entry]:
-    """Yields the ways to run a file as a command."""
-    tree = code.trees[name]
-    module = f".{name.removesuffix('.py').removesuffix('/__init__').replace('/', '.')}"
-    functions = [
-        each for target, each in _console_scripts(project) if module.endswith(f".{target}")
-    ]
+def find(file: File, installed: list[tuple[str, str]]) -> Iterator[Entry]:
+    """Yields the ways to run a file as a command. ``installed`` has the project's console scripts."""
+    tree = file.tree
+    module = f".{file.name.removesuffix('.py').removesuffix('/__init__').replace('/', '.')}"
+    functions = [each for target, each in installed if re.fullmatch(rf"(\.[^.]+)?\.{re.escape(target)}", module)]
     for function in dict.fromkeys(functions):
         is_aside = function in _ASIDE or function.startswith(("plot", "run_with"))
-        rank = Rank.UNLIKELY if is_aside else Rank.CONSOLE_SCRIPT
-        yield Entry(function, "a console script", rank, args=_arguments(tree))
+        args, takes_text = _input(file)
+        rank = Rank.CONSOLE_SCRIPT if takes_text else Rank.DEAF_CONSOLE_SCRIPT
+        yield Entry(function, "a console script", Rank.UNLIKELY if is_aside else rank, args=args)
     prints = any(
         isinstance(each, ast.Expr) and last_name(each.value) == "print" for each in tree.body
     )
     guarded = [call for each in tree.body if is_main_guard(each) for call in calls_in(each)]
-    serves = any(ast.unparse(call.func) in ("mcp.run", "uvicorn.run") for call in guarded)
+    serves = any(ast.unparse(call.func) in ("mcp.run", "socketio.run", "uvicorn.run") for call in guarded)
+    serves |= any(last_name(call) == "Flask" for call in file.calls)
     # Such a script draws a web page, and gets its input from there.
-    serves |= any(code.origins.get(each, "").startswith(_PAGES) for each in names_in(tree))
+    serves |= any(name.startswith(_PAGES) for name in file.libraries)
     if (guarded or prints or runs_when_imported(tree)) and not serves:
-        yield Entry("__main__", "a script", Rank.SCRIPT, args=_arguments(tree))
+        args, takes_text = _input(file)
+        if takes_text:
+            yield Entry("__main__", "a script", Rank.SCRIPT, args=args)
+        else:
+            yield Entry("__main__", "a script that reads no text", Rank.DEAF_SCRIPT, args=args)
+
+
+def _input(file: File) -> tuple[list[str], bool]:
+    """Returns the arguments, and whether the text reaches the command. An event cannot operate a menu."""
+    # A short script only calls the command of another file.
+    has_functions = any(isinstance(each, Function) for each in file.tree.body)
+    called = (file.home(last_name(call))[0] for call in file.calls if last_name(call) in _COMMANDS)
+    for each in [file] if has_functions else [file, *called]:
+        if args := _arguments(each):
+            return args, True
+    asks = any(_asks(each) for each in file.loaded)
+    return [], asks and not any(name.startswith(_MENUS) for each in file.loaded for name in each.libraries)
+
+
+@functools.cache
+def _asks(file: File) -> bool:
+    names = (ast.unparse(call.func) for call in file.calls if last_name(call) in ("ask", "input", "prompt"))
+    return any(name.endswith(ASKING) for name in names) or any(
+        isinstance(each, ast.Attribute) and each.attr == "stdin" and last_name(each.value) == "sys"
+        for each in file.nodes
+    )
 
 
 def runs_when_imported(tree: ast.Module) -> bool:
@@ -54,8 +84,10 @@ def runs_when_imported(tree: ast.Module) -> bool:
     return any(_WORKING.fullmatch(last_name(call)) for call in calls)
 
 
-def _console_scripts(project: Path) -> Iterator[tuple[str, str]]:
-    """Yields the module and the function of each script in ``pyproject.toml``."""
+def console_scripts(project: Path) -> Iterator[tuple[str, str]]:
+    """Yields the module and the function of each script in ``setup.py`` and ``pyproject.toml``."""
+    if (setup := project / "setup.py").is_file():
+        yield from re.findall(r"[\"'][\w-]+ *= *([\w.]+):([\w.]+)[\"']", setup.read_text(errors="replace"))
     try:
         import tomllib
 
@@ -68,10 +100,10 @@ def _console_scripts(project: Path) -> Iterator[tuple[str, str]]:
                 yield found[1], found[2]
 
 
-def _arguments(tree: ast.Module) -> list[str]:
+def _arguments(file: File) -> list[str]:
     """A text that begins with a dash must not become an option."""
-    candidates = []
-    for call in calls_in(tree):
+    tree, candidates = file.tree, []
+    for call in file.calls:
         flags = [each for each in map(literal, call.args) if isinstance(each, str)]
         if (
             flags
@@ -92,12 +124,37 @@ def _arguments(tree: ast.Module) -> list[str]:
         flag, joint, call = min(candidates, key=lambda each: each[:2])[2:]
         text = [f"{flag}{joint}{{text}}"] if flag.startswith("-") else ["--", "{text}"]
         return [*_subcommand(tree, call), *text]
+    if of_typer := _of_typer(file):
+        return of_typer
     if any(
         last_name(call) == "Argument" or ast.unparse(call.func) == "typer.run"
-        for call in calls_in(tree)
+        for call in file.calls
     ):
         return ["--", "{text}"]
-    return ["{text}"] if any(last_name(node) == "argv" for node in ast.walk(tree)) else []
+    return ["{text}"] if any(last_name(node) == "argv" for node in file.nodes) else []
+
+
+def _of_typer(file: File) -> list[str]:
+    """Typer makes arguments of a function's parameters. It names the command only if there are several."""
+    if not any(name.startswith("typer") for name in file.libraries):
+        return []
+    functions = (each for each in file.tree.body if isinstance(each, Function))
+    commands = [
+        (each, mark) for each in functions for mark in each.decorator_list if last_name(mark) in ("callback", "command")
+    ]
+    for function, mark in commands:
+        is_named = len(commands) > 1 and last_name(mark) == "command"
+        words = [_given_name(mark) or function.name.replace("_", "-")] if is_named else []
+        defaults = dict(zip(function.args.args[::-1], function.args.defaults[::-1], strict=False))
+        for parameter in (each for each in function.args.args if unlikeness(each.arg) == 0):
+            parts = (parameter, defaults.get(parameter))
+            calls = {last_name(call): call for part in parts if part for call in calls_in(part)}
+            if "Argument" in calls or ("Option" not in calls and parameter not in defaults):
+                return [*words, "--", "{text}"]
+            given = (str(literal(each)) for call in calls.values() for each in call.args)
+            flag = next((each for each in given if each.startswith("--")), f"--{parameter.arg.replace('_', '-')}")
+            return [*words, f"{flag}={{text}}"]
+    return []
 
 
 def _subcommand(tree: ast.Module, argument: ast.Call) -> list[str]:
