@@ -24,7 +24,7 @@ function best(files) {
   const entries = look(files, 'entries');
   return entries
     .filter(({ rank }) => rank === entries[0].rank)
-    .map(({ rank: _rank, about: _about, ...entry }) => entry);
+    .map(({ rank: _rank, about: _about, survey: _survey, ...entry }) => entry);
 }
 
 const GRAPHS = `import { Annotation, MessagesAnnotation, StateGraph } from '@langchain/langgraph';`;
@@ -153,7 +153,12 @@ test('a survey follows imports, and reports all obstacles at once', () => {
       import 'missing-mcp-client';
       connect({ Files: { command: 'npx', args: ['files'] }, bank: { url: new URL('https://bank.test/mcp') } });`,
   };
-  const { obstacles, ...needs } = look(files, 'survey', 'agent.ts', 'graph');
+  const {
+    obstacles,
+    native_obstacles: natively,
+    native_reasons: reasons,
+    ...needs
+  } = look(files, 'survey', 'agent.ts', 'graph');
   assert.deepEqual(needs, {
     texts: ['openai:house'],
     packages: ['@langchain/langgraph', '@ai-sdk/openai', 'pg', 'missing-mcp-client'],
@@ -170,5 +175,117 @@ test('a survey follows imports, and reports all obstacles at once', () => {
   assert.match(obstacles[2], /outside = \{ names = \["tools.js"\] \}$/);
   assert.match(obstacles[0], /^tools\.js:1: pg cannot work.*sockets/);
   assert.match(obstacles[1], /^tools\.js:2: .*npm install missing-mcp-client$/);
+  assert.deepEqual(reasons, [
+    'tools.js:1: pg opens sockets',
+    'tools.js:2: missing-mcp-client is not known to work in the sandbox',
+  ]);
+  assert.match(
+    natively.join('\n'),
+    /^.*npm install missing-mcp-client\n.*pg opens sockets.*`connect`.*$/,
+  );
   assert.throws(() => look({ 'a.ts': '\nconst = 1;' }, 'entries', 'a.ts'), /a\.ts:2/);
+});
+
+test('a route is found through routers and controllers, and in a script that starts its server', () => {
+  const express = `import express from 'express';`;
+  const post = `post('/chat', (req, res) => res.json(req.body.message))`;
+  for (const [files, name, path] of [
+    [
+      {
+        'a.js': `${express} const app = express(); app.${post}; export const server = app.listen(0);`,
+      },
+      'app',
+      '/chat',
+    ],
+    [
+      {
+        'a.js': `${express} async function start() { const app = express(); app.${post}; app.listen(0); } start();`,
+      },
+      '__main__',
+      '/chat',
+    ],
+    [
+      {
+        'a.js': `const app = require('./app'); require('http').createServer(app).listen(0);`,
+        'app.js': `const app = require('express')(); app.use('/api', require('./routes')); module.exports = app;`,
+        'routes.js': `const router = require('express').Router(); const desk = require('./desk');
+          router.post('/login', desk.login); router.route('/chat/:threadId').post(guarded(desk.talk)); module.exports = router;`,
+        'desk.js':
+          'exports.login = (req, res) => {}; exports.talk = (req, res) => { const { message } = req.body ?? {}; };',
+      },
+      '__main__',
+      '/api/chat/{thread}',
+    ],
+    [
+      {
+        'a.js': `import { Hono } from 'hono'; const inner = new Hono().post('/', (c) => c.req.valid('json').message);
+          const app = new Hono().basePath('/v1'); app.route('/ask', inner); serve({ fetch: app.fetch });`,
+      },
+      'app',
+      '/v1/ask',
+    ],
+    [
+      {
+        'a.js': `import Fastify from 'fastify'; const app = Fastify();
+          app.register(async (fastify) => fastify.${post}, { prefix: '/v1' }); app.listen();`,
+      },
+      'app',
+      '/v1/chat',
+    ],
+  ]) {
+    const expected = {
+      source: 'a.js',
+      function: name,
+      route: `POST ${path}`,
+      input: { message: '{text}' },
+    };
+    assert.deepEqual(best(files), [expected]);
+  }
+});
+
+test('an expression reaches into an object, or passes several arguments', () => {
+  const graph = 'new StateGraph(MessagesAnnotation).compile()';
+  for (const [code, name, input] of [
+    [
+      `class Desk { constructor() { this.graph = this.build(); } build() { return ${graph}; } }`,
+      'new Desk().graph',
+    ],
+    [
+      `export class Desk { graph = ${graph}; ask(question) { return this.graph.invoke(question); } }`,
+      'new Desk().ask',
+    ],
+    [
+      'export class Desk { private constructor(a) {} static async create() {} run(query) {} }',
+      '(await Desk.create()).run',
+    ],
+    [
+      'export function callAgent(threadId, query, tries = 1) {}',
+      'async ({ threadId, query }) => callAgent(threadId, query)',
+      { threadId: '{thread}', query: '{text}' },
+    ],
+    [
+      `const DEFAULT_MODEL = 'small'; type Turn = { query: string; model: string; tries?: number };
+      export function runAgentOnce(turn: Turn) {}`,
+      'runAgentOnce',
+      { query: '{text}', model: 'small' },
+    ],
+  ]) {
+    assert.deepEqual(best({ 'a.ts': GRAPHS + code }), [
+      { source: 'a.ts', function: name, ...(input && { input }) },
+    ]);
+  }
+});
+
+test('only what the sandbox may not hold is a reason for the native mode', () => {
+  const reasons = (code) =>
+    look({ 'a.js': `${code}; export const answer = (text) => text;` }, 'entries')[0].survey
+      .native_reasons;
+  assert.deepEqual(reasons(`${GRAPHS} import 'node:path'; import 'dotenv/config'`), []);
+  const found = reasons(
+    `import 'cheerio'; import 'express'; import 'https'; import 'child_process'; new Intl.Collator()`,
+  );
+  assert.deepEqual(
+    found.map((reason) => reason.split(' ')[1]),
+    ['express', 'node:https', 'node:child_process', 'Intl', 'cheerio'],
+  );
 });

@@ -1,22 +1,18 @@
 // Lists what `function` could name. A lower rank is better.
 
-import {
-  argsOfScript,
-  inputOfFunction,
-  inputOfGraph,
-  inputOfRoute,
-  takesRequest,
-} from './inputs.js';
-import { APP, BUILDER, GRAPH, kindOf, MASTRA, productOf } from './kinds.js';
+import { argsOfScript, callOf, inputOfGraph, inputOfRoute, takesRequest } from './inputs.js';
+import { APP, BUILDER, GRAPH, kindOf, MASTRA, productOf, ROUTER } from './kinds.js';
+import { membersOf } from './members.js';
 import { loadedBy } from './modules.js';
-import { constantOf, declaredBy, exportsOf, fieldOf, originOf, usedBy, valueOf } from './names.js';
+import { declaredBy, exportsOf, fieldOf, originOf, usedBy, valueOf } from './names.js';
+import { appServedBy, routesOf } from './routes.js';
 import { isScriptOfPackage, scriptOf } from './scripts.js';
-import { isCall, isFunction, isMember, keyOf } from './syntax.js';
+import { around, isCall, isFunction, keyOf, remembered } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
 /** @typedef {import('./modules.js').Module} Module */
-/** @typedef {{ function: string, about: string, rank: number, route?: string, args?: string[], input?: object }} Entry */
-/** @typedef {Entry & { roots: Node[] }} Offer An entry with the code that it consists of. */
+/** @typedef {{ function: string, about: string, rank: number, route?: string, args?: string[], input?: object, steps?: string[] }} Entry */
+/** @typedef {Entry & { roots: Node[], owner?: Node, app?: Node }} Offer An entry with the code that it consists of. */
 
 const RANK = {
   object: 1,
@@ -24,56 +20,126 @@ const RANK = {
   factory: 2,
   script: 3,
   otherScript: 4,
-  demo: 5,
-  helper: 6,
+  answering: 5,
+  held: 6,
+  idleRoute: 7,
+  demo: 7,
+  helper: 8,
 };
 /** It is added if something better uses the entry, or if the entry seems to ask no model. */
 const DOUBT = 10;
+/** The steps within one rank, for what tells its entries apart. */
+const STEPS = 10;
 
+const ANSWERING =
+  /^(answer|ask|chat|generate|invoke|query|reply|respond|run|send|execute|process)$|^(call|execute|handle|invoke|process|run|send)\w*(Agent|Chat|Graph|Message|Query|Workflow)|^(answer|ask|chat)[A-Z]/;
+const IDLE_PATH =
+  /auth|clear|config|delete|feedback|history|ingest|login|register|reset|setting|upload/;
+const ASIDE = /(^|\/)(benchmarks|docs|examples?|scripts)\//;
+/** Each event would start such a bot again. */
+const BOTS = /^(node-telegram-bot-api|telegraf|grammy|discord\.js|@slack\/bolt|(@\w+\/)?baileys)$/;
 const FUNCTION = 'a function';
 const USUAL_NAME =
   /^(answer|handler?|default|main|run|ask|chat|respond|(run|ask|call|invoke)Agent)$/;
 const USES_MODEL =
   /openai|anthropic|langchain|mastra|genai|generative-ai|ollama|groq|mistral|llamaindex|@ai-sdk|['"]ai['"]|chat\/completions/i;
 
+/** @type {(offer: Offer, module: Module) => boolean} Whether it is the kind of entry that starts a project's bot. */
+const isHub = ({ about, args, route, function: name }, { path }) =>
+  about === MASTRA || (name === '__main__' && !args && !route && !isScriptOfPackage(path));
+
+/** @type {(values: Set<Node>) => number} */
+const lengthOf = remembered((values) =>
+  [...values].reduce((sum, { start, end }) => sum + end - start, 0),
+);
+
+const namesModel = remembered((/** @type {Module} */ { text }) => USES_MODEL.test(text));
+
 /** @type {(modules: Module[]) => Array<Entry & { source: string }>} */
 export function entriesOf(modules) {
   const offers = modules.flatMap((module) => {
-    const doubt = loadedBy(module).some(({ text }) => USES_MODEL.test(text)) ? 0 : DOUBT;
+    const loaded = loadedBy(module);
+    const startsBot = loaded.some(({ links }) => [...links.keys()].some((path) => BOTS.test(path)));
+    const doubt = loaded.some(namesModel) && !ASIDE.test(module.path) ? 0 : DOUBT;
     return offersOf(module).map((offer) => ({
       source: module.path,
       ...offer,
-      rank: offer.rank + doubt,
+      rank: offer.rank + (doubt || (startsBot && isHub(offer, module) ? DOUBT : 0)),
       uses: usedBy(offer.roots),
     }));
   });
-  return offers
-    .flatMap((offer) => {
-      const { roots, uses: _, ...entry } = offer;
-      const users = offers.filter((other) => other !== offer && other.uses.has(roots[0]));
-      // Several exports can name one value.
-      if (
-        users.some(
-          (other) =>
-            other.roots[0] === roots[0] &&
-            other.route === offer.route &&
-            offers.indexOf(other) < offers.indexOf(offer),
-        )
+  /** @type {(one: (typeof offers)[0], other: (typeof offers)[0]) => boolean} A script prepares the app that it serves. */
+  const precedes = (one, other) =>
+    (one.rank - other.rank ||
+      Number(other.function === '__main__') - Number(one.function === '__main__') ||
+      offers.indexOf(one) - offers.indexOf(other)) < 0;
+  const ranked = offers.flatMap((offer) => {
+    const { roots } = offer;
+    const users = offers.filter(
+      (other) =>
+        other !== offer &&
+        (other.uses.has(roots[0]) || (other.owner !== offer.owner && other.uses.has(offer.owner))),
+    );
+    // Several exports can name one value.
+    if (
+      users.some(
+        (other) =>
+          other.roots[0] === roots[0] && other.route === offer.route && precedes(other, offer),
       )
-        return [];
-      const outer = users.filter((other) => !offer.uses.has(other.roots[0]));
-      // A function in a graph or in an agent is a node or a tool.
-      if (
-        offer.about === FUNCTION &&
-        outer.some((other) => kindOf(other.roots[0]) ?? productOf(other.roots[0]))
+    )
+      return [];
+    // An app that another one mounts lacks that one's middleware.
+    if (
+      offer.app &&
+      users.some(
+        (other) =>
+          other.app &&
+          other.roots[0] === roots[0] &&
+          other.app !== offer.app &&
+          (other.route ?? '').length > (offer.route ?? '').length,
       )
-        return [];
-      return {
-        ...entry,
-        rank: entry.rank + (outer.some(({ rank }) => rank <= entry.rank) ? DOUBT : 0),
-      };
+    )
+      return [];
+    const outer = users.filter((other) => !offer.uses.has(other.roots[0]));
+    // A function in a graph or in an agent is a node or a tool.
+    if (
+      offer.about === FUNCTION &&
+      outer.some((other) => kindOf(other.roots[0]) ?? productOf(other.roots[0]))
+    )
+      return [];
+    const hub = outer.find(({ about, rank }) => about === MASTRA && rank > offer.rank);
+    const step = `the agent runs without the Mastra of ${hub?.source}, which starts a bot; check that its tools and workflows do not need \`mastra\``;
+    return {
+      ...offer,
+      steps: hub ? [step] : offer.steps,
+      rank: offer.rank + (outer.some(({ rank }) => rank <= offer.rank) ? DOUBT : 0),
+    };
+  });
+  return ranked
+    .map((offer) => {
+      const { roots: _roots, owner: _owner, app: _app, uses: _uses, ...entry } = offer;
+      const rivals = ranked.filter(({ rank }) => rank === offer.rank);
+      return { ...entry, rank: offer.rank * STEPS + stepOf(offer, rivals) };
     })
     .sort((one, other) => one.rank - other.rank);
+}
+
+/** @type {<Rival extends Entry & { source: string, uses: Set<Node> }>(offer: Rival, rivals: Rival[]) => number} */
+function stepOf(offer, rivals) {
+  /** @type {(rival: typeof offer) => number} The main agent consists of more code than the others, and has threads. */
+  const flaws = ({ uses, route, input, function: name }) =>
+    3 * Number(rivals.some((other) => lengthOf(other.uses) > 1.5 * lengthOf(uses) + 500)) +
+    2 * Number(!JSON.stringify([route, input]).includes('{thread}')) +
+    Number(/stream/i.test(route ?? name));
+  if (offer.rank >= RANK.demo && !offer.route) return 0;
+  // `--function` cannot choose among the routes of an app.
+  const first = rivals.find(
+    (other) =>
+      other.source === offer.source &&
+      other.function === offer.function &&
+      flaws(other) === flaws(offer),
+  );
+  return flaws(offer) + Number(first !== offer);
 }
 
 /** @type {(module: Module) => Offer[]} */
@@ -86,7 +152,10 @@ function offersOf(module) {
   /** @type {Array<[string, Node]>} */
   const declared = statements?.flatMap(declaredBy) ?? [];
   const hidden = declared.filter(
-    ([name, value]) => !exported.has(name) && (kindOf(value) || (!script && USUAL_NAME.test(name))),
+    ([name, value]) =>
+      !exported.has(name) &&
+      (kindOf(value) ||
+        (!script && (USUAL_NAME.test(name) || (value && membersOf(name, value).length > 0)))),
   );
   const offers = [...exported, ...hidden].flatMap(([name, value]) =>
     offersFor(module, name, valueOf(value)).map((offer) => {
@@ -98,14 +167,31 @@ function offersOf(module) {
       return isAside ? { ...offer, rank: RANK.helper } : offer;
     }),
   );
-  if (!script) return offers;
+  if (!script) return [...serverOffers(module, offers), ...offers];
 
-  const { statements: roots, readsInput } = script;
+  const { statements: roots, readsInput, hasMenus } = script;
+  const args = argsOfScript(module.nodes);
   const rank = isScriptOfPackage(module.path) ? RANK.script : RANK.otherScript;
-  const entry = readsInput
-    ? { about: 'a script', rank }
-    : { about: 'a script that reads no input', rank: RANK.demo };
-  return [{ function: '__main__', ...entry, args: argsOfScript(module.nodes), roots }, ...offers];
+  const entry =
+    readsInput && (args || !hasMenus)
+      ? { about: 'a script', rank }
+      : { about: 'a script that reads no input', rank: RANK.demo };
+  return [{ function: '__main__', ...entry, args, roots }, ...offers];
+}
+
+/** @type {(module: Module, named: Offer[]) => Offer[]} Returns the routes that only work once the script has started its server. */
+function serverOffers(module, named) {
+  const app = appServedBy(module);
+  // Hono's app also works in the sandbox, where no server starts.
+  if (!app || (/hono/.test(originOf(app.callee)) && !around(app).some(isFunction))) return [];
+  const isLate = module.nodes.some(
+    (node) => isCall(node) && keyOf(node.callee) === 'listen' && around(node).some(isFunction),
+  );
+  if (!isLate && named.some((offer) => offer.route && !offer.function.endsWith('()'))) return [];
+  return routesOf(app, module).map(({ path, handler }) => ({
+    ...routeOffer('__main__', path, handler),
+    app,
+  }));
 }
 
 /** @type {(module: Module, name: string, value: Node) => Offer[]} */
@@ -116,12 +202,16 @@ function offersFor(module, name, value) {
   const { about, made } = kindOf(value) ?? product ?? {};
   if (name === 'POST' || (!about && takesRequest(value)))
     return [routeOffer(name, pathOfRoute(module.path), value)];
-  if (!about) return module.path.endsWith('x') ? [] : functionOffers(name, value);
-  if (product && value.params.some(needsData)) return [];
+  if (!about && module.path.endsWith('x')) return [];
+  if (!about) return [...functionOffers(name, value), ...memberOffers(module, name, value)];
+  if (about === ROUTER || (product && value.params.some(needsData))) return [];
 
   const called = product ? `${name}()` : name;
   if (about === APP)
-    return routesOf(made).map(([path, handler]) => routeOffer(called, path, handler));
+    return routesOf(made, module).map(({ path, handler }) => ({
+      ...routeOffer(called, path, handler),
+      app: made,
+    }));
   if (about === MASTRA) {
     /** @type {Node[]} */
     const agents = valueOf(fieldOf(valueOf(made.arguments[0]), 'agents'))?.properties ?? [];
@@ -146,54 +236,67 @@ function offersFor(module, name, value) {
 const needsData = ({ type, optional, name }) =>
   type !== 'AssignmentPattern' && !optional && !/^_|^(config|cfg|runtime)$/i.test(name);
 
+/** @type {(module: Module, name: string, value: Node) => Offer[]} A method knows best what the graph of its object needs. */
+function memberOffers(module, name, value) {
+  // Another module's class has no name here.
+  if (value.type.startsWith('Class') && value.module !== module) return [];
+  return membersOf(name, value)
+    .flatMap(([expression, member]) => offersFor(module, expression, valueOf(member)))
+    .map((offer) => ({
+      ...offer,
+      rank: offer.about === FUNCTION || offer.route ? offer.rank : RANK.held,
+      // Whatever uses the class may use this member.
+      owner: value,
+    }));
+}
+
 /** @type {(name: string, value: Node) => Offer[]} */
 function functionOffers(name, value) {
-  if (value.type === 'NewExpression') {
-    /** @type {Node[]} */
-    const members = valueOf(value.callee).body?.body ?? [];
-    return members
-      .filter((member) => member.kind !== 'constructor' && member.accessibility !== 'private')
-      .filter((member) => keyOf(member) && isFunction(member.value ?? member))
-      .flatMap((member) => functionOffers(`${name}.${keyOf(member)}`, member.value ?? member));
-  }
   // A wrapper such as `traceable(answer)` keeps the parameters.
   const callable = isCall(value) && USUAL_NAME.test(name) ? valueOf(value.arguments[0]) : value;
   const isHandler = /^_?res(ponse)?$/.test(callable?.params?.[1]?.name);
   if (!isFunction(callable) || callable.params.length === 0 || isHandler) return [];
-  const input = inputOfFunction(callable);
+  const { lacking, takesText, ...call } = callOf(name, callable);
   // A script that calls a function with several arguments knows the other ones.
   const usual =
     callable.params[0].properties?.length > 1 || callable.params.slice(1).some(needsData)
       ? RANK.otherScript
       : RANK.object;
-  const rank = USUAL_NAME.test(name) ? usual : RANK.helper - (callable.async ? 1 : 0);
-  return [{ function: name, about: FUNCTION, rank, input, roots: [value] }];
+  const answers = takesText && lacking.length === 0 && ANSWERING.test(name.split('.').at(-1) ?? '');
+  const other = answers ? RANK.answering : RANK.helper - (callable.async ? 1 : 0);
+  const steps =
+    lacking.length > 0
+      ? [
+          `\`${name}\` also takes ${lacking.join(', ')}; if it needs that, pass it in \`${call.input ? 'input' : 'function'}\``,
+        ]
+      : undefined;
+  return [
+    {
+      ...call,
+      about: FUNCTION,
+      rank: USUAL_NAME.test(name) ? usual : other,
+      steps,
+      roots: [value],
+    },
+  ];
 }
 
 /** @type {(name: string, path: string, handler: Node) => Offer} */
-const routeOffer = (name, path, handler) => ({
-  function: name,
-  about: `the route POST ${path}`,
-  rank: path.endsWith('/chat') ? RANK.object : RANK.otherRoute,
-  route: `POST ${path}`,
-  input: inputOfRoute(handler),
-  roots: [handler],
-});
+function routeOffer(name, path, handler) {
+  const other = IDLE_PATH.test(path) ? RANK.idleRoute : RANK.otherRoute;
+  return {
+    function: name,
+    about: `the route POST ${path}`,
+    rank: /\/chat(\/completions|\/{thread})?$/.test(path) ? RANK.object : other,
+    route: `POST ${path}`,
+    input: inputOfRoute(handler),
+    roots: [handler],
+  };
+}
 
 /** @param {string} file Next.js and SvelteKit take the path from the folders. */
 function pathOfRoute(file) {
   const [, folders = ''] =
     file.match(/(?:^|\/)(?:app|routes)\/(.*)\/(?:route|\+server)\.\w+$/) ?? [];
   return `/${folders.replace(/\([^/]*\)(\/|$)/g, '')}`;
-}
-
-/** @type {(app: Node) => Array<[path: string, handler: Node]>} */
-function routesOf(app) {
-  if (app.properties) return [['/', valueOf(fieldOf(app, 'fetch'))]];
-  return app.module.nodes.flatMap((/** @type {Node} */ node) => {
-    const isPost = isCall(node) && isMember(node.callee) && keyOf(node.callee) === 'post';
-    const path =
-      isPost && kindOf(node.callee.object)?.made === app && constantOf(node.arguments[0]);
-    return path && !originOf(node.arguments.at(-1)) ? [[path, valueOf(node.arguments.at(-1))]] : [];
-  });
 }

@@ -8,7 +8,9 @@ import { dotted, isCall, isMember, keyOf, within } from './syntax.js';
 
 /** Names for what a user writes, the likeliest first. */
 const USUAL =
-  'question query prompt input message userInput userMessage text topic task request'.split(' ');
+  'question query prompt input message userInput userMessage userQuery userPrompt text topic task request content'.split(
+    ' ',
+  );
 
 /** @type {(names: string[]) => string | undefined} */
 const likeliest = (names) => USUAL.find((name) => names.includes(name));
@@ -52,45 +54,115 @@ export function inputOfRoute(handler) {
   /** @type {(node: Node) => boolean} */
   const isBody = (node) => {
     const value = valueOf(node);
+    if (value?.type === 'LogicalExpression') return isBody(value.left);
+    if (/^(\w+\.)?_?req(uest)?\.body$/.test(dotted(value))) return true;
+    if (keyOf(value) === 'data' && isCall(valueOf(value.object))) return isBody(value.object);
     if (!isCall(value)) return false;
+    if (keyOf(value.callee) === 'valid') return constantOf(value.arguments[0]) === 'json';
     const isRead = keyOf(value.callee) === 'json' && value.arguments.length === 0;
     return isRead
       ? !isCall(valueOf(value.callee.object))
-      : keyOf(value.callee) === 'parse' && isBody(value.arguments[0]);
+      : /^(parse|safeParse)$/.test(keyOf(value.callee) ?? '') && isBody(value.arguments[0]);
   };
-  const fields = nodes.flatMap((node) => {
-    if (node.id?.properties && isBody(node.init)) return node.id.properties.map(keyOf);
-    return isMember(node) && isBody(node.object) ? [keyOf(node)] : [];
-  });
+  const fields = nodes
+    .flatMap((node) => {
+      if (node.id?.properties && isBody(node.init)) return node.id.properties.map(keyOf);
+      return isMember(node) && isBody(node.object) ? [keyOf(node)] : [];
+    })
+    .filter((name) => name && !['data', 'error', 'success'].includes(name));
   if (!fields.includes('messages')) return inputOfFields(fields);
   // A chat page sends the model that its user has chosen.
   const field = fields.find((name) => /model/i.test(name));
-  const model = field && defaultModelOf(handler.module);
-  return model ? { messages: '{messages}', [field]: model } : undefined;
+  const model = field && defaultOf('model', handler.module);
+  if (model) return { messages: '{messages}', [field]: model };
+  // Without `input`, the messages have the form of the AI SDK, which has no `content`.
+  const readsContent = nodes.some((node) => isMember(node) && keyOf(node) === 'content');
+  const isOfSdk = !readsContent && loadedBy(handler.module).some(({ links }) => links.has('ai'));
+  return handler.params?.[1]?.name && !isOfSdk ? inputOfFields(fields) : undefined;
 }
 
-/** @type {(module: import('./modules.js').Module) => string | undefined} */
-const defaultModelOf = (module) =>
-  loadedBy(module)
+/** @type {(field: string, module: import('./modules.js').Module) => string | undefined} Finds `DEFAULT_PROVIDER` for `modelProvider`. */
+function defaultOf(field, module) {
+  const word = field.match(/(model|provider)(_?(id|name))?$/i)?.[1];
+  if (!word) return undefined;
+  const pattern = new RegExp(`default.*${word}`, 'i');
+  return loadedBy(module)
     .flatMap(({ nodes }) => nodes[0]?.body.flatMap(declaredBy) ?? [])
-    .filter(([name]) => /default.*model/i.test(name))
+    .filter(([name]) => pattern.test(name))
     .map(([, value]) => constantOf(value))
     .find(Boolean);
+}
 
-/** @param {Node} callable Returns its `input`, if it takes the fields of an object. */
-export const inputOfFunction = ({ params: [first] }) =>
-  inputOfFields((first.properties ?? []).map(keyOf).filter(Boolean));
+/** @type {(parameter: Node) => boolean} */
+export const needsValue = ({ parameter, type, optional }) =>
+  parameter
+    ? needsValue(parameter)
+    : !optional && !['AssignmentPattern', 'RestElement'].includes(type);
 
-/** @param {string[]} fields */
+/** @type {(parameter: Node) => Node[]} Returns the fields that TypeScript declares for it. */
+function typedFieldsOf({ typeAnnotation, module }) {
+  const { members, typeName } = typeAnnotation?.typeAnnotation ?? {};
+  if (!typeName) return members ?? [];
+  const declared = loadedBy(module)
+    .flatMap(({ nodes }) => nodes[0]?.body ?? [])
+    .map((statement) => statement.declaration ?? statement)
+    .find(({ type, id }) => type.startsWith('TS') && id?.name === typeName.name);
+  return declared?.typeAnnotation?.members ?? declared?.body?.body ?? [];
+}
+
+/**
+ * Returns how an event calls a function, and the fields or parameters that are left without a value.
+ *
+ * @param {string} name
+ * @param {Node} callable
+ * @returns {{ function: string, input?: Record<string, string>, lacking: string[], takesText: boolean }}
+ */
+export function callOf(name, { params, module }) {
+  const [first] = params;
+  const typed = typedFieldsOf(first);
+  /** @type {string[]} */
+  const fields = (first.properties ?? typed).map(keyOf).filter(Boolean);
+  /** @type {string[]} */
+  const places = params.map((/** @type {Node} */ one) => (one.left ?? one).name ?? '_');
+  const names = fields.length > 0 ? fields : places;
+  const needed =
+    fields.length > 0
+      ? typed.filter(needsValue).flatMap((field) => keyOf(field) ?? [])
+      : places.filter((_, index) => needsValue(params[index]));
+  const input = inputOfFields(names) ?? {};
+  for (const field of needed) {
+    const value = input[field] ?? defaultOf(field, module);
+    if (value) input[field] = value;
+  }
+  const lacking = needed.filter((field) => !input[field]);
+  const takesText = Boolean(likeliest(names)) || names.includes('messages');
+  if (fields.length > 0) return { function: name, input, lacking, takesText };
+  // An entry gets only one argument.
+  const given = places.slice(0, places.findLastIndex((place) => input[place]) + 1).join(', ');
+  return given === places[0] ||
+    lacking.length > 0 ||
+    !takesText ||
+    /^default\b/.test(name) ||
+    places.includes('_')
+    ? { function: name, lacking: needed.slice(1), takesText }
+    : { function: `async ({ ${given} }) => ${name}(${given})`, input, lacking, takesText };
+}
+
+/** @type {(name: string) => string | undefined} */
+export function placeholderFor(name) {
+  if (/^(thread|session|conversation|chat)_?(id|key)$/i.test(name)) return '{thread}';
+  return /^user_?id$/i.test(name) ? '{user}' : undefined;
+}
+
+/** @type {(fields: string[]) => Record<string, string> | undefined} */
 function inputOfFields(fields) {
   if (fields.length === 0) return undefined;
-  const main = fields.includes('messages') ? 'messages' : (likeliest(fields) ?? fields[0]);
-  /** @type {(name: string) => string | false} */
-  const filling = (name) =>
-    (name === main && (main === 'messages' ? '{messages}' : '{text}')) ||
-    (/^(thread|session|conversation|chat)_?id$/i.test(name) && '{thread}') ||
-    (/^user_?id$/i.test(name) && '{user}');
-  return Object.fromEntries(fields.filter(filling).map((name) => [name, filling(name)]));
+  const main = fields.includes('messages')
+    ? 'messages'
+    : (likeliest(fields) ?? fields.find((name) => !placeholderFor(name)) ?? fields[0]);
+  const text = main === 'messages' ? '{messages}' : '{text}';
+  const pairs = fields.map((name) => [name, name === main ? text : placeholderFor(name)]);
+  return Object.fromEntries(pairs.filter(([, value]) => value));
 }
 
 /** @param {Node[]} nodes A script. Returns its `args`, if it takes the text as an option. */

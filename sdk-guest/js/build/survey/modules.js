@@ -51,12 +51,19 @@ export async function readModules(tools, files) {
 
   /** @param {Build} build */
   async function followImports(build) {
+    /** @type {Map<string, Awaited<ReturnType<typeof findModule>>>} Each question to the bundler is slow. */
+    const answers = new Map();
     for (const { path: importer, links } of modules.values()) {
       const resolveDir = resolve(dirname(importer));
       for (const [path, link] of links) {
-        const { file, ...rest } = isBuiltin(path)
-          ? findBuiltin(path, false)
-          : await findModule(build, { path, kind: 'import-statement', resolveDir }, false);
+        const key = /^\..*\w$/.test(path) ? join(resolveDir, path) : `${path} in ${resolveDir}`;
+        const answer =
+          answers.get(key) ??
+          (isBuiltin(path)
+            ? findBuiltin(path, false)
+            : await findModule(build, { path, kind: 'import-statement', resolveDir }, false));
+        answers.set(key, answer);
+        const { file, ...rest } = answer;
         Object.assign(link, rest);
         if (file && !isLibrary(file) && (CODE.test(file) || file.endsWith('.json')))
           link.module = open(file);

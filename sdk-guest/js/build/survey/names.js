@@ -1,7 +1,6 @@
 // Follows names to their values, also through the imports of the project.
 
 import {
-  around,
   bare,
   dotted,
   isCall,
@@ -9,6 +8,7 @@ import {
   isMember,
   isReference,
   keyOf,
+  remembered,
   specifierOf,
   textOf,
   within,
@@ -39,6 +39,7 @@ export function exportsOf(module, seen = []) {
   /** @type {(statement: Node) => Array<[string, Node]>} */
   const exportedBy = (statement) => {
     const { type, declaration, specifiers, expression } = statement;
+    if (type === 'ImportDeclaration') return [];
     const other = module.links.get(specifierOf(statement) ?? '')?.module;
     const theirs = other ? exportsOf(other, [...seen, module]) : new Map();
     if (type === 'ExportAllDeclaration') return [...theirs].filter(([name]) => name !== 'default');
@@ -75,18 +76,22 @@ function importOf(node) {
     : { specifier: isCall(node) ? specifierOf(node) : undefined };
 }
 
+/** @type {(outer: Node) => Map<string, Node>} The names of a block or a function. A parameter has no value. */
+const scopeOf = remembered((/** @type {Node} */ { params = [], body }) => {
+  const scope = new Map(Array.isArray(body) ? body.flatMap(declaredBy).reverse() : []);
+  for (const parameter of params)
+    for (const { name } of within(parameter)) scope.set(name, undefined);
+  return scope;
+});
+
 /** @type {(reference: Node) => Node} */
-function declarationOf(reference) {
-  for (const { params = [], body } of around(reference)) {
-    const parameters = params.flatMap((/** @type {Node} */ one) => within(one));
-    if (parameters.some((/** @type {Node} */ { name }) => name === reference.name))
-      return undefined;
-    const found =
-      Array.isArray(body) && body.flatMap(declaredBy).find(([name]) => name === reference.name);
-    if (found) return found[1];
-  }
+function declarationOf({ name, parent }) {
+  for (let outer = parent; outer; outer = outer.parent)
+    if ((outer.params || outer.body) && scopeOf(outer).has(name)) return scopeOf(outer).get(name);
   return undefined;
 }
+
+const allExportsOf = remembered((/** @type {Module} */ module) => exportsOf(module));
 
 /** @type {(node: Node, steps?: number) => Node} Returns the expression that made a value, as far as it is known. */
 export function valueOf(node, steps = STEPS_MAX) {
@@ -94,7 +99,7 @@ export function valueOf(node, steps = STEPS_MAX) {
   if (!value || steps === 0) return value;
   const { specifier = '', name = '' } = importOf(value);
   const other = value.module?.links.get(specifier)?.module;
-  let next = other && exportsOf(other).get(name);
+  let next = other && allExportsOf(other).get(name);
   if (value.type === 'Identifier') next = declarationOf(value);
   if (isMember(value)) next = fieldOf(valueOf(value.object, steps - 1), keyOf(value));
   return next ? valueOf(next, steps - 1) : value;
@@ -124,17 +129,26 @@ export function originOf(node, steps = STEPS_MAX) {
 /** @type {(callable: Node) => Node[]} */
 export function returnedBy({ body }) {
   if (body.type !== 'BlockStatement') return [body];
-  const statements = within(body, (node) => !isFunction(node));
+  const statements = within(body, (node) => !isFunction(node) && !node.type.endsWith('Expression'));
   return statements
     .filter(({ type }) => type === 'ReturnStatement')
     .map(({ argument }) => argument);
 }
 
+/** @type {(value: Node) => Set<Node>} */
+const directlyUsedBy = remembered(
+  (value) =>
+    new Set(
+      within(value)
+        .filter(isReference)
+        .map((node) => valueOf(node))
+        .filter(({ type }) => type !== 'Identifier'),
+    ),
+);
+
 /** @type {(roots: Node[]) => Set<Node>} Returns them with all values that they use, directly or not. */
 export function usedBy(roots) {
   const found = new Set(roots);
-  for (const value of found) {
-    for (const node of within(value)) if (isReference(node)) found.add(valueOf(node));
-  }
+  for (const value of found) for (const used of directlyUsedBy(value)) found.add(used);
   return found;
 }

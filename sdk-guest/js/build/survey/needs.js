@@ -1,13 +1,16 @@
 // Collects what a program needs from its manifest, and what stands in its way.
 
 import { isBuiltin } from 'node:module';
+import { isExpression } from '../../program/naming.js';
 import { FAILS_ON_USE, packageOf } from '../program/packages.js';
 import { checkModule } from '../program/secrets.js';
 import { adviceFor } from '../tools/advice.js';
+import { LACKING, misfitsOf, SOCKETS } from './fit.js';
 import { takesRequest } from './inputs.js';
 import { kindOf, productOf } from './kinds.js';
 import { loadedBy } from './modules.js';
 import { constantOf, declaredBy, exportsOf, fieldOf, originOf, valueOf } from './names.js';
+import { appServedBy } from './routes.js';
 import { serversOf } from './servers.js';
 import { keptBy } from './state.js';
 import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } from './syntax.js';
@@ -24,7 +27,7 @@ const OWN_ADDRESS =
   /^(baseURL|basePath|Azure(Chat)?OpenAI\w*|ChatBedrock\w*|(create)?(azure|(amazon)?bedrock))$/i;
 const ASKS =
   /^(interrupt|interruptOn|humanInTheLoopMiddleware|needsApproval|toolApproval|require(Tool)?Approval)$/;
-const LACKING = ['Intl', 'WebAssembly'];
+const CONNECT = 'if the agent needs that, name the server in `connect` of the native section';
 
 /** @type {<Item>(items: Array<Item | undefined>) => Item[]} */
 const distinct = (items) => [...new Set(items)].filter((item) => item !== undefined);
@@ -35,7 +38,7 @@ const libraryOf = (path) => (path.startsWith('@langchain/community/') ? path : p
 /** @type {(main: Module, name: string) => object} */
 export function needsOf(main, name) {
   const modules = loadedBy(main);
-  const nodes = modules.flatMap((module) => module.nodes);
+  const nodes = /** @type {Node[]} */ ([]).concat(...modules.map((module) => module.nodes));
   const names = distinct(nodes.map((node) => (node.type === 'Identifier' ? node.name : undefined)));
   const texts = distinct(nodes.filter((node) => !specifierOf(node.parent)).map(textOf));
   const packages = distinct(
@@ -55,6 +58,7 @@ export function needsOf(main, name) {
   const stops = (/** @type {Node} */ node) =>
     /^interrupt(Before|After)$/.test(keyOf(node) ?? '') &&
     valueOf(node.value)?.elements?.length !== 0;
+  const misfits = misfitsOf(modules, name);
   return {
     texts: distinct([
       ...provided.values(),
@@ -78,7 +82,14 @@ export function needsOf(main, name) {
     ),
     asks: names.some((one) => ASKS.test(one)) || nodes.some(stops),
     mcp: serversOf(modules),
-    obstacles: obstaclesOf(modules),
+    obstacles: obstaclesOf(modules, true),
+    native_obstacles: [
+      ...obstaclesOf(modules, false),
+      ...misfits
+        .filter((misfit) => misfit.endsWith(SOCKETS))
+        .map((misfit) => `${misfit}; ${CONNECT}`),
+    ],
+    native_reasons: misfits,
   };
 }
 
@@ -117,6 +128,8 @@ function urlOf(node) {
 
 /** @type {(main: Module, name: string) => boolean} Whether the entry gets the earlier turns of its thread. */
 function takesTurns(main, name) {
+  // An expression can lead to any kind of entry.
+  if (isExpression(name) || (name === '__main__' && appServedBy(main))) return true;
   const [root] = name.split(/[.(]/);
   const declared = new Map(main.nodes[0].body.flatMap(declaredBy));
   const value = valueOf(exportsOf(main).get(root) ?? declared.get(root));
@@ -124,14 +137,15 @@ function takesTurns(main, name) {
   return (
     Boolean(kindOf(value) ?? productOf(value)) ||
     root === 'POST' ||
+    (value?.type === 'NewExpression' && name.includes('.')) ||
     takesRequest(value) ||
     first?.name === 'messages' ||
     Boolean(first?.properties?.some((/** @type {Node} */ part) => keyOf(part) === 'messages'))
   );
 }
 
-/** @type {(modules: Module[]) => string[]} */
-function obstaclesOf(modules) {
+/** @type {(modules: Module[], isSandboxed: boolean) => string[]} */
+function obstaclesOf(modules, isSandboxed) {
   /** @type {Map<string, string>} The first place of each problem. */
   const places = new Map();
   /** @type {(node: Node, problem: string) => unknown} */
@@ -140,10 +154,11 @@ function obstaclesOf(modules) {
   const messages = [];
   for (const { path, nodes, links, error } of modules) {
     for (const { node, problem, isMissing } of links.values()) {
-      if (problem) note(node, isMissing && !isCall(node) ? problem : `${problem}. ${FAILS_ON_USE}`);
+      if (problem && (isSandboxed || isMissing))
+        note(node, isMissing && !isCall(node) ? problem : `${problem}. ${FAILS_ON_USE}`);
     }
     for (const node of nodes) {
-      if (LACKING.includes(node.name) && isReference(node))
+      if (isSandboxed && LACKING.includes(node.name) && isReference(node))
         note(node, `the sandbox does not have ${node.name}, so this line fails if it runs`);
     }
     try {
@@ -156,6 +171,6 @@ function obstaclesOf(modules) {
   return distinct([
     ...messages,
     ...[...places].map(([problem, place]) => `${place}: ${problem}`),
-    adviceFor(modules[0]),
+    isSandboxed ? adviceFor(modules[0]) : undefined,
   ]);
 }

@@ -11,6 +11,8 @@ import { dotted, isCall, isFunction, within } from './syntax.js';
 const GUARD = /require\.main|import\.meta\.(main|url|filename)|process\.argv\[1\]/;
 const READS_INPUT =
   /process\.(argv(?!\[1\])|stdin)|['"](node:)?readline|\bparseArgs\b|['"](commander|yargs)|readFileSync\(0/;
+/** Packages that need a real terminal. */
+const MENUS = /^(ink|blessed|enquirer|inquirer|prompts)$|^@(clack|inquirer|opentui)\/|-tui$/;
 const PRINTS = /^(console\.log|process\.stdout\.write)$/;
 const STARTS =
   /\.(invoke|stream|generate|question|parseAsync)$|^(run|generateText|streamText)$|^(program|cli|\?)\.parse$|^rl\.on$/;
@@ -65,7 +67,10 @@ export function scriptOf(module) {
     .flatMap(ownNodesOf)
     .some((node) => node.await || node.type === 'AwaitExpression');
   const isChat = [...module.links.keys()].some((path) => path.includes('readline')) && !waits;
-  return { statements, readsInput, isChat, isGuarded: statements.every(isGuard) };
+  const hasMenus = loadedBy(module).some(({ links }) =>
+    [...links.keys()].some((path) => MENUS.test(path)),
+  );
+  return { statements, readsInput, hasMenus, isChat, isGuarded: statements.every(isGuard) };
 }
 
 /** @param {string} path Returns whether `package.json` starts this file, or what is compiled from it. */

@@ -1,12 +1,14 @@
 // Guesses what a program needs to keep between the events of a thread.
 
 import { declaredBy } from './names.js';
+import { appServedBy } from './routes.js';
 import { around, dotted, isCall, isFunction, isMember, keyOf } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
 
 /** Packages that keep data in a file of the project. */
 const IN_FILES = /^(keyv-file|lowdb|node-json-db|node-persist)\b/;
+const OF_CONVERSATION = /(chat|conversation|history|memory|message|session|turn)s?$/i;
 const CHANGING = /^(add|delete|push|set|splice|unshift)$/;
 
 /** @type {(node: Node) => Node} Returns what a node changes. */
@@ -16,15 +18,17 @@ function targetOf(node) {
   return isCall(node) && CHANGING.test(keyOf(node.callee) ?? '') ? node.callee.object : undefined;
 }
 
-/** @type {(module: import('./modules.js').Module) => boolean} Whether a function changes a collection of the module. */
+/** @type {(module: import('./modules.js').Module) => boolean} Whether a function changes a collection of the module, or an object's conversation. */
 function hasState({ nodes }) {
   const declared = new Map(nodes[0]?.body.flatMap(declaredBy));
   /** @type {(value: Node) => boolean} */
   const isCollection = (value) =>
     /^(Array|Object)Expression$/.test(value?.type) || /^(Map|Set)$/.test(value?.callee?.name);
-  return nodes.some(
-    (node) => isCollection(declared.get(dotted(targetOf(node)))) && around(node).some(isFunction),
-  );
+  return nodes.some((node) => {
+    const target = targetOf(node);
+    if (target?.object?.type === 'ThisExpression') return OF_CONVERSATION.test(keyOf(target) ?? '');
+    return target && isCollection(declared.get(dotted(target))) && around(node).some(isFunction);
+  });
 }
 
 /** @type {(modules: import('./modules.js').Module[], names: string[], entry: string) => string[]} Returns the key `keep`. */
@@ -35,6 +39,7 @@ export function keptBy(modules, names, entry) {
     names.some((name) => pattern.test(name)),
   );
   const hasFiles = readsBack || paths.some((path) => IN_FILES.test(path));
-  const hasVariables = entry === '__main__' ? isChat : modules.some(hasState);
+  const hasVariables =
+    entry === '__main__' && !appServedBy(modules[0]) ? isChat : modules.some(hasState);
   return [...(hasVariables ? ['variables'] : []), ...(hasFiles ? ['files'] : [])];
 }

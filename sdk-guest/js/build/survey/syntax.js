@@ -2,9 +2,16 @@
 
 /** @typedef {any} Node A node of Babel's tree. After `parsed`, it also has its `parent`. */
 
-const NOT_CODE =
-  /^(parent|module|loc|extra|returnType|implements|(super)?[tT]ype(Annotation|Parameters|Arguments))$/;
-const ONLY_TYPES = /^TS(Interface|TypeAlias)Declaration$|^TSDeclareFunction$/;
+const NOT_CODE = new Set(
+  'parent module loc extra returnType implements typeAnnotation typeParameters typeArguments superTypeParameters superTypeArguments'.split(
+    ' ',
+  ),
+);
+const ONLY_TYPES = new Set([
+  'TSInterfaceDeclaration',
+  'TSTypeAliasDeclaration',
+  'TSDeclareFunction',
+]);
 const WRAPPER = /^(Await|TSAs|TSSatisfies|TSNonNull)Expression$|^TSTypeAssertion$/;
 
 /** @type {(tools: import('../program/toolchain.js').Toolchain, path: string, text: string) => Node} */
@@ -17,15 +24,42 @@ export function parsed({ parse }, path, text) {
     allowAwaitOutsideFunction: true,
     plugins,
   });
-  for (const node of within(program)) for (const child of childrenOf(node)) child.parent = node;
+  const nodes = [program];
+  for (const node of nodes) {
+    for (const child of childrenOf(node)) {
+      child.parent = node;
+      nodes.push(child);
+    }
+  }
   return program;
 }
 
+/** @type {<Key extends object, Value>(compute: (key: Key) => Value) => (key: Key) => Value} Computes each result once. */
+export function remembered(compute) {
+  const results = new WeakMap();
+  return (key) => {
+    if (!results.has(key)) results.set(key, compute(key));
+    return results.get(key);
+  };
+}
+
+/** Most nodes are visited several times. */
+const CHILDREN = Symbol('children');
+
 /** @type {(node: Node) => Node[]} */
-const childrenOf = (node) =>
-  Object.keys(node)
-    .flatMap((key) => (NOT_CODE.test(key) ? [] : node[key]))
-    .filter((child) => typeof child?.type === 'string' && !ONLY_TYPES.test(child.type));
+const childrenOf = (node) => (node[CHILDREN] ??= findChildren(node));
+
+/** @type {(node: Node) => Node[]} */
+function findChildren(node) {
+  const found = [];
+  for (const key of Object.keys(node)) {
+    const value = node[key];
+    if (typeof value !== 'object' || value === null || NOT_CODE.has(key)) continue;
+    for (const child of Array.isArray(value) ? value : [value])
+      if (typeof child?.type === 'string' && !ONLY_TYPES.has(child.type)) found.push(child);
+  }
+  return found;
+}
 
 /** @type {(node: Node, enters?: (node: Node) => boolean) => Node[]} Returns a node and all below it. */
 export function within(node, enters = () => true) {
