@@ -227,6 +227,9 @@ if __name__ == "__main__":
         case ["entries" | "survey" as question, project, *rest]:
             # The syntax trees stay until the end, so searching them for garbage only takes time.
             gc.disable()
+            from manes_program.virtual import prefer_python_of
+
+            prefer_python_of(Path(project))
             from manes_program import commands
 
             answer = commands.list_entries if question == "entries" else commands.describe

@@ -3,8 +3,6 @@
 import contextlib
 import io
 import json
-import os
-import re
 import sys
 from pathlib import Path
 
@@ -12,9 +10,10 @@ import manes_build
 
 from manes_program import Problem, bundle, entries, libraries, obstacles, private, survey
 from manes_program.component import Component
-from manes_program.own import advice, plan
-from manes_program.packages import Installed, site_of
+from manes_program.own import plan
+from manes_program.packages import Installed
 from manes_program.sources import Sources
+from manes_program.virtual import prefer_python_of, site_of
 
 
 def interfaces(project: Path, source: str) -> list[str]:
@@ -61,7 +60,7 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
     inputs += [file for package in installed.packages.values() for file in package.linked.values()]
     component = Component(project, installed, libraries.imports(sources, installed), wit, out)
     if not component.is_current():
-        component.build(lambda wanted: advice.for_import(sources, wanted))
+        component.build()
     out.with_suffix(".own").write_text(json.dumps(for_host), "utf-8")
     out.with_suffix(".program").write_text(text, "utf-8")
     out.with_suffix(".inputs").write_bytes(b"".join(bytes(file) + b"\n" for file in inputs))
@@ -69,7 +68,7 @@ def build(project: Path, source: str, function: str, wit: Path, out: Path) -> No
 
 def list_entries(project: Path, source: str | None = None) -> list[dict[str, object]]:
     """Returns what could get the events, in a source file or in the whole project."""
-    found = entries.find(project.resolve(), _site(project), source)
+    found = entries.find(project.resolve(), site_of(project.resolve()), source)
     if found and not source:
         # This saves a second start. If the entry has a problem and is chosen, the host asks again.
         with contextlib.suppress(Problem):
@@ -89,25 +88,5 @@ def _read(project: Path, source: str, function: str) -> tuple[Installed, Sources
 
 
 def _installed(project: Path) -> Installed:
-    _site(project)
+    prefer_python_of(project)
     return Installed(project.resolve())
-
-
-def _site(project: Path) -> Path | None:
-    if site := site_of(project.resolve()):
-        _prefer_python_of(site)
-    return site
-
-
-def _prefer_python_of(site: Path) -> None:
-    """Starts again with the program's own Python if that is newer, and so knows more syntax."""
-    minor = re.match(r"python3\.(\d+)", site.parent.name)
-    python = site.parents[2] / "bin/python"
-    if (
-        minor
-        and int(minor[1]) > sys.version_info.minor
-        and python.exists()
-        and not sys.flags.no_site
-    ):
-        # With -S, the `.pth` files of packages do not run.
-        os.execv(python, [str(python), "-B", "-S", *sys.argv])

@@ -2,7 +2,6 @@
 
 import csv
 import hashlib
-import os
 import re
 import shutil
 from collections.abc import Container, Iterable
@@ -13,6 +12,7 @@ from pathlib import Path
 import manes_extensions
 
 from manes_program import editable
+from manes_program.virtual import site_of
 
 #: ``manes._program.absent`` has stand-ins for these packages.
 REPLACED = {"truststore"}
@@ -21,20 +21,6 @@ _NATIVE = re.compile(r"\.(so(\.[\d.]+)?|dylib|pyd)$")
 _UNUSED = re.compile(
     r"\.(py[cix]|pxd|pth|[ach]|cpp|exe)$|\.dist-info/(?!METADATA|entry_points|top_level)"
 )
-
-
-def environment(project: Path) -> Path | None:
-    """Returns the virtual environment of a project."""
-    folders = [project / ".venv", project / "venv"]
-    if active := os.environ.get("VIRTUAL_ENV"):
-        folders.append(Path(active))
-    return next((folder for folder in folders if (folder / "lib").is_dir()), None)
-
-
-def site_of(project: Path) -> Path | None:
-    """Returns the folder with the packages of a project."""
-    folder = environment(project)
-    return max(folder.glob("lib/*/site-packages"), default=None) if folder else None
 
 
 def _normal(name: str) -> str:
@@ -139,9 +125,17 @@ class Installed:
             module = module.rpartition(".")[0]
         return self.modules.get(f"{module}.__init__") or self.modules.get(module, set())
 
+    @cached_property
+    def _unshared(self) -> dict[str, set[str]]:
+        found: dict[str, set[str]] = {}
+        for module, (owner, *others) in self.modules.items():
+            if not others:
+                found.setdefault(owner, set()).add(module)
+        return found
+
     def tops(self, name: str) -> list[str]:
         """Returns the outermost modules that belong to a package alone."""
-        own = {module for module, owners in self.modules.items() if owners == {name}}
+        own = self._unshared.get(name, set())
         return sorted(module for module in own if module.rpartition(".")[0] not in own)
 
     def closure(self, names: Iterable[str], without: Container[str] = ()) -> list[Package]:

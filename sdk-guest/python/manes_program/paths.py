@@ -5,6 +5,8 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 
+from manes_program.syntax import nodes_in
+
 _TAKES_PATHS = re.compile(
     r"(Path|Loader|Reader|\b(path\.\w+|joinpath|with_name|open|listdir|scandir|walk|[ir]?glob)"
     r"|^join|^files|resources\.files)$"
@@ -17,7 +19,7 @@ def used_in(tree: ast.AST) -> set[str]:
     """Returns the paths and parts of paths, with ``*`` for what is computed."""
     variables: dict[str, list[ast.AST]] = defaultdict(list)
     pending: list[ast.AST] = []
-    for node in ast.walk(tree):
+    for node in nodes_in(tree):
         for name, value in _bindings(node):
             (pending if _HOLDS_FOLDER.search(name) else variables[name]).append(value)
         match node:
