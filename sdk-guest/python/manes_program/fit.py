@@ -80,7 +80,7 @@ def _misfit(target: str, wanted: Import, suspects: dict[str, str], installed: In
     if f"{target}.".startswith(_HELD_STARTS):
         return (target, _UNKNOWN) if _REACHING_FURTHER.search(target) else None
     needed = (each.name for each in installed.closure(installed.owners(wanted.module)))
-    package = next((name for name in needed if name in native.HOPELESS), None)
+    package = max((name for name in needed if name in native.HOPELESS), default=None)
     return top, f"depends on {package}, which {MACHINE_CODE}" if package else _UNKNOWN
 
 

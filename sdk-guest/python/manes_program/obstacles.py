@@ -3,15 +3,14 @@
 import ast
 import re
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import PurePosixPath
 
 import manes_extensions
+from manes._program import advice
 
 from manes_program import Problem, bundle, fit, libraries, native, private
 from manes_program.entries.code import ID_FIELDS
 from manes_program.outline import Need
-from manes_program.own import advice
 from manes_program.packages import Installed
 from manes_program.sources import Sources, walk
 from manes_program.syntax import required
@@ -45,6 +44,8 @@ def of(sources: Sources, installed: Installed) -> dict[str, list[str]]:
     for verdict, files in bundle.data_files(sources).items():
         if verdict != bundle.PACKED:
             of_sandbox.append(f"{bundle.listed(sources, files)}: {verdict}")
+        if "`directories`" in verdict:
+            reasons.append(f"{bundle.listed(sources, files)}: the sandbox does not pack such data")
     of_sandbox += _databases(sources)
     unbuilt = []
     if installed.site:
@@ -61,10 +62,10 @@ def of(sources: Sources, installed: Installed) -> dict[str, list[str]]:
 def _unusable(sources: Sources, suspects: dict[str, str]) -> list[str]:
     reasons = suspects | {name: f"it {what}" for name, what in fit.POINTLESS.items()}
     found: dict[str, str] = {}
+    move = f"If the agent needs it, {advice.NATIVE}"
     for each in sources.imports:
         near = (top for top in reasons if top.startswith(each.module[:1]) and top not in found)
         for top in (top for top in near if each.need and libraries.uses([each], top)):
-            move = advice.for_import(sources, each)
             message = f"{each.place}: {top} will fail if it is used, because {reasons[top]}. {move}"
             found.setdefault(top, message)
         for target in each.targets:
@@ -72,7 +73,6 @@ def _unusable(sources: Sources, suspects: dict[str, str]) -> list[str]:
                 if re.fullmatch(pattern, target):
                     why = f"the package {package} needs machine code"
                     name = target.partition(":")[2]
-                    move = advice.for_import(sources, replace(each, names=(name,)))
                     found[name] = f"{each.place}: {name} will fail if it is used, because {why}. {move}"
     return list(found.values())
 

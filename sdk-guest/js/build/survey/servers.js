@@ -25,7 +25,8 @@ function serverOf(node) {
     [fieldOf(node, 'command'), ...(listed ? (valueOf(listed).elements ?? [undefined]) : [])].map(
       constantOf,
     );
-  return command.every((word) => word !== undefined) ? { command } : undefined;
+  // The user has to fill in the arguments that the program computes.
+  return command[0] ? { command: command.map((word) => word ?? '<value>') } : undefined;
 }
 
 /** @type {(node: Node, server: Server) => string} */
