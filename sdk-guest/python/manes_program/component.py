@@ -2,15 +2,16 @@
 
 import hashlib
 import json
+import os
 import shutil
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import manes_build
 import manes_extensions
-from manes._program import providers
+from manes._program import advice, providers
 
 from manes_program import Problem, interpreter, libraries, native, size
 from manes_program.outline import Import, Need
@@ -20,7 +21,10 @@ _CHANGED = (
     "Manes adapts this library, and the installed version has changed what it adapts. "
     "Install the version in docs/languages/python-libraries.md."
 )
-_OTHER = "Check that this import works in the virtual environment, and supports Python 3.14."
+_OTHER = (
+    "Check that this import works in the virtual environment, and supports Python 3.14. "
+    f"If it fails only here, {advice.NATIVE}."
+)
 
 
 class Component:
@@ -51,8 +55,8 @@ class Component:
             and all(self._covers(record, each) for each in self._imports)
         )
 
-    def build(self, advise: Callable[[Import], str]) -> None:
-        """Builds the component. ``advise`` says what to do about an import that cannot work."""
+    def build(self) -> None:
+        """Builds the component."""
         self._record.unlink(missing_ok=True)
         undeclared: set[str] = set()
         while True:
@@ -80,8 +84,9 @@ class Component:
                 break
             for mark in marks:
                 mark.touch()
-        for note in [*self._placeholders(report["placeholders"], advise), *report["notes"]]:
-            print(f"warning: {note}")
+        agent = os.environ.get("MANES_AGENT", "NAME")
+        for note in [*self._placeholders(report["placeholders"]), *report["notes"]]:
+            print(f"warning: {note}".replace("[agent.NAME.", f"[agent.{agent}."))
         shutil.rmtree(self._work / "lib")
         self._record.write_text(
             json.dumps({**report, "key": self._key(undeclared), "undeclared": sorted(undeclared)})
@@ -96,13 +101,12 @@ class Component:
         print(f"{error}; leaving out {', '.join(sorted(dispensable))}")
         self._dropped |= dispensable
 
-    def _placeholders(self, found: dict[str, str], advise: Callable[[Import], str]) -> Iterator[str]:
+    def _placeholders(self, found: dict[str, str]) -> Iterator[str]:
         for each in self._imports:
             if each.place and (target := next(filter(found.__contains__, each.targets), None)):
                 name = target.replace(":", ".")
                 warning = f"{each.place}: {name} will fail if it is used, because {found[target]}"
-                # The client of a model cannot move outside.
-                yield warning if self._owners(each) & self._dropped else f"{warning}. {advise(each)}"
+                yield f"{warning}. If the agent needs it, {advice.NATIVE}"
 
     def _left_out(self) -> set[str]:
         """Returns the packages that cannot load, so that they take no room in the snapshot."""
@@ -127,6 +131,7 @@ class Component:
     def _missing(self, report: Any) -> set[str]:
         """Returns the installed packages that an import has missed, such as those of an extra."""
         modules = [why["missing"] or "" for why in report["failed"].values()]
+        modules += report["wanted"]
         return {name for module in modules for name in self._installed.owners(module)}
 
     def _owners(self, wanted: Import) -> set[str]:
@@ -183,6 +188,7 @@ class Component:
             reasons |= dict.fromkeys(tops, size.NO_ROOM.format(name))
             left_out += tops
         plan |= {
+            "installed": self._outermost_modules(),
             "native": reasons,
             "left_out": [*left_out, *sorted(reasons.keys() & native.LACKING)],
         }
@@ -195,8 +201,14 @@ class Component:
         except interpreter.Stopped as end:
             # The interpreter ends itself after a trial, and after a failed import.
             if not report.is_file() or not json.loads(report.read_text())["has_stopped"]:
-                raise Problem(f"the import of the libraries has crashed:\n{end}") from None
+                raise Problem(f"the import of the libraries has crashed:\n{end}\n{_OTHER}") from None
         return json.loads(report.read_text())
+
+    def _outermost_modules(self) -> list[str]:
+        """Returns the installed modules at the top, or directly in a namespace."""
+        modules = self._installed.modules
+        near = (name for name in modules if name.count(".") < 2)
+        return sorted(name for name in near if f"{name.rpartition('.')[0]}.__init__" not in modules)
 
     def _is_required(self, wanted: Import) -> bool:
         # The standard library has modules for other systems, which programs import conditionally.

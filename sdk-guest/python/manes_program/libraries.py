@@ -45,6 +45,9 @@ def imports(sources: Sources, installed: Installed) -> list[Import]:
 def present(sources: Sources, installed: Installed) -> list[Import]:
     """Returns the installed modules that the program imports, or that its libraries will import for it."""
     found = [each for each in sources.imports if _is_present(each, installed)]
+    if uses(found, "langgraph") and (package := installed.packages.get("langgraph")):
+        if [int(part) for part in re.findall(r"\d+", package.version)] < [0, 2, 29]:
+            raise Problem(f"Manes cannot run LangGraph {package.version}; install 0.2.29 or newer")
     found += map(Import, _providers(sources, installed))
     needed = [name for module in _NEEDS if uses(found, module) for name in _NEEDS[module].split()]
     found += [Import(name) for name in needed if name in installed.modules]

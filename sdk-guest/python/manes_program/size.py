@@ -3,6 +3,8 @@
 from collections import Counter
 from collections.abc import Mapping
 
+from manes._program.advice import NATIVE
+
 from manes_program.outline import Import
 
 #: Large packages whose main clients need gRPC, and so cannot work. They stay only if there is room.
@@ -25,7 +27,7 @@ def advice(imports: list[Import], sizes: Mapping[str, int]) -> str:
             place = places.most_common(1)[0][0] or "loaded by a framework"
             lines.append(f"{mib:5} MiB  {name} ({place})")
     lines.append(
-        'If only tools use a library, add `outside.names = ["FILE:FUNCTION"]` for them to the agent\'s section. '
-        "Otherwise remove the imports that this agent does not need, or split the program into several agents."
+        "Remove the imports that this agent does not need, split the program into several agents, "
+        f"or {NATIVE}."
     )
     return "\n".join(lines)

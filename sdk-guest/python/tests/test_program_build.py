@@ -13,7 +13,7 @@ ANSWER = "\ndef answer(data): ...\n"
 class Project:
     def __init__(self, folder):
         self.folder, self.snapshots, self.failed = folder, 0, lambda: {}
-        self.placeholders, self.mib = {}, {}
+        self.placeholders, self.mib, self.wanted = {}, {}, []
         self.write({".manes/world.wit": ""})
 
     def write(self, files):
@@ -32,7 +32,7 @@ class Project:
         plan = json.loads((work / "entry/plan.json").read_text())
         self.imported = list(plan["imports"])
         self.staged = {each.name for each in (work / "lib/site-packages").iterdir()} - {"manes"}
-        report = {"failed": self.failed(), "notes": [], "loaded": self.imported}
+        report = {"failed": self.failed(), "notes": [], "wanted": self.wanted, "loaded": self.imported}
         report |= {"placeholders": self.placeholders, "broken": self.placeholders}
         sizes = {name: mib << 20 for name, mib in self.mib.items() if name not in plan["left_out"]}
         (work / "entry/report.json").write_text(json.dumps(report | {"sizes": sizes}))
@@ -77,6 +77,20 @@ def test_the_component_has_only_the_needed_packages(project):
     project.failed = lambda: {} if "undeclared" in project.staged else missed
     project.build("def answer():\n import shop")
     assert project.staged == {"shop", "base", "turbo", "undeclared"}
+
+
+def test_an_extra_that_a_library_insists_on_goes_along(project):
+    project.install("shop", 'client; extra == "client"')
+    project.install("client")
+    project.wanted = ["client"]
+    project.build("import shop" + ANSWER)
+    assert project.staged == {"shop", "client"}
+
+
+def test_a_langgraph_that_is_too_old_is_named(project):
+    project.write({".venv/lib/python3.10/site-packages/langgraph-0.2.3.dist-info/RECORD": "langgraph/graph.py"})
+    with pytest.raises(Problem, match="LangGraph 0.2.3; install"):
+        project.build("import langgraph.graph" + ANSWER)
 
 
 def test_the_name_of_a_model_brings_its_provider(project):
@@ -224,7 +238,7 @@ def test_a_component_that_is_too_large_names_its_largest_libraries(project):
         project.build("import small, tiny\nfrom large import lazy\nimport large" + ANSWER)
     _, *largest, advice = str(raised.value).splitlines()
     assert largest == ["  200 MiB  large (agent.py:2)", "   60 MiB  small (agent.py:1)"]
-    assert "outside.names" in advice
+    assert "[agent.NAME.native]" in advice
 
 
 def test_a_file_that_is_granted_outside_needs_no_other_grant(project, monkeypatch, capsys):

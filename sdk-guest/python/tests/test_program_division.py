@@ -121,7 +121,7 @@ def test_a_rule_that_outside_code_would_pass_by_is_reported(own, capsys):
 def test_an_obstacle_has_the_line_for_the_manifest(own):
     own.build("import subprocess\ndef ls(): subprocess.run('ls')\ndef answer(): ls()")
     [obstacle] = commands.describe(own.folder, "agent.py", "answer")["obstacles"]
-    assert '`outside.names = ["agent.py:ls"]`' in obstacle
+    assert "[agent.NAME.native]" in obstacle
 
 
 FACTORY = """

@@ -199,11 +199,6 @@ def test_a_message_of_an_early_langchain_has_a_text_and_a_json_form():
     assert values.write([message(content="a")]) == '[{"content":"a"}]'
 
 
-def test_the_error_for_a_process_says_what_to_do():
-    error = OSError(58, "wasi does not support processes.")
-    assert "outside.names" in str(failures.judge(error, []))
-
-
 @pytest.mark.parametrize(
     ("text", "function", "setting"),
     [

@@ -1,16 +1,26 @@
 """Stand-ins for modules that libraries import at their top, and that a component lacks."""
 
+import asyncio
 import enum
+import errno
+import os
 import socket
+import subprocess
 import sys
 from collections.abc import Callable
 from importlib.machinery import ModuleSpec
 from types import ModuleType, SimpleNamespace
-from typing import NoReturn
+from typing import Any, NoReturn
 
-from manes._program.hooks import replace
+from manes._program import advice, losses
+from manes._program.hooks import after_import, replace
 
-_NO_SOCKETS = "the sandbox has no sockets; send requests with an HTTP client, such as httpx or aiohttp"
+_NO_SOCKETS = (
+    "the sandbox has no sockets; send requests with an HTTP client, such as httpx or aiohttp, "
+    f"or {advice.NATIVE}, and name the server in its key `connect`"
+)
+_NO_PROCESSES = f"the sandbox cannot start a process; do without it, or {advice.NATIVE}"
+_HOST = "manes"
 
 
 def install() -> None:
@@ -18,9 +28,35 @@ def install() -> None:
     # Libraries open sockets to test for features. The host would record each as a denied call.
     refuse = _refusal(OSError, _NO_SOCKETS)
     replace(socket.socket, __init__=refuse)
-    replace(socket, getaddrinfo=refuse, gethostbyname=refuse, gethostname=lambda: "manes")
+    replace(socket, getaddrinfo=_look_up, gethostbyname=_look_up, gethostname=lambda: _HOST)
+    _refuse_processes()
     _add_ssl()
     _add("truststore", SSLContext=_Context, inject_into_ssl=_ignore, extract_from_ssl=_ignore)
+
+
+def _look_up(host: object, *arguments: object, **options: object) -> NoReturn:
+    if host != _HOST:
+        losses.warn(_NO_SOCKETS)
+    raise OSError(_NO_SOCKETS)
+
+
+def _refuse_processes() -> None:
+    """Each function raises the kind of error that libraries expect of a platform without processes."""
+    refuse, lack = _refusal(OSError, _NO_PROCESSES), _refusal(NotImplementedError, _NO_PROCESSES)
+    replace(subprocess.Popen, __init__=_start)
+    replace(os, system=refuse)
+    replace(asyncio.BaseEventLoop, _make_subprocess_transport=lack)
+    after_import("multiprocessing.process", lambda module: replace(module.BaseProcess, start=refuse))
+    after_import("multiprocessing.context", lambda module: replace(module.BaseContext, Pool=refuse))
+    after_import("concurrent.futures.process", lambda module: replace(module, _check_system_limits=lack))
+
+
+def _start(process: object, args: Any, *arguments: object, **options: object) -> NoReturn:
+    # Libraries label their traces with the current commit.
+    is_label = isinstance(args, list) and args[:2] in (["git", "describe"], ["git", "rev-parse"])
+    if not (is_label and losses.is_by_library()):
+        losses.warn(_NO_PROCESSES)
+    raise OSError(errno.ENOTSUP, _NO_PROCESSES)
 
 
 def _add(name: str, **attributes: object) -> None:
@@ -30,6 +66,7 @@ def _add(name: str, **attributes: object) -> None:
 
 def _refusal(kind: type[Exception], message: str) -> Callable[..., NoReturn]:
     def refuse(*arguments: object, **options: object) -> NoReturn:
+        losses.warn(message)
         raise kind(message)
 
     return refuse

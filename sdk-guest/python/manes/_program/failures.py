@@ -5,7 +5,7 @@ import traceback
 from collections.abc import Container, Iterator
 
 from manes._failure import Reject, Retry, Unavailable
-from manes._program import advice
+from manes._program import activation
 from manes._program.exchange import ERROR_HEADER
 
 _HINTS: dict[type[BaseException], str] = {
@@ -52,8 +52,6 @@ def _hint(error: BaseException) -> str:
         )
     if isinstance(error, AttributeError) and error.obj is None and error.name in _OF_STORES:
         return 'if this is the store of a graph, grant `memory = ["user/store/*", "agent/store/*"]`'
-    if isinstance(error, OSError) and "does not support processes" in str(error):
-        return advice.to_move(reversed(list(traceback.walk_tb(error.__traceback__))))
     # An error of the SDK has its own advice.
     return "" if "`directories" in str(error) else _HINTS.get(type(error), "")
 
@@ -69,5 +67,5 @@ def _causes(error: BaseException | None) -> Iterator[BaseException]:
 def _place(error: BaseException, own_files: Container[str]) -> str:
     for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
         if frame.f_code.co_filename in own_files and line:
-            return f" ({frame.f_code.co_filename.removeprefix('/')}:{line})"
+            return f" ({activation.shown(frame.f_code.co_filename)}:{line})"
     return ""

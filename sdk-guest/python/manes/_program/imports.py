@@ -7,6 +7,7 @@ code that handles a failed import still gets the error, so libraries keep their 
 import ast
 import builtins
 import functools
+import importlib
 import sys
 import traceback
 from collections.abc import Collection, Mapping, Sequence
@@ -14,14 +15,18 @@ from importlib.util import resolve_name
 from types import FrameType
 from typing import Any
 
-from manes._program import activation, placeholders
+from manes._program import activation, missed, placeholders
 
 #: The modules that cannot load, each with the reason.
 broken: dict[str, str] = {}
+#: The missing modules for whose lack a library has refused to load. The build adds the installed ones.
+wanted: set[str] = set()
 
-_real_import = builtins.__import__
+_real_import, _real_import_module = builtins.__import__, importlib.import_module
 #: The top modules of the packages with machine code, each with the reason why it would not load.
 _native: dict[str, str] = {}
+#: The installed module behind each reason in ``broken`` that is about one.
+_lacks: dict[str, str] = {}
 #: What a module raises if the platform lacks a constant, a function or a real class.
 _OF_THE_PLATFORM = (
     AttributeError,
@@ -38,7 +43,7 @@ def install(native: Mapping[str, str], left_out: Collection[str]) -> None:
     """Replaces ``__import__``. ``left_out`` names those native modules that are known to fail."""
     _native.update(native)
     broken.update({name: native[name] for name in left_out})
-    builtins.__import__ = _import
+    builtins.__import__, importlib.import_module = _import, _import_module
 
 
 def reason(module: str) -> str | None:
@@ -68,14 +73,18 @@ def _import(
         except Exception as error:
             culprit = _note(error, (globals or {}).get("__name__", ""))
             if not culprit or _has_fallback(sys._getframe(1)):
+                _report(target, error)
                 raise
             if target in sys.modules and fromlist:
+                _want(culprit)
                 return _with_names(sys.modules[target], fromlist, broken[culprit])
             if not reason(target):
                 raise
     culprit = _above(target, broken)
     if _has_fallback(sys._getframe(1)):
+        missed.warn(culprit, broken[culprit], sys._getframe(1))
         raise ModuleNotFoundError(f"No module named {target!r}: {broken[culprit]}", name=culprit)
+    _want(culprit)
     if fromlist:
         return placeholders.of(target, broken[culprit])
     if parent := culprit.rpartition(".")[0]:
@@ -85,6 +94,31 @@ def _import(
         )
         return sys.modules[target.partition(".")[0]]
     return placeholders.of(culprit, broken[culprit])
+
+
+def _want(culprit: str) -> None:
+    if cause := _lacks.get(broken[culprit]):
+        wanted.add(cause)
+
+
+def _import_module(name: str, package: str | None = None) -> Any:
+    try:
+        return _real_import_module(name, package)
+    except ImportError as error:
+        _report(name, error)
+        raise
+
+
+def _report(target: str, error: Exception) -> None:
+    module = _above(target, broken) or _first_missing(error)
+    missed.warn(module, reason(module), sys._getframe(2))
+
+
+def _first_missing(error: BaseException | None) -> str:
+    """Returns the module that is missing, also if a library has raised its own error about it."""
+    while error and not (isinstance(error, ModuleNotFoundError) and error.name):
+        error = error.__context__
+    return getattr(error, "name", "")
 
 
 def _with_names(module: Any, names: Sequence[str], why: str) -> Any:
@@ -125,6 +159,9 @@ def _note(error: Exception, importer: str) -> str | None:
         return None
     else:
         why = f"the import of {culprit} fails with {type(error).__name__}: {str(error)[:200]}"
+        if (cause := _first_missing(error)) in missed.installed and not reason(cause):
+            why = f"it needs the installed module {cause}, which no file of the program imports"
+            _lacks[why] = cause
     broken[culprit] = why
     return culprit
 

@@ -7,12 +7,11 @@ Every use that would need its value fails.
 import functools
 import inspect
 import sys
-import traceback
 from abc import ABCMeta
 from types import FrameType
 from typing import Any, NoReturn, Union
 
-from manes._program import activation, advice
+from manes._program import activation, advice, losses
 
 #: Modules that print and compare the types in annotations.
 _DESCRIBING = frozenset(
@@ -51,21 +50,10 @@ def _refuse(path: str, why: str) -> NoReturn:
     )
     message = (
         f"{path} does not work in the sandbox, because {why}. "
-        f"{first} without it, or {advice.to_move(traceback.walk_stack(sys._getframe()))}"
+        f"{first} without it, or {advice.NATIVE}"
     )
-    # A tool may catch the error and go on. An import that fails is reported if it is ever used.
-    if activation.event and not _is_in_library_import(sys._getframe(1)):
-        activation.warn_once(message + activation.place())
+    losses.warn(message)
     raise NotInSandbox(message, why)
-
-
-def _is_in_library_import(frame: FrameType | None) -> bool:
-    """Returns whether the top level of a library runs, with no code of the program in between."""
-    while frame and frame.f_code.co_filename not in activation.own_files:
-        if frame.f_code.co_name == "<module>":
-            return True
-        frame = frame.f_back
-    return False
 
 
 def _is_top_of_library(frame: FrameType) -> bool:

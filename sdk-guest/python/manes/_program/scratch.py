@@ -12,17 +12,19 @@ import shutil
 import stat
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import IO, Any, cast
 
-from manes._program import activation, environment, files, settings, withheld
+from manes._program import activation, environment, files, losses, settings, withheld
 from manes._program.hooks import replace
 
-#: The folders whose content nobody expects to stay.
+#: The folders that exist beside the project.
 FOLDERS = ("/tmp", environment.DEFAULTS["HOME"])
+#: The folders in the home folder where libraries put their own caches, ids and logs.
+_OF_LIBRARIES = (".config", ".crewai", ".local")
 
-#: The paths that have changed outside these folders, if the thread keeps its files.
+#: The paths that have changed, if the thread keeps its files.
 changed: set[str] | None = None
 #: Functions that get the path of a file before it moves.
 before_rename: list[Callable[[str], None]] = []
@@ -71,14 +73,22 @@ def has(path: Any) -> bool:
     path = os.path.abspath(os.fsdecode(path))
     granted = settings.folder_of(path)
     # A grant of `/` does not take the two folders away.
-    if granted and not (granted == "/" and _is_temporary(path)):
+    if granted and not (granted == "/" and _is_below(path, FOLDERS)):
         activation.has_acted = True
         return False
     return isinstance(files.find(os.path.dirname(path)), dict)
 
 
+def _is_below(path: str, folders: Iterable[str]) -> bool:
+    return any(f"{path}/".startswith(f"{folder}/") for folder in folders)
+
+
 def _is_temporary(path: str) -> bool:
-    return any(f"{path}/".startswith(f"{folder}/") for folder in FOLDERS)
+    """Returns whether nobody expects a file to stay."""
+    home = environment.DEFAULTS["HOME"]
+    if _is_below(path, (f"{home}/{name}" for name in _OF_LIBRARIES)):
+        return losses.is_by_library()
+    return _is_below(path, (FOLDERS[0], f"{home}/.cache"))
 
 
 def _error(number: int, path: Any) -> OSError:
@@ -95,7 +105,7 @@ def _place(path: Any) -> tuple[dict[str, files.Node], str]:
 
 
 def note_change(path: Any, is_silent: bool = False) -> None:
-    """Keeps a change outside the two folders, or warns, because the author probably wants to keep it."""
+    """Keeps a change that is not temporary, or warns, because the author probably wants to keep it."""
     path = os.path.abspath(os.fsdecode(path))
     if not activation.event or _is_temporary(path):
         return
@@ -104,8 +114,9 @@ def note_change(path: Any, is_silent: bool = False) -> None:
         activation.has_kept = True
         activation.file_changes += 1
     elif not is_silent:
+        name = path if _is_below(path, FOLDERS) else activation.shown(path)
         activation.warn_once(
-            f"{path.removeprefix('/')} is written only until this event ends; to keep it, grant its "
+            f"{name} is written only until this event ends; to keep it, grant its "
             'folder with `directories`, or let the thread keep it with `keep = ["files"]`'
         )
 

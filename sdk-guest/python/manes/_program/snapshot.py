@@ -18,6 +18,7 @@ from manes._program import (
     hooks,
     imports,
     lasting,
+    missed,
     patches,
     placeholders,
     scratch,
@@ -39,6 +40,7 @@ def prepare(folder: Path) -> dict[str, object]:
     plan = json.loads((folder / "plan.json").read_text())
     _adapt()
     imports.install(plan["native"], plan["left_out"])
+    missed.installed.update(plan["installed"])
     # These import `http.client`, which has to find the stand-in for `ssl`.
     from manes._program import clients, exports, graphs, rehearsal
 
@@ -55,6 +57,7 @@ def prepare(folder: Path) -> dict[str, object]:
     loaded = {*sys.modules, *(each.replace(":", ".") for each in plan["imports"] - failed.keys())}
     report = {"failed": failed, "notes": notes, "loaded": sorted(loaded), "has_stopped": stops}
     report |= {"placeholders": _placeholders, "broken": imports.broken, "sizes": sizes}
+    report["wanted"] = sorted(imports.wanted)
     (folder / "report.json").write_text(json.dumps(report))
     if stops:
         os._exit(1)
