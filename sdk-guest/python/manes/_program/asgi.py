@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import kept, replies, settings, turn, values, wsgi
+from manes._program import kept, leftovers, replies, settings, turn, values, wsgi
 
 Message = dict[str, Any]
 #: Characters of an error's body that the failure shows.
@@ -61,7 +61,8 @@ async def _request(app: Any, event: Event, thread: kept.Thread, data: Any) -> Dr
 
     async with _lifespan(app) as state:
         with thread.variables(with_libraries=True):
-            await app({**scope, "state": state}, inbox.get, send)
+            async with leftovers.awaited():
+                await app({**scope, "state": state}, inbox.get, send)
     return _result(route, sent, f"{event.topic}.done")
 
 

@@ -21,6 +21,7 @@ from manes._program import (
     expression,
     graphs,
     kept,
+    leftovers,
     scripts,
     settings,
     turn,
@@ -138,7 +139,7 @@ def _call(module: str, name: str, event: Event, thread: kept.Thread) -> Any:
     is_context = isinstance(entry, contextlib.ContextDecorator | contextlib.AsyncContextDecorator)
     is_context |= is_made and (hasattr(entry, "__enter__") or hasattr(entry, "__aenter__"))
     if _is_object(entry) or is_context or not callable(entry):
-        return asyncio.run(_use_product(entry, name, event, thread))
+        return leftovers.run(_use_product(entry, name, event, thread))
     if is_made:
         expression.hold(entry, sys.modules[module])
     activation.is_starting = False
@@ -150,7 +151,7 @@ def _call(module: str, name: str, event: Event, thread: kept.Thread) -> Any:
     with thread.variables(with_libraries=True):
         result = entry(*arguments, **options)
         if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
-            result = asyncio.run(_awaited(result))
+            result = leftovers.run(_awaited(result))
         elif isinstance(result, Iterator):
             result = _joined(list(result))
     if graphs.is_graph(result) or agents.is_agent(result):
@@ -196,7 +197,8 @@ async def _use(entry: Any, name: str, event: Event, thread: kept.Thread) -> Any:
     if not _is_object(entry):
         raise _unknown(entry, name)
     with thread.variables(with_libraries=False):
-        return await (graphs.invoke if graphs.is_graph(entry) else agents.run)(entry, event)
+        async with leftovers.awaited():
+            return await (graphs.invoke if graphs.is_graph(entry) else agents.run)(entry, event)
 
 
 def _unknown(entry: object, name: str) -> Reject:
@@ -207,10 +209,11 @@ def _unknown(entry: object, name: str) -> Reject:
 
 
 async def _awaited(result: Any) -> Any:
-    if inspect.isawaitable(result):
-        result = await result
-    if isinstance(result, AsyncIterator):
-        return _joined([piece async for piece in result])
+    async with leftovers.awaited():
+        if inspect.isawaitable(result):
+            result = await result
+        if isinstance(result, AsyncIterator):
+            return _joined([piece async for piece in result])
     return _joined(list(result)) if isinstance(result, Iterator) else result
 
 
