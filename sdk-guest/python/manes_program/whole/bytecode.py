@@ -4,12 +4,14 @@ import contextlib
 import os
 import py_compile
 import re
+import textwrap
 import warnings
 from collections.abc import Iterator
 from importlib.util import cache_from_source
 from pathlib import Path
 
 _IMPORT = re.compile(r"^( *)(?:from +(\.*)([\w.]*) +)?import +(\([^)]*\)|.+)", re.MULTILINE)
+_TRIED = re.compile(r"^try:.*\n((?: .*\n|\n)+)", re.MULTILINE)
 #: A package with more indented imports than this is a catalogue, from which a program takes a few names.
 _CATALOGUE = 60
 
@@ -34,12 +36,12 @@ def write(site: Path, modules: list[str]) -> None:
 
 
 def _imported(text: str, package: str, wanted: set[str]) -> Iterator[str]:
-    found = _IMPORT.findall(text)
+    found = _IMPORT.findall(_TRIED.sub(lambda block: textwrap.dedent(block[1]), text))
     is_catalogue = sum(bool(indent) for indent, *_ in found) > _CATALOGUE
     for indent, dots, module, listed in found:
         base = package.rsplit(".", len(dots) - 1)[0] if dots else ""
         for name in re.findall(r"([\w.*]+)(?: +as +\w+)?", re.sub("#.*", "", listed)):
             whole = ".".join(filter(None, [base, module, name]))
-            is_near = len(indent) <= 4 or whole.partition(".")[0] == package.partition(".")[0]
-            if not indent or name in wanted or (is_near and not is_catalogue):
+            is_near = whole.partition(".")[0] == package.partition(".")[0]
+            if not indent or (is_near and (name in wanted or not is_catalogue)):
                 yield whole

@@ -8,14 +8,16 @@ from pathlib import Path
 from manes_program import bundle, private
 from manes_program.sources import Sources
 
-#: The most bytes of all files, and the total beyond which only files that the program names are added.
-BYTES_MAX, UNNAMED_BYTES_MAX = 16 << 20, 4 << 20
+#: The most bytes of the files whose path has a word of the program, and of all others.
+NAMED_BYTES_MAX, OTHER_BYTES_MAX = 16 << 20, 2 << 20
 FILES_MAX = 3000
 
 #: A program does not miss these.
 _FOREIGN = re.compile(r"\.env.*|\.(git|hg|manes|svn|venv)|__pycache__|node_modules|manes\.(toml|lock)")
 _CODE = (".py", ".pyi", ".js", ".mjs", ".ts", ".tsx", ".so")
 _PROSE = (".md", ".mdx", ".rst", ".html", ".j2", ".jinja", ".jinja2")
+#: The beginnings of pictures and machine code, in which a search for settings is slow and useless.
+_OPAQUE = (b"\x89PNG", b"\xff\xd8\xff", b"GIF8", b"\x7fELF")
 _OF_LOGINS = re.compile(r"(^|/)\.(aws|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh)(/|$)|\.(jks|p12|pfx)$")
 #: The rest of a value, and the values that only say where a key belongs.
 _REST = re.compile(rb"[\w+/-]*")
@@ -74,15 +76,17 @@ class Selection:
         is_aside = path.name.startswith(".") or path.suffix == ".log" or os.path.exists(path / "CACHEDIR.TAG")
         return _UNNAMED if is_aside and path.name not in self._words else None
 
-    def _is_named(self, file: Path) -> bool:
-        return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/"))
+    def _is_named(self, file: Path, last: int = 0) -> bool:
+        """Returns whether a file is code, or a text of the program has a part of its path, or one of the last."""
+        return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/")[-last:])
 
     def _choose(self, found: list[Path]) -> None:
-        ignored, used = bundle._ignored(self._sources, [file.resolve() for file in found]), 0
+        ignored = bundle._ignored(self._sources, [file.resolve() for file in found])
+        room = [NAMED_BYTES_MAX, OTHER_BYTES_MAX]
         for is_unnamed, size, file in sorted((not self._is_named(each), each.stat().st_size, each) for each in found):
-            if file.resolve() in ignored and is_unnamed:
+            if file.resolve() in ignored and not self._is_named(file, last=2):
                 self.left_out[file] = _UNNAMED
-            elif used + size > (UNNAMED_BYTES_MAX if is_unnamed else BYTES_MAX) or len(self.files) >= FILES_MAX:
+            elif size > room[is_unnamed] or len(self.files) >= FILES_MAX:
                 self.left_out[file] = _LARGE
             else:
                 self.inputs.append(file)
@@ -90,7 +94,7 @@ class Selection:
                     self.left_out[file] = _SECRET
                 else:
                     self.files.append(file)
-                    used += size
+                    room[is_unnamed] -= size
 
 
 def _is_foreign(path: Path) -> bool:
@@ -102,7 +106,7 @@ def _may_have_secret(name: str, content: bytes) -> bool:
     """Code talks about tokens without having any, and examples of settings have placeholders."""
     if private._line_of_key(content) or (private._NAME.search(name) and not name.endswith(_CODE + _PROSE)):
         return True
-    for found in () if name.endswith(_CODE) else private._CONTENT.finditer(content):
+    for found in () if name.endswith(_CODE) or content.startswith(_OPAQUE) else private._CONTENT.finditer(content):
         rest = _REST.match(content, found.end())
         value = found[0] + (rest[0] if rest and not found[0].endswith(b"@") else b"")
         if not (private._PLACEHOLDER.search(value) or _NO_KEY.search(value)):
