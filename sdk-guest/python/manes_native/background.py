@@ -1,6 +1,8 @@
 """Lets the threads and processes that a program has started finish after its answer, or names them."""
 
+import asyncio
 import atexit
+import functools
 import sys
 import threading
 import time
@@ -10,14 +12,15 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from manes import _started as calls
-from manes._program import activation
+from manes._program import activation, kept, scripts
 
 from manes_native import channel, missing
-from manes_native.wrapping import wrap_method
+from manes_native.wrapping import wrap, wrap_method
 
 #: Seconds to wait for work, and for work that may well be endless: daemons, timers and subprocesses.
 _PATIENCE, _GLANCE = 60.0, 2.0
 _PAUSE = 0.01
+_time_of_answer = functools.cache(time.monotonic)
 
 #: The work that a line of the program has started: its place, its thread, and whether it is still going on.
 _started: list[tuple[str, threading.Thread | None, Callable[[], bool]]] = []
@@ -29,11 +32,19 @@ def watch() -> None:
     atexit._clear()
     wrap_method(threading.Thread, "start", _start)
     wrap_method(ThreadPoolExecutor, "submit", _submit)
+    wrap_method(kept.Thread, "changes", _changes)
+    wrap(scripts, "run", _run_script)
 
 
 def finish() -> None:
+    """Does what the end of a process would."""
+    _wait()
+    atexit._run_exitfuncs()
+
+
+def _wait() -> None:
     """Returns when all work is done, waits for more, or has had its time."""
-    begun = time.monotonic()
+    begun = _time_of_answer()
     # A worker that has just got a job still looks idle.
     is_settled = not any(is_running() for _, _, is_running in _started)
     while True:
@@ -47,7 +58,19 @@ def finish() -> None:
         activation.warn_once(
             f"{name} is cut off, because the event has ended; wait for it, or use a schedule (docs/operation.md)"
         )
-    atexit._run_exitfuncs()
+
+
+def _changes(real: Any, /, *given: Any) -> Any:
+    """The kept variables include what the threads still add."""
+    _wait()
+    return real(*given)
+
+
+def _run_script(real: Any, /, *given: Any) -> Any:
+    """A script may end with ``sys.exit``."""
+    printed = real(*given)
+    finish()
+    return printed
 
 
 def _work() -> Iterator[tuple[str, float]]:
@@ -64,7 +87,8 @@ def _work() -> Iterator[tuple[str, float]]:
             name = f"the thread with {own[-1]}" if own else "a thread"
             yield name + places.get(thread, ""), _GLANCE if is_endless else _PATIENCE
     yield from ((f"a job{place}", _PATIENCE) for place, thread, is_running in _started if not thread and is_running())
-    if any(each.get_loop().is_running() for each in list(calls.waiting.values())):
+    loops = {each.get_loop() for each in list(calls.waiting.values())} - {asyncio._get_running_loop()}
+    if any(loop.is_running() for loop in loops):
         yield "a request of another event loop", _PATIENCE
     for process, place in missing.processes:
         # A process that takes commands from the program, such as a shell, only waits for the next one.

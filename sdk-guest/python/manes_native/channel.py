@@ -146,10 +146,10 @@ def _read(lines: Iterable[bytes]) -> None:
         for line in map(json.loads, lines):
             if request := unanswered.get(line.get("id")):
                 request.receive(line)
-    except MemoryError:
-        os.write(2, b"MemoryError\n")
+    except (MemoryError, ValueError) as error:
+        os.write(2, f"cannot read an answer of the host: {error!r}\n".encode())
     finally:
-        os._exit(1)
+        os._exit(0)
 
 
 def _disconnect() -> None:

@@ -1,5 +1,6 @@
 """The start of the process."""
 
+import contextlib
 import ctypes
 import gc
 import json
@@ -39,6 +40,8 @@ def main(folder: Path) -> None:
     _adapt_libraries(plan)
     preloading.run(plan, is_parent=bool(runner))
     after_import("langgraph.pregel", lambda _: graphs.adapt())
+    for name in ("langgraph.checkpoint.memory", "langgraph.store.memory"):
+        after_import(name, _load_graphs)
     notes = _differences(plan)
     if runner:
         gc.collect()
@@ -74,6 +77,14 @@ def _adapt_libraries(plan: dict[str, Any]) -> None:
     after_import("langgraph.pregel._utils", graphs.cache_disassembly)
     if (tables := Path(sys.prefix, "lib/manes/tiktoken/tables")).is_dir():
         after_import("tiktoken", lambda tiktoken: for_tiktoken.adapt(tiktoken, tables))
+
+
+def _load_graphs(module: object) -> None:
+    """A program can create its checkpointer before it imports graphs, whose import makes checkpointers last."""
+    others = [each for name, each in list(sys.modules.items()) if name.startswith("langgraph.") and each is not module]
+    if not any(getattr(each.__spec__, "_initializing", False) for each in others):
+        with contextlib.suppress(ModuleNotFoundError):
+            __import__("langgraph.pregel")
 
 
 def _differences(plan: dict[str, Any]) -> list[str]:

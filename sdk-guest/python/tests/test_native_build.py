@@ -1,0 +1,76 @@
+"""What a native program gets of its project."""
+
+import json
+import subprocess
+
+import pytest
+from native_host import Native
+
+KEY = "sk-proj-" + "a1B2c3D4e5F6g7H8i9J0" * 3
+
+
+@pytest.fixture
+def native(tmp_path):
+    return Native(tmp_path)
+
+
+def test_the_copy_has_the_project_without_its_secrets(native):
+    wanted = {
+        "skills/a/SKILL.md": "a",
+        "tokens.py": "token = computed_value",
+        "settings.yaml": "api_key: your_api_key",
+        ".claude/rules.md": "a",
+        "shop.db": "a",
+    }
+    hidden = dict.fromkeys([".env", "a/.env.local", ".manes/a", ".netrc", "credentials.json", "vault/a", "old.db"], "a")
+    hidden |= {"notes.md": KEY, "unused.py": repr(KEY), "db.yaml": "password: hunter2hunter2", "mounted/a": "a"}
+    native.write(wanted | hidden | {".gitignore": "*.db", "../elsewhere": "a"})
+    for name, target in (("a.txt", ".env"), ("b.txt", "../elsewhere"), ("c.txt", "vault/a"), ("skills/loop", "..")):
+        (native.project / name).symlink_to(target)
+    subprocess.run(["git", "init", "-q"], cwd=native.project, check=True)
+    native.build(
+        "open('ran', 'w')\ndef f(): return '.claude', 'shop.db', '.env', '.netrc'",
+        MANES_PRIVATE_PATHS=f"{native.project}/vault",
+        MANES_OUTSIDE_FOLDERS=f"{native.project}/mounted",
+    )
+    assert set(native.program["files"]) == {"agent.py", *wanted}
+    assert not (native.project / "ran").exists()
+    inputs = (native.folder / "a.inputs").read_text().splitlines()
+    assert {f"{native.project}/{name}" for name in ("skills", "shop.db", "db.yaml")} <= set(inputs)
+
+
+def test_a_search_for_what_is_left_out_warns(native):
+    native.write({f"{name}/secret.txt": "a" for name in "abcde"})
+    native.build("""
+        import glob, pathlib, shutil, sqlite3, subprocess
+        def f(text):
+            pathlib.Path("a/secret.txt").exists()
+            glob.glob("b/*")
+            subprocess.run("cat c/secret.txt", shell=True)
+            shutil.copy2("agent.py", "copy.py", follow_symlinks=False)
+            sqlite3.connect("d/secret.txt")
+    """)
+    warnings = native.turn().warnings
+    assert "did not get a/secret.txt (agent.py:4), as it may have a secret" in warnings
+    assert [name for name in "abcde" if f'host = "{name}"' in warnings] == [*"abcd"]
+
+
+def test_an_editable_project_runs_from_its_copy(native):
+    info = native.site / "shop-1.dist-info"
+    native.write({"src/shop/__init__.py": "V = 'deployed'", native.site / "shop.pth": f"{native.project}/src"})
+    native.write({info / "RECORD": "shop.pth,,", info / "direct_url.json": '{"editable": true}'})
+    native.build("""
+        import shop, subprocess
+        def f(text): return shop.V, subprocess.getoutput("python -c 'import shop; print(shop.V)'")
+    """)
+    native.write({"src/shop/__init__.py": "V = 'edited'"})
+    assert json.loads(native.turn().text) == ["deployed"] * 2
+
+
+def test_libraries_get_bytecode_and_other_versions_warn(native):
+    for name, text in (("outer", "import inner"), ("inner", ""), ("unused", "")):
+        native.install(name, text)
+    native.build("import outer\ndef f(text): pass")
+    assert {file.name.partition(".")[0] for file in native.site.glob("__pycache__/*")} == {"outer", "inner"}
+    (native.site / "inner-1.0.dist-info").rename(native.site / "inner-2.0.dist-info")
+    assert "was built with inner-1.0, which" in native.turn().warnings
