@@ -255,7 +255,7 @@ test('an expression reaches into an object, or passes several arguments', () => 
       'new Desk().ask',
     ],
     [
-      'export class Desk { private constructor(a) {} static async create() {} run(query) {} }',
+      'export class Desk { private constructor(a) {} static async create() {} run(query): void; run(query) {} }',
       '(await Desk.create()).run',
     ],
     [

@@ -72,8 +72,8 @@ export function within(node, enters = () => true) {
 /** @type {(node: Node) => Node[]} The innermost comes first. */
 export const around = (node) => (node.parent ? [node.parent, ...around(node.parent)] : []);
 
-/** @type {(node: Node) => boolean} */
-export const isFunction = (node) => /Function|Method$/.test(node?.type);
+/** @type {(node: Node) => boolean} The signature of an overload is none. */
+export const isFunction = (node) => Boolean(node?.params && node.body);
 
 /** @type {(node: Node) => boolean} */
 export const isCall = (node) => /(Call|New)Expression$/.test(node?.type);

@@ -108,7 +108,7 @@ def _is_source(path: Path) -> bool:
 
 def _in_file(file: File, code: Code, scripts: list[Entry], parts: set[str]) -> list[Entry]:
     tree = file.tree
-    code.prefer(file)
+    code.prefer(file.loaded[::-1])
     offered = [*routes.find(file, code), *functions.find(tree, code, parts), *objects.find(tree, code, parts)]
     if code.asks_model(file) or len(code.files) == 1:
         made = list(members.find(file, code))

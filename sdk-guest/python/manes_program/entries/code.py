@@ -2,7 +2,7 @@
 
 import ast
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import IntEnum, auto
@@ -82,21 +82,20 @@ class Code:
     def __init__(self, files: list[File], site: Path | None = None) -> None:
         self.files = files
         self.site = site
-        self.definitions = {
-            node.name: node
-            for file in files
-            for node in file.tree.body
-            if isinstance(node, ast.ClassDef | Function)
-        }
+        self.definitions: dict[str, ast.ClassDef | Function] = {}
         #: The module from which each name is imported.
-        self.origins = {local: module for file in files for local, module, _ in file.imports}
+        self.origins: dict[str, str] = {}
+        self.prefer(files)
         self.calls = [call for file in files for call in file.calls]
+        self.calls_of: dict[str, list[ast.Call]] = defaultdict(list)
+        for call in self.calls:
+            self.calls_of[last_name(call)].append(call)
 
-    def prefer(self, file: File) -> None:
-        """Lets a name that several files have mean what it means in this one."""
-        nodes = (node for each in file.loaded[::-1] for node in each.tree.body)
-        self.definitions |= {node.name: node for node in nodes if isinstance(node, ast.ClassDef | Function)}
-        self.origins |= {local: module for each in file.loaded[::-1] for local, module, _ in each.imports}
+    def prefer(self, files: list[File]) -> None:
+        """Lets a name that several files have mean what it means in the last of these."""
+        for file in files:
+            self.definitions |= file.definitions
+            self.origins |= file.origins
 
     def walk(self) -> Iterator[ast.AST]:
         """Yields the nodes of all files."""
@@ -112,7 +111,7 @@ class Code:
     @cached_property
     def passed_members(self) -> set[str]:
         """The methods that their own object makes the nodes of a graph."""
-        given = (each for call in self.calls if last_name(call) == "add_node" for each in call.args)
+        given = (each for call in self.calls_of["add_node"] for each in call.args)
         return {last_name(each) for each in given if ast.unparse(each) == f"self.{last_name(each)}"}
 
     @cached_property

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from functools import cached_property
 from pathlib import Path, PurePosixPath
 
-from manes_program.syntax import assigned, nodes_in
+from manes_program.syntax import Function, assigned, nodes_in
 
 
 class Files:
@@ -71,6 +71,16 @@ class File:
                 module = "." * node.level + (node.module or "")
                 found += [(each.asname or each.name, module, each.name) for each in node.names]
         return found
+
+    @cached_property
+    def origins(self) -> dict[str, str]:
+        """The module from which each name is imported."""
+        return {local: module for local, module, _ in self.imports}
+
+    @cached_property
+    def definitions(self) -> dict[str, ast.ClassDef | Function]:
+        """The classes and functions at the top level."""
+        return {node.name: node for node in self.tree.body if isinstance(node, ast.ClassDef | Function)}
 
     @cached_property
     def libraries(self) -> set[str]:

@@ -69,7 +69,7 @@ def with_input(entry: Entry, function: Function, code: Code) -> Entry | None:
     if not given:
         return None
     examples = {}
-    for call in (each for each in code.calls if last_name(each) == function.name):
+    for call in code.calls_of[function.name]:
         placed = dict(zip(names, call.args, strict=False))
         for name in (each for each in names if fields[each][1] and each not in given):
             value = literal(placed.get(name) or keyword(call, name))

@@ -77,7 +77,7 @@ def _routes(
     for file in main.loaded if depth < 5 else ():
         for call in file.calls:
             match call:
-                case ast.Call(ast.Attribute(ast.Name(name), method), [first, *_]) if method in _ADDING:
+                case ast.Call(ast.Attribute(ast.Name(name), method)) if method in _ADDING and (first := _subject(call)):
                     # A function that registers routes gets the app as a parameter.
                     if file.home(name) not in owner and (depth or name != "app" or name in file.values):
                         continue
@@ -95,13 +95,17 @@ def _routes(
 
 def _of_loose_routers(main: File, code: Code) -> Iterator[tuple[str, Function, File]]:
     """Yields the routes of the routers that no call names. The app probably includes them in a loop."""
-    mounts = [(file, call) for file in main.loaded for call in file.calls if last_name(call) in _MOUNTING and call.args]
-    named = {file.home(ast.unparse(call.args[0])): call for file, call in mounts}
+    mounts = [(file, call) for file in main.loaded for call in file.calls if last_name(call) in _MOUNTING]
+    named = {file.home(ast.unparse(first)): call for file, call in mounts if (first := _subject(call))}
     outer = next((_prefix(call, code) for (file, name), call in named.items() if name not in file.values), "")
     for file in main.loaded:
         for name, value in file.values.items():
             if last_name(value) in ("APIRouter", "Blueprint") and (file, name) not in named:
                 yield from _routes({(file, name)}, main, code, outer + _prefix(value, code), 1)
+
+
+def _subject(call: ast.Call) -> ast.expr | None:
+    return call.args[0] if call.args else keyword(call, "blueprint", "path", "router", "rule")
 
 
 def _prefix(call: ast.expr | None, code: Code) -> str:
