@@ -28,18 +28,6 @@ export function rememberMatches() {
     if (match) last = Object.assign([], match);
     return match;
   };
-  const replace = RegExp.prototype[Symbol.replace];
-  // All matches are found before the first call of a replacing function.
-  RegExp.prototype[Symbol.replace] = function (text, /** @type {any} */ replacer) {
-    if (typeof replacer !== 'function') return replace.call(this, text, replacer);
-    return replace.call(this, text, (...given) => {
-      const end = given.findIndex((value) => typeof value === 'number');
-      last = /** @type {any} */ (
-        Object.assign(given.slice(0, end), { index: given[end], input: given[end + 1] })
-      );
-      return replacer(...given);
-    });
-  };
   for (const [names, read] of PROPERTIES) {
     const get = () => (last && read(last)) ?? '';
     for (const name of names) Object.defineProperty(RegExp, name, { get, configurable: true });
