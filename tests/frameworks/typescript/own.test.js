@@ -149,3 +149,34 @@ for (const [framework, [tool, agent]] of Object.entries(FRAMEWORKS)) {
     });
   }
 }
+
+test('a route for `useChat` continues after people have decided', () => {
+  program(
+    `import { openai } from '@ai-sdk/openai';
+    import { convertToModelMessages, jsonSchema, streamText, tool } from 'ai';
+    const refund = tool({ inputSchema: jsonSchema({ type: 'object' }), needsApproval: true,
+      execute: ({ order }) => (console.error('refunding', order), 'refunded') });
+    export async function POST(request) {
+      const messages = await convertToModelMessages((await request.json()).messages);
+      return streamText({ model: openai('m'), messages, tools: { refund } }).toUIMessageStreamResponse();
+    }`,
+    { name: 'POST', grants: 'tools = ["people/staff"]\n[people.staff]' },
+  );
+  write({
+    'model.toml': `[[reply]]
+      calls = [{ name = "refund", arguments = { order = "A7" } }]
+      [[reply]]
+      text = "Settled."`,
+  });
+  for (const [decision, count] of [
+    ['yes', 1],
+    ['no', 0],
+  ]) {
+    assert.doesNotMatch(manes('run', 'ask', 'Refund A7').stderr, /refunding/);
+    const [question] = JSON.parse(manes('answer', '--json').stdout);
+    const { stdout, stderr } = manes('answer', question.id, decision);
+    assert.equal(stdout.trim(), 'Settled.', stderr);
+    assert.equal(stderr.split('refunding A7').length - 1, count);
+    assert.doesNotMatch(stderr, /has not run|ends with the event/);
+  }
+});
