@@ -55,7 +55,7 @@ def of(sources: Sources) -> dict[str, object]:
             ),
         ],
         "packages": sorted(packages | services & {"brave", "exa", "firecrawl", "serper", "tavily"}),
-        "variables": sorted({name for node in nodes for name in _variables(node)}),
+        "variables": sorted({*(name for node in nodes for name in _variables(node)), *_computed(sources)}),
         "urls": sorted(text for text in sources.texts if re.fullmatch(r"https?://\S+", text)),
         "has_own_address": any(map(_has_own_address, calls)),
         "remembers": has_graph or has_agent,
@@ -118,6 +118,13 @@ def _variables(node: ast.AST) -> Iterator[str]:
             prefix = next(filter(None, prefixes), "")
             fields = (last_name(each.target) for each in body if isinstance(each, ast.AnnAssign))
             yield from (f"{prefix}{field}".upper() for field in fields)
+
+
+def _computed(sources: Sources) -> Iterator[str]:
+    """A file that computes the name of a variable probably has that name among its texts."""
+    for file, outline in sources.outlines.items():
+        if re.search(rb"(getenv\(|environ\.get\(|environ\[)[a-z_]+[],)]", file.read_bytes()):
+            yield from (text for text in outline.texts if re.fullmatch(r"[A-Z][A-Z\d]*(_[A-Z\d]+)+", text))
 
 
 def _servers(nodes: list[ast.AST]) -> Iterator[tuple[str, dict[str, Any]]]:

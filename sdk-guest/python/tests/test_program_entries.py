@@ -384,3 +384,8 @@ def test_the_reasons_for_the_native_mode(write, text, reason):
     found = commands.describe(write(files | {"a.py": text}), "a.py", "__main__")
     assert found["native_reasons"] == ([f"a.py:1: {reason}"] if reason else [])
     assert all("not installed" in each or "`connect`" in each for each in found["native_obstacles"])
+
+
+def test_a_survey_sees_the_variables_in_a_table(write):
+    files = {"a.py": "import b\nfor name in ['SHOP_MODEL']: os.getenv(name)", "b.py": "state = 'NOT_FOUND'"}
+    assert commands.describe(write(files), "a.py", "__main__")["variables"] == ["SHOP_MODEL"]
