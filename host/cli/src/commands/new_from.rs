@@ -82,10 +82,12 @@ pub(super) async fn write_manifest(
         }
         written => written.with_context(|| format!("cannot write {manifest}"))?,
     }
+    let named = |text: &String| text.replace("[agent.NAME.", &format!("[agent.{name}."));
+    let obstacles: Vec<String> = survey.obstacles(mode).iter().map(named).collect();
     if global.json {
         let created = serde_json::json!({
             "folder": folder, "name": name, "language": language.name(), "function": entry.function,
-            "source": project.relative(&entry.source), "obstacles": survey.obstacles(mode), "steps": draft.steps,
+            "source": project.relative(&entry.source), "obstacles": obstacles, "steps": draft.steps,
             "native": mode == Mode::Native, "native_reasons": reasons,
         });
         print_line!("{created}");
@@ -95,7 +97,7 @@ pub(super) async fn write_manifest(
         "created {manifest}: the agent {name} runs {}",
         project.describe(&entry)
     );
-    for obstacle in survey.obstacles(mode) {
+    for obstacle in &obstacles {
         print_note!("obstacle: {}", render::lines(obstacle));
     }
     for step in &draft.steps {
