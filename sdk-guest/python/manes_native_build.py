@@ -8,23 +8,14 @@ import os
 import sys
 from pathlib import Path
 
-ENVIRONMENTS = (".venv", "venv")
-
-
-def project_of(source: Path) -> Path:
-    """Returns the closest folder above a source that has libraries or a list of them, or else that of the manifest."""
-    for folder in source.parents:
-        if folder == Path.cwd() or any((folder / name).exists() for name in (*ENVIRONMENTS, "pyproject.toml")):
-            return folder
-    return source.parent
-
 
 def main(source: str, function: str, out: str) -> None:
     """Continues in the project's own Python, which knows its syntax and its bytecode."""
-    file = Path(source).parent.resolve() / Path(source).name
-    project = project_of(file)
+    given = Path(os.environ.get("MANES_SOURCE_PROJECT", "."))
+    project = given.resolve()
+    file = project / os.path.relpath(source, given)
     if not sys.flags.no_site:
-        folders = [project / name for name in (*ENVIRONMENTS, os.environ.get("VIRTUAL_ENV")) if name]
+        folders = [project / name for name in (".venv", "venv", os.environ.get("VIRTUAL_ENV")) if name]
         python = next((str(each / "bin/python") for each in folders if (each / "lib").is_dir()), sys.executable)
         if not os.path.exists(python):
             sys.exit(f"{python} does not exist; create the virtual environment again")

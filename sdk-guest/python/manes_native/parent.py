@@ -57,6 +57,7 @@ def _fork_for_packets(control: socket.socket) -> list[int]:
 
 
 def _confine(runner: list[str], of_runner: int, first: int, second: int, output: int) -> list[int]:
+    os.setsid()
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.dup2(output, 1)
     os.dup2(output, 2)
