@@ -3,7 +3,7 @@
 import { Reject } from '../errors.js';
 import { people } from './frameworks/people.js';
 import { converse } from './frameworks/turns.js';
-import { inputOf, messagesField, textOf } from './input.js';
+import { filled, inputOf, messagesField, textOf } from './input.js';
 import { isChatStream, resultOf } from './response.js';
 import { settings } from './settings.js';
 import { program } from './source.js';
@@ -15,7 +15,9 @@ import { program } from './source.js';
  * @param {import('../index.js').Event} event
  */
 export async function askRoute(entry, route, shaped, event) {
-  const [method, path] = route.split(' ');
+  const [method, path] = filled(route, event, textOf(event) ?? '', encodeURIComponent).split(' ');
+  if (route.includes('{') && /^[^?]*\/\.\.?([/?]|$)/.test(path))
+    throw new Reject(`the path ${path} would lead to another route than ${route}`);
   const url = new URL(`http://localhost${path}`);
 
   /** @param {any} body */

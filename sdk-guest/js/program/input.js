@@ -21,13 +21,13 @@ export function textOf(event) {
   return typeof data === 'object' ? undefined : String(event.data);
 }
 
-/** @type {(template: any, event: Event, text: string) => any} Fills in the manifest's `args` or `input`. */
-export function filled(template, event, text) {
+/** @type {(template: any, event: Event, text: string, escape?: (value: string) => string) => any} Fills in the manifest's `args`, `input` or `route`. */
+export function filled(template, event, text, escape = String) {
   /** @type {Record<string, string>} */
   const values = { text, user: event.user ?? '', thread: event.thread ?? event.flow };
   return JSON.parse(JSON.stringify(template), (_, value) =>
     typeof value === 'string'
-      ? value.replace(/\{(text|user|thread)\}/g, (__, name) => values[name])
+      ? value.replace(/\{(text|user|thread)\}/g, (__, name) => escape(values[name]))
       : value,
   );
 }

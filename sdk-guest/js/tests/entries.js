@@ -216,3 +216,10 @@ test('a context warns of the fields that nothing supplies', async () => {
     ['desk', 'db'],
   );
 });
+
+test('the path of a route gets the thread, which cannot lead to another route', async () => {
+  Object.assign(settings(), { route: 'POST /chat/{thread}', input: { text: '{text}' } });
+  const path = (request) => new Response(new URL(request.url).pathname);
+  assert.equal(await ask(path, 'Hi', { thread: 'a/b' }), '/chat/a%2Fb');
+  await assert.rejects(ask(path, 'Hi', { thread: '..' }), /another route/);
+});
