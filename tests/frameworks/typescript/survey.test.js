@@ -259,6 +259,11 @@ test('an expression reaches into an object, or passes several arguments', () => 
       '(await Desk.create()).run',
     ],
     [
+      'export class Desk { chat(text, userId) {} }',
+      '({ agent: new Desk(), ask({ text, userId }) { return this.agent.chat(text, userId); } }).ask',
+      { text: '{text}', userId: '{user}' },
+    ],
+    [
       'export function callAgent(threadId, query, tries = 1) {}',
       'async ({ threadId, query }) => callAgent(threadId, query)',
       { threadId: '{thread}', query: '{text}' },

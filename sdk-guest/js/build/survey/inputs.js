@@ -145,7 +145,15 @@ export function callOf(name, { params, module }) {
     /^default\b/.test(name) ||
     places.includes('_')
     ? { function: name, lacking: needed.slice(1), takesText }
-    : { function: `async ({ ${given} }) => ${name}(${given})`, input, lacking, takesText };
+    : { function: spreading(name, given), input, lacking, takesText };
+}
+
+/** @type {(name: string, fields: string) => string} `keep` finds a new object only if the entry's owner holds it. */
+function spreading(name, fields) {
+  const [, object, method] = name.match(/^(.*\))\.([^.]+)$/) ?? [];
+  return object
+    ? `({ agent: ${object}, ask({ ${fields} }) { return this.agent.${method}(${fields}); } }).ask`
+    : `async ({ ${fields} }) => ${name}(${fields})`;
 }
 
 /** @type {(name: string) => string | undefined} */
