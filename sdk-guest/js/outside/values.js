@@ -123,7 +123,7 @@ export function isSame(one, other) {
   return Object.keys({ ...one, ...other }).every((key) => isSame(one[key], other[key]));
 }
 
-const TEXT_BYTES_MAX = 16_000;
+export const TEXT_BYTES_MAX = 16_000;
 
 /** @param {unknown} value Returns the beginning of a result or an exception, for people. */
 export function summaryOf(value) {

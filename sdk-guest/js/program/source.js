@@ -19,6 +19,7 @@ import { rememberMatches } from './matches.js';
  * @property {string[]} dotenv The names of the variables in the project's `.env`.
  * @property {{ rules: string[], functions: string[], outside: string[], advice?: string }} own The names in its `own/` rules, the plain functions with a rule, those outside, and what else could be there.
  * @property {boolean} [usesMemory] Whether it keeps its state itself, so that nothing is lent to it.
+ * @property {boolean} [isNative] Whether it runs in Node instead of the sandbox.
  * @property {boolean} [hasParts] Whether the messages of its chat client consist of parts.
  */
 

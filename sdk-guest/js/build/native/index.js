@@ -65,6 +65,7 @@ export async function buildNative(tools, main, name, ownTools) {
     dotenv: process.env.MANES_DOTENV_NAMES?.split('\n').filter(Boolean) ?? [],
     usesMemory: links.sdk.has('memory.js') || /new [\w.]*Thread(Saver|Session)\b/.test(code),
     hasParts: majorVersionOf('ai', dirname(main)) >= 5,
+    isNative: true,
     node: process.versions.node,
     packages,
   };

@@ -1,6 +1,7 @@
 // Replaces the user's imports of libraries by links, so that Node loads the installed files. The bundler finds
 // those files, because programs for tsx, Bun and Next.js rely on its rules.
 
+import { createHash } from 'node:crypto';
 import { isBuiltin } from 'node:module';
 import { relative, sep } from 'node:path';
 import { isNeeded, throwing } from '../program/absent.js';
@@ -25,19 +26,28 @@ export const portable = (path) =>
 export const withLoads = (bundle) =>
   bundle.replace(/^import "manes-load:(.*)";$/gm, (_, load) => decodeURIComponent(load));
 
-/** @type {(contents: string) => { path: string, namespace: string }} A link has its code as its path. */
-const link = (contents) => ({ path: `${encodeURIComponent(contents)};`, namespace: 'link' });
+/** @type {Map<string, string>} The code of each link, by its path. */
+const codes = new Map();
 
-/** @type {(value: string) => ReturnType<typeof link>} */
-const commonJs = (value) => link(`module.exports = ${value}`);
+/** @type {(name: string, code: string) => { path: string, namespace: string }} The name appears in the messages of errors. */
+function link(name, code) {
+  const path = `${createHash('sha256').update(code).digest('hex').slice(0, 12)}/${name.replace(/\W/g, '_')}`;
+  codes.set(path, code);
+  return { path, namespace: 'link' };
+}
 
-/** @type {(files: string[], isLazy: boolean) => ReturnType<typeof link>} */
-function esModule(files, isLazy) {
+/** @type {typeof link} */
+const commonJs = (name, value) => link(name, `module.exports = ${value}`);
+
+/** @type {(name: string, files: string[], isLazy: boolean) => ReturnType<typeof link>} */
+function esModule(name, files, isLazy) {
   const load = `await __manes.load(...${quote(files)});`;
   const value = `__manes.library(${quote(files[0])})`;
-  const first = isLazy ? link(load).path : `manes-load:${encodeURIComponent(load)}`;
+  // Within one module, the bundler would evaluate `export *` first.
+  const first = link(name, isLazy ? load : `import "manes-load:${encodeURIComponent(load)}";`);
   return link(
-    `import ${quote(first)}; export * from ${quote(commonJs(value).path)}; export default ${value}.default`,
+    name,
+    `import "${first.path}"; export * from "${commonJs(name, value).path}"; export default ${value}.default`,
   );
 }
 
@@ -45,6 +55,7 @@ function esModule(files, isLazy) {
 export const linkLibraries = (tools, { sdk, libraries }) => ({
   name: 'manes',
   setup(build) {
+    const reported = new Set();
     build.onResolve({ filter: /^/, namespace: 'link' }, ({ path }) =>
       path.startsWith('manes-load:') ? { path, external: true } : { path, namespace: 'link' },
     );
@@ -57,8 +68,8 @@ export const linkLibraries = (tools, { sdk, libraries }) => ({
       )
         return undefined;
       if (isBuiltin(path) || path.startsWith('node:'))
-        return commonJs(`__manes.require(${quote(path)})`);
-      if (path === 'server-only') return link('');
+        return commonJs(path, `__manes.require(${quote(path)})`);
+      if (path === 'server-only') return link(path, '');
 
       const resolveDir = packageOf(path) === 'manes' ? SDK : wanted.resolveDir;
       /** @type {(how: string) => Promise<string>} */
@@ -69,24 +80,27 @@ export const linkLibraries = (tools, { sdk, libraries }) => ({
         const text = path.startsWith('bun:')
           ? `${path} exists only in Bun, but the program runs in Node`
           : `${path} is not installed; run: npm install ${packageOf(path)}`;
-        return isNeeded(tools, wanted) ? { errors: [{ text }] } : link(throwing(text).contents);
+        if (reported.has(packageOf(path)) || !isNeeded(tools, wanted))
+          return link(path, throwing(text).contents);
+        reported.add(packageOf(path));
+        return { errors: [{ text }] };
       }
       // These modules of the SDK import the user's libraries.
       if (file.startsWith(`${SDK}/frameworks/`)) return { path: file };
       if (file.startsWith(SDK + sep)) {
         sdk.add(relative(SDK, file));
-        return commonJs(`__manes.sdk[${quote(relative(SDK, file))}]`);
+        return commonJs(path, `__manes.sdk[${quote(relative(SDK, file))}]`);
       }
       if (!file.endsWith('.node') && !(isLibrary(file) && /\.([cm]?js|json)$/.test(file)))
         return undefined;
       libraries.add(file);
       if (kind === 'require-call' || !isModule(file))
-        return commonJs(`__manes.library(${quote(portable(file))})`);
+        return commonJs(path, `__manes.library(${quote(portable(file))})`);
       const files = new Set([file, (await find('require-call')) || file]);
-      return esModule([...files].map(portable), kind === 'dynamic-import');
+      return esModule(path, [...files].map(portable), kind === 'dynamic-import');
     });
     build.onLoad({ filter: /^/, namespace: 'link' }, ({ path }) => ({
-      contents: decodeURIComponent(path),
+      contents: codes.get(path),
     }));
   },
 });

@@ -4,7 +4,9 @@ import { CallError } from '../../errors.js';
 import { decoded, isSame, summaryOf } from '../../outside/values.js';
 import { call } from '../../tools.js';
 import { activation, warnOnce } from '../activation.js';
+import { program } from '../source.js';
 import { exceptionOf } from './exceptions.js';
+import { asRecorded } from './recorded.js';
 import { answerRequest } from './requests.js';
 import { noteChange, refusals } from './telling.js';
 
@@ -87,9 +89,9 @@ export function resultOf(reply, body) {
 function reported({ name, call: id }, body) {
   /** @type {(outcome: unknown, failed?: boolean) => unknown} */
   function report(outcome, failed = false) {
-    call(`own/${name}:result`, { call: id, text: summaryOf(outcome), failed });
+    const { text } = call(`own/${name}:result`, { call: id, text: summaryOf(outcome), failed });
     if (failed) throw outcome;
-    return outcome;
+    return program.isNative ? asRecorded(outcome, text) : outcome;
   }
   let result;
   try {
