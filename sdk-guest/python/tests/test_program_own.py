@@ -112,3 +112,11 @@ def test_each_kind_of_langchain_tool_is_judged_once(own):
     assert "".join(name for name, _ in ran.judged) == "aabbccddc"
     assert ran.judged[4] == ["c", {"x": "v", "y": 2}]
     assert own.run(**dict.fromkeys("abcd", "deny")).result == [["denied: no rule"] * 8, "Denied: no rule"]
+
+
+def test_rules_see_the_fields_of_a_model_of_pydantic_1():
+    from manes._program.own import typed
+
+    kind = pytest.importorskip("pydantic.v1").create_model("Order", amount=(int, ...))
+    assert typed.plain(kind(amount=5)) == {"amount": 5}
+    assert typed.convert({"amount": 7}, kind).amount == 7

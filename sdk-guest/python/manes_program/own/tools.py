@@ -105,6 +105,12 @@ def find(trees: Mapping[Path, ast.Module], patterns: list[str]) -> list[Candidat
             for each in matches:
                 each.is_tool = True
                 each.titles |= {rules.name_of(title)} if isinstance(title, str) else set()
+    for each in found:
+        if each.owner and not each.titles and each.node.name in _running_methods(each.owner):
+            # Without a rule for this name, the tool keeps the name of its class.
+            each.titles = set(_returned_names(each.owner)).intersection(patterns)
+            if each.titles and (usual := f"{each.owner.name}_{each.node.name.lstrip('_')}") in patterns:
+                each.titles = {usual}
     titles = {title for each in found for title in each.titles}
     for each in found:
         _choose_name(each, [name for name in patterns if name in each.titles or name not in titles])
@@ -143,6 +149,13 @@ def _running_methods(owner: ast.ClassDef) -> list[str]:
         return []
     found = [name for name in RUNS if name in methods]
     return found[:2] if "_arun" in found[1:] else found[:1]
+
+
+def _returned_names(owner: ast.ClassDef) -> Iterator[str]:
+    for node in owner.body:
+        match node:
+            case ast.FunctionDef("name" | "get_name", _, [*_, ast.Return(ast.Constant(str(name)))]):
+                yield rules.name_of(name)
 
 
 def _title(call: ast.Call) -> object:

@@ -47,9 +47,14 @@ def plain(value: Any, outer: tuple[int, ...] = ()) -> Any:
         if isinstance(value, list | tuple | set | frozenset):
             return [plain(each, outer) for each in value]
         fields = value if isinstance(value, Mapping) else crossing.fields_of(value)
+        fields = dict(value) if _is_of_pydantic_1(type(value)) else fields
         if fields is not None:
             return {str(plain(key)): plain(each, outer) for key, each in fields.items()}
     return f"<{type(value).__name__}>"
+
+
+def _is_of_pydantic_1(kind: type) -> bool:
+    return hasattr(kind, "__config__") and hasattr(kind, "parse_obj") and not hasattr(kind, "invoke")
 
 
 def write(value: Any, hint: Any) -> Any:
@@ -99,12 +104,12 @@ def _construct(data: Any, kind: Any, inner: tuple[Any, ...]) -> Any:
 
 
 def _convert_object(data: dict[str, Any], kind: Any, inner: tuple[Any, ...]) -> Any:
-    if hasattr(kind, "model_validate"):
-        aliases = {name: field.alias for name, field in kind.model_fields.items()}
+    if (is_old := _is_of_pydantic_1(kind)) or hasattr(kind, "model_validate"):
+        aliases = {name: field.alias for name, field in (kind.__fields__ if is_old else kind.model_fields).items()}
         named = {aliases.get(key) or key: each for key, each in data.items()}
         if len(named) < len(data):
             raise ValueError("a field is given both by its name and by its alias")
-        return kind.model_validate(named)
+        return (kind.parse_obj if is_old else kind.model_validate)(named)
     if kind is dict and inner:
         return {key: convert(each, inner[-1]) for key, each in data.items()}
     if hasattr(kind, "__dataclass_fields__"):
