@@ -6,10 +6,11 @@ import os
 import random
 import sys
 import tempfile
+import uuid
 from typing import Any
 
 from manes._program import fresh
-from manes._program.hooks import replace
+from manes._program.hooks import after_import, replace
 
 from manes_native import channel, strands
 from manes_native.wrapping import wrap
@@ -28,6 +29,8 @@ def install() -> None:
     for name in filter(str.islower, random.__all__):
         wrap(random, name, _choose if name in ("seed", "setstate") else functools.partial(_draw, name))
     replace(vars(tempfile)["_RandomNameSequence"], rng=property(lambda _: _generator()))
+    for name in ("fastuuid", "uuid_utils", "uuid_utils.compat"):
+        after_import(name, _adapt_ids)
 
 
 def renew() -> None:
@@ -35,6 +38,26 @@ def renew() -> None:
     fresh.renew()
     if numpy := sys.modules.get("numpy.random"):
         numpy.seed(list(_derive("numpy", 32)))
+
+
+def _adapt_ids(module: Any) -> None:
+    """LangChain and litellm take the ids of messages from machine code."""
+
+    def create(own: Any, real: Any, /, *given: Any, **named: Any) -> Any:
+        is_plain = all(each is None for each in (*given, *named.values()))
+        return module.UUID(str(own())) if strands.first and is_plain else real(*given, **named)
+
+    for name, own in (("uuid4", uuid.uuid4), ("uuid7", _uuid7)):
+        if hasattr(module, name):
+            wrap(module, name, functools.partial(create, own))
+
+
+def _uuid7() -> uuid.UUID:
+    """The ids of a strand increase, also while its clock stands."""
+    strand = strands.current()
+    milliseconds, count = divmod(max(strand.time // 1000 << 12, strand.last_id + 1), 1 << 12)
+    strand.last_id = milliseconds << 12 | count
+    return uuid.UUID(int=milliseconds << 80 | 7 << 76 | count << 64 | 2 << 62 | int.from_bytes(os.urandom(8)) >> 2)
 
 
 def _consumer() -> str:

@@ -25,6 +25,8 @@ class Strand:
         self.generators: dict[str, Random] = {}
         #: For each place that has read the clock since it last advanced: how often, and the real time of the first.
         self.readings: dict[object, tuple[int, float]] = {}
+        #: The time and the counter of its last UUID of version 7.
+        self.last_id = 0
         self._counts: dict[str, int] = {}
 
     def next_name(self, purpose: str) -> str:

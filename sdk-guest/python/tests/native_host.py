@@ -32,6 +32,8 @@ class Native:
     def __init__(self, folder):
         self.folder, self.project = folder, folder / "project"
         self.memory, self.answers, self.parent = {}, {}, None
+        #: The first text that each own tool has reported, which later turns get as if they were catching up.
+        self.results = {}
         self.env = {"PATH": os.defpath, "HOME": f"{folder}/home", "TMPDIR": f"{folder}/tmp", "PYTHONHASHSEED": "0"}
         venv.create(self.project / ".venv", symlinks=True)
         [self.site] = self.project.glob(".venv/lib/*/site-packages")
@@ -140,6 +142,7 @@ class Native:
                 del self.memory[key]
             case ["tools.available"]:
                 return [{"result": []}]
-            case "tools.call", _, _:
-                result = {"text": "", "data": '{"inside": true, "call": 1}'}
+            case "tools.call", tool, given:
+                text = self.results.setdefault(tool, json.loads(given).get("text", ""))
+                result = {"text": "", "data": json.dumps({"inside": True, "call": 1, "text": text})}
         return [{"result": {"Ok": result}}]

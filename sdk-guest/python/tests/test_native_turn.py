@@ -274,3 +274,29 @@ def test_a_graph_remembers_although_the_recorded_clock_stands(native):
     """
     native.build(text, "graph")
     assert [native.turn(seed=seed).text for seed in "abc"] == ["1", "3", "5"]
+
+
+def test_a_tool_with_a_rule_returns_its_recorded_result(native):
+    text = """
+        import dataclasses
+        @dataclasses.dataclass
+        class Result:
+            output: str
+        class Tool: pass
+        class Shell(Tool):
+            def get_name(self): return "bash"
+            def execute(self, text): return Result(text)
+        def short(text): return text
+        def long(text): return text * 20_000
+        def opaque(text): return [text, range(1)]
+        def f(text): return str([Shell().execute(text), short(text), len(long(text)), opaque(text)])
+    """
+    native.build(text, MANES_OWN_RULES='["bash", "short", "long", "opaque"]')
+    assert native.turn("a").calls[0][1] == "own/bash"
+    assert native.turn("b").text == "[Result(output='a'), 'a', 20000, ['b', range(0, 1)]]"
+
+
+def test_ids_from_machine_code_repeat_and_increase(native):
+    pytest.importorskip("uuid_utils")
+    native.build("from uuid_utils.compat import uuid7\ndef f(text): return [uuid7() for _ in range(9)]")
+    assert json.loads(native.turn().text) == sorted(set(json.loads(native.turn().text)))

@@ -19,6 +19,20 @@ def text_of(result: Any) -> str:
     return text.encode(errors="replace")[:_TEXT_BYTES_MAX].decode(errors="ignore")
 
 
+def with_text(result: Any, text: str) -> Any:
+    """Returns a value like this one whose ``text_of`` is the text. If that would lose anything, it returns this one."""
+    # The cut can fall into a character.
+    if len(text.encode()) > _TEXT_BYTES_MAX - 4:
+        return result
+    if type(result) is str:
+        return text
+    with contextlib.suppress(Exception):
+        same, other = (typed.convert(json.loads(each), type(result)) for each in (text_of(result), text))
+        if same == result and type(other) is type(result) and text_of(other) == text:
+            return other
+    return result
+
+
 def encode(error: BaseException) -> dict[str, Any]:
     """Returns the classes of an exception, its message, and those attributes that are data."""
     attributes = {}
