@@ -61,7 +61,7 @@ def _warn(what: str, folder: str, why: str) -> None:
 def _check(path: object) -> None:
     wanted = part = _inside(path)
     while part[1:]:
-        if (why := _reasons.get(str(withheld.digest(part)))) and not os.path.lexists(top + wanted):
+        if (why := _reasons.get(str(withheld.digest(part)))) and not os.path.lexists(top + part):
             _warn(wanted[1:], os.path.dirname(wanted), why)
         part = os.path.dirname(part)
 

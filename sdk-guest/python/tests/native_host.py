@@ -144,5 +144,5 @@ class Native:
                 return [{"result": []}]
             case "tools.call", tool, given:
                 text = self.results.setdefault(tool, json.loads(given).get("text", ""))
-                result = {"text": "", "data": json.dumps({"inside": True, "call": 1, "text": text})}
+                result = {"text": text, "data": '{"inside": true, "call": 1}'}
         return [{"result": {"Ok": result}}]

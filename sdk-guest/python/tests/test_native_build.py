@@ -74,3 +74,10 @@ def test_libraries_get_bytecode_and_other_versions_warn(native):
     assert {file.name.partition(".")[0] for file in native.site.glob("__pycache__/*")} == {"outer", "inner"}
     (native.site / "inner-1.0.dist-info").rename(native.site / "inner-2.0.dist-info")
     assert "was built with inner-1.0, which" in native.turn().warnings
+
+
+def test_a_granted_folder_causes_no_warning(native):
+    native.write({"data/a": "a"})
+    native.build("import os\ndef f(text): os.system('echo b > data/b')", MANES_OUTSIDE_FOLDERS=f"{native.project}/data")
+    (native.folder / "app/data").mkdir()
+    assert native.turn().warnings == ""

@@ -14,6 +14,7 @@ FILES_MAX = 3000
 
 #: A program does not miss these.
 _FOREIGN = re.compile(r"\.env.*|\.(git|hg|manes|svn|venv)|__pycache__|node_modules|manes\.(toml|lock)")
+_LOG = re.compile(r"(^|\.)log$|^nohup\.out$")
 _CODE = (".py", ".pyi", ".js", ".mjs", ".ts", ".tsx", ".so")
 _PROSE = (".md", ".mdx", ".rst", ".html", ".j2", ".jinja", ".jinja2")
 #: The beginnings of pictures and machine code, in which a search for settings is slow and useless.
@@ -73,7 +74,8 @@ class Selection:
             return "it is a link that leaves its folder"
         if _OF_LOGINS.search(self.name(real)) or any(map(_FOREIGN.fullmatch, self.name(real).split("/"))):
             return _SECRET
-        is_aside = path.name.startswith(".") or path.suffix == ".log" or os.path.exists(path / "CACHEDIR.TAG")
+        is_log = _LOG.search(path.name) and path.is_file()
+        is_aside = path.name.startswith(".") or is_log or os.path.exists(path / "CACHEDIR.TAG")
         return _UNNAMED if is_aside and path.name not in self._words else None
 
     def _is_named(self, file: Path, last: int = 0) -> bool:

@@ -86,10 +86,10 @@ class Call:
 
     def _report(self, call: Any, result: Any, has_failed: bool) -> None:
         report = {"call": call, "text": errors.text_of(result), "failed": has_failed}
-        recorded = tools.call(f"own/{self.name}:result", report).data
+        recorded = tools.call(f"own/{self.name}:result", report).text
         # A native program that catches up has run the body again, and must go on as it did the first time.
-        if activation.is_native and not has_failed and recorded["text"] != report["text"]:
-            self.result = errors.with_text(result, recorded["text"])
+        if activation.is_native and not has_failed and recorded != report["text"]:
+            self.result = errors.with_text(result, recorded)
 
 
 def cannot_cross(message: str) -> Exception:
