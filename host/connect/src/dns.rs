@@ -27,15 +27,19 @@ pub(crate) fn serve(socket: &OwnedFd, policy: &Policy) -> io::Result<()> {
         stream.read_exact(&mut length)?;
         let mut query = vec![0; u16::from_be_bytes(length).into()];
         stream.read_exact(&mut query)?;
-        let reply = reply(&query, policy).ok_or(io::ErrorKind::InvalidData)?;
+        let reply = reply(&query, |name| policy.resolve(name)).ok_or(io::ErrorKind::InvalidData)?;
         stream.write_all(&[&(reply.len() as u16).to_be_bytes(), reply.as_slice()].concat())?;
     }
 }
 
-fn reply(query: &[u8], policy: &Policy) -> Option<Vec<u8>> {
+/// `resolve` returns `None` for a name that does not exist.
+pub(crate) fn reply(
+    query: &[u8],
+    resolve: impl Fn(&str) -> Option<io::Result<Vec<IpAddr>>>,
+) -> Option<Vec<u8>> {
     let (name, rest) = name(query.get(HEADER..)?)?;
     let (wanted, rest) = rest.split_first_chunk::<4>()?;
-    let (code, ips) = match policy.resolve(&name) {
+    let (code, ips) = match resolve(&name) {
         Some(Ok(ips)) => (0, ips),
         Some(Err(_)) => (SERVER_FAILURE, Vec::new()),
         None => (NO_SUCH_NAME, Vec::new()),

@@ -16,6 +16,7 @@ mod dns;
 mod filter;
 mod kernel;
 mod policy;
+mod private;
 mod program;
 mod sockets;
 mod workers;
@@ -23,6 +24,7 @@ mod workers;
 pub use address::Address;
 pub use broker::Broker;
 pub use policy::Resolver;
+pub use private::PrivateNetwork;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
