@@ -1,0 +1,149 @@
+//! The first process of a cell. When it exits, the kernel ends all others.
+
+use super::bubblewrap::EXECUTABLE;
+use super::plan::{self, Plan, Role};
+use super::{kernel, network, view};
+use crate::cell::RUNNER;
+use crate::confine::{Failure, filter};
+use rustix::fs::{Mode, OFlags};
+use rustix::io::{FdFlags, fcntl_setfd};
+use rustix::process::{
+    DumpableBehavior, Pid, Resource, Rlimit, WaitOptions, getrlimit, set_dumpable_behavior,
+    setrlimit, wait,
+};
+use std::io::{self, Write as _};
+use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Command, ExitCode, ExitStatus, Stdio};
+
+/// The host measures the memory that a cell really uses. The kernel stops a process that grows faster than that, but it also
+/// counts stacks and buffers that are only reserved.
+const RESERVED_BYTES: u64 = 4 << 30;
+const THREADS_MAX: u64 = 4096;
+
+/// Carries out the plan on standard input. Call it before the process has a second thread.
+#[must_use]
+pub fn run_cell() -> ExitCode {
+    match run() {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(why) => {
+            let _may_be_closed = writeln!(io::stderr(), "{why}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run() -> Result<(), Failure> {
+    kernel::withhold_inherited()?;
+    let (sockets, mut line) = (plan::receive(io::stdin())?, String::new());
+    io::stdin().read_line(&mut line)?;
+    let plan: Plan = serde_json::from_str(&line)?;
+    let mut handed = Vec::new();
+    match plan.role {
+        Role::Whole | Role::Forked => {
+            view::mount(&plan)?;
+            handed.extend([place("/proc")?, place(view::SCRATCH)?]);
+            handed.extend(network::listen(&plan.ports)?);
+        }
+        Role::Alone => view::fill(&plan.files)?,
+        Role::Parent => {}
+    }
+    kernel::drop_capabilities()?;
+    set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    if plan.role == Role::Forked {
+        drop(sockets);
+        kernel::ignore_children();
+        answer(handed)?;
+        writeln!(io::stdout(), "{}", plan.files.copy.display())?;
+        exit_with_host();
+    }
+    let child = start(&plan, sockets)?;
+    if plan.role == Role::Alone {
+        handed.push(place(&format!("/proc/{child}"))?);
+    }
+    answer(handed)?;
+    std::thread::Builder::new().spawn(|| exit_with_host())?;
+    loop {
+        match wait(WaitOptions::empty())? {
+            Some((ended, status)) if ended == child => {
+                let status = ExitStatus::from_raw(status.as_raw());
+                return status
+                    .success()
+                    .then_some(())
+                    .ok_or_else(|| status.to_string().into());
+            }
+            _orphan => {}
+        }
+    }
+}
+
+fn place(path: &str) -> io::Result<OwnedFd> {
+    Ok(rustix::fs::open(
+        path,
+        OFlags::PATH | OFlags::CLOEXEC,
+        Mode::empty(),
+    )?)
+}
+
+fn answer(handed: Vec<OwnedFd>) -> io::Result<()> {
+    plan::send(
+        io::stdin(),
+        &Vec::from_iter(handed.iter().map(OwnedFd::as_fd)),
+    )
+}
+
+fn exit_with_host() -> ! {
+    let _has_closed = io::copy(&mut io::stdin(), &mut io::sink());
+    std::process::exit(0)
+}
+
+fn start(plan: &Plan, mut sockets: Vec<OwnedFd>) -> Result<Pid, Failure> {
+    let (program, arguments) = plan.command.split_first().ok_or("the command is empty")?;
+    let mut command = Command::new(program);
+    command
+        .args(arguments)
+        .envs(&plan.variables)
+        .env("PWD", &plan.files.copy)
+        .current_dir(&plan.files.copy);
+    if plan.role == Role::Parent {
+        command.stdin(sockets.pop().ok_or("the parent has no socket")?);
+        command.env(
+            "MANES_RUNNER",
+            serde_json::to_string(&[EXECUTABLE, RUNNER])?,
+        );
+    } else {
+        sockets
+            .iter()
+            .try_for_each(|socket| fcntl_setfd(socket, FdFlags::empty()))?;
+        let numbers = Vec::from_iter(sockets.iter().map(|socket| socket.as_raw_fd().to_string()));
+        command
+            .stdin(Stdio::null())
+            .env("MANES_CHANNEL", numbers.join(","));
+    }
+    lower(Resource::Data, plan.memory_bytes + RESERVED_BYTES)?;
+    lower(Resource::Core, 0)?;
+    if plan.role == Role::Alone {
+        kernel::bind_to_runner(&mut command, filter::without_processes()?);
+    } else {
+        seccompiler::apply_filter(&filter::in_namespaces()?)?;
+    }
+    // The cells of a parent would share this number, and without a namespace, all processes of the user would.
+    if plan.role == Role::Whole {
+        lower(Resource::Nproc, THREADS_MAX)?;
+    }
+    let child = command
+        .spawn()
+        .map_err(|error| format!("cannot start {program}: {error}"))?;
+    Ok(Pid::from_child(&child))
+}
+
+fn lower(resource: Resource, to: u64) -> io::Result<()> {
+    let limit = Some(getrlimit(resource).maximum.map_or(to, |max| max.min(to)));
+    Ok(setrlimit(
+        resource,
+        Rlimit {
+            current: limit,
+            maximum: limit,
+        },
+    )?)
+}

@@ -1,0 +1,132 @@
+//! The files that belong to one cell. They are in memory, and vanish with it.
+
+use super::kernel;
+use super::plan::{Files, Plan, Role};
+use crate::cell::Layout;
+use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC};
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
+
+pub(super) const COPY: &str = "/app";
+pub(super) const HOME: &str = "/home/agent";
+/// The folders that each cell gets anew. They share one file system, and thereby one limit.
+pub(super) const FRESH: [&str; 4] = [COPY, HOME, "/tmp", "/dev/shm"];
+pub(super) const SCRATCH: &str = "/run/manes/scratch";
+/// All copied files have this time, 1 January 2000, so that a listing is the same in every cell.
+const MODIFIED: Duration = Duration::from_secs(946_684_800);
+
+/// True if a fresh folder would hide this path of the machine.
+pub(super) fn covers(path: &Path) -> bool {
+    FRESH.iter().any(|fresh| path.starts_with(fresh))
+}
+
+/// The readable and granted paths below the original folder, each with its place in `copy`.
+pub(super) fn in_copy(layout: &Layout, copy: &Path) -> impl Iterator<Item = (PathBuf, PathBuf)> {
+    let granted = layout.granted.iter().map(|grant| grant.host().into());
+    let mut paths = Vec::from_iter(layout.readable.iter().cloned().chain(granted));
+    paths.sort();
+    paths.dedup_by(|inner, outer| inner.starts_with(outer));
+    paths.into_iter().filter_map(move |path| {
+        let below = path.strip_prefix(&layout.original).ok()?;
+        let is_inside = below.iter().all(|step| step != "..");
+        is_inside.then(|| (path.clone(), copy.join(below)))
+    })
+}
+
+/// Mounts and fills the fresh folders.
+pub(super) fn mount(plan: &Plan) -> io::Result<()> {
+    if plan.role == Role::Forked {
+        kernel::mount(
+            "proc",
+            "/proc",
+            MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC,
+            "",
+        )?;
+        kernel::mount(
+            "devpts",
+            "/dev/pts",
+            MS_NOSUID | MS_NOEXEC,
+            "newinstance,ptmxmode=0666",
+        )?;
+    }
+    // The new mounts may hide these.
+    let binds = plan
+        .files
+        .binds
+        .iter()
+        .map(|(from, to)| Ok((File::open(from)?, to)));
+    let binds = binds.collect::<io::Result<Vec<_>>>()?;
+    kernel::mount(
+        "tmpfs",
+        SCRATCH,
+        MS_NOSUID | MS_NODEV,
+        &format!("size={}", plan.memory_bytes),
+    )?;
+    for path in FRESH {
+        let folder = format!("{SCRATCH}{path}");
+        fs::create_dir_all(&folder)?;
+        kernel::mount(&folder, path, MS_BIND, "")?;
+    }
+    fill(&plan.files)?;
+    for (from, to) in &binds {
+        if from.metadata()?.is_dir() {
+            fs::create_dir_all(to)?;
+        } else if !to.exists() {
+            create_parent(to)?;
+            File::create(to)?;
+        }
+    }
+    set_times(&plan.files.copy)?;
+    for (from, to) in binds {
+        kernel::mount(
+            &format!("/proc/self/fd/{}", from.as_raw_fd()),
+            to,
+            MS_BIND | MS_REC,
+            "",
+        )?;
+    }
+    Ok(())
+}
+
+/// Copies the template, and creates the links.
+pub(super) fn fill(files: &Files) -> io::Result<()> {
+    copy(&files.template, &files.copy)?;
+    for (target, link) in files.links.iter().filter(|(_, link)| !link.exists()) {
+        create_parent(link)?;
+        std::os::unix::fs::symlink(target, link)?;
+    }
+    Ok(())
+}
+
+fn create_parent(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), fs::create_dir_all)
+}
+
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    // A folder in memory lists its files by their age, which must not depend on the machine.
+    entries.sort_by_key(|entry| std::cmp::Reverse(entry.file_name()));
+    for entry in entries {
+        let to = to.join(entry.file_name());
+        match entry.file_type()?.is_dir() {
+            true => copy(&entry.path(), &to)?,
+            false => drop(fs::copy(entry.path(), to)?),
+        }
+    }
+    Ok(())
+}
+
+fn set_times(path: &Path) -> io::Result<()> {
+    let kind = path.symlink_metadata()?;
+    if kind.is_dir() {
+        fs::read_dir(path)?.try_for_each(|entry| set_times(&entry?.path()))?;
+    }
+    match kind.is_symlink() {
+        true => Ok(()),
+        false => File::open(path)?.set_modified(UNIX_EPOCH + MODIFIED),
+    }
+}
