@@ -1,0 +1,108 @@
+//! The host's side of a cell's network: its name server, and the connections that it opens.
+
+use crate::cell::Arrival;
+use manes_connect::PrivateNetwork;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+/// The most direct connections on one port. Each takes two descriptors of the host.
+const CONNECTIONS_MAX: usize = 128;
+
+/// Serves the sockets that a runner has opened, until the result is dropped.
+pub(super) fn serve(
+    mut sockets: impl Iterator<Item = OwnedFd>,
+    network: &Arc<PrivateNetwork>,
+    is_sealed: bool,
+    arrived: &mpsc::Sender<Arrival>,
+) -> io::Result<JoinSet<io::Result<()>>> {
+    let mut tasks = JoinSet::new();
+    if let Some(names) = sockets.next().map(std::net::UdpSocket::from) {
+        names.set_nonblocking(true)?;
+        tasks.spawn(resolve(names.try_into()?, network.clone()));
+    }
+    for listener in sockets.map(std::net::TcpListener::from) {
+        listener.set_nonblocking(true)?;
+        tasks.spawn(accept(
+            listener.try_into()?,
+            network.clone(),
+            is_sealed,
+            arrived.clone(),
+        ));
+    }
+    Ok(tasks)
+}
+
+async fn resolve(socket: UdpSocket, network: Arc<PrivateNetwork>) -> io::Result<()> {
+    let mut query = Vec::with_capacity(512);
+    loop {
+        query.clear();
+        let (_, client) = socket.recv_buf_from(&mut query).await?;
+        if let Some(reply) = network.reply(&query) {
+            socket.send_to(&reply, client).await?;
+        }
+    }
+}
+
+async fn accept(
+    listener: TcpListener,
+    network: Arc<PrivateNetwork>,
+    is_sealed: bool,
+    arrived: mpsc::Sender<Arrival>,
+) -> io::Result<()> {
+    let mut open = JoinSet::new();
+    loop {
+        if open.len() >= CONNECTIONS_MAX {
+            open.join_next().await;
+        }
+        let (inner, _) = listener.accept().await?;
+        inner.set_nodelay(true)?;
+        let arrival = match network.destination(inner.local_addr()?) {
+            None => Arrival::Intercepted(inner),
+            Some(address) => {
+                open.spawn(forward(
+                    inner,
+                    address.to_string(),
+                    is_sealed,
+                    arrived.clone(),
+                ));
+                continue;
+            }
+        };
+        arrived.send(arrival).await.map_err(io::Error::other)?;
+    }
+}
+
+async fn forward(
+    mut inner: TcpStream,
+    address: String,
+    is_sealed: bool,
+    arrived: mpsc::Sender<Arrival>,
+) -> io::Result<()> {
+    let outer = match is_sealed {
+        true => Err(io::ErrorKind::PermissionDenied.into()),
+        false => TcpStream::connect(&address).await,
+    };
+    match outer {
+        Ok(mut outer) => {
+            outer.set_nodelay(true)?;
+            tokio::io::copy_bidirectional(&mut inner, &mut outer)
+                .await
+                .map(drop)
+        }
+        Err(error) => {
+            let why = error.to_string();
+            arrived
+                .send(Arrival::Failed {
+                    address,
+                    why,
+                    stream: inner,
+                })
+                .await
+                .map_err(io::Error::other)
+        }
+    }
+}
