@@ -7,10 +7,9 @@ use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{OutsideSection, SecretValue, outside_name};
-use manes_process::{Confinement, Launch, Network, executable};
+use manes_process::{Confinement, Launch, Network, installed, unpack};
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -41,7 +40,7 @@ impl Pool {
         Machine { manifest, home }: Machine<'_>,
     ) -> Result<Self, String> {
         let (name, folder) = (outside_name(agent.name), &manifest.folder);
-        let libraries = installed(built, folder)?;
+        let (_, libraries) = installed("its outside code", (&built.command, &built.needs), folder)?;
         let confinement = Confinement::new(
             manifest,
             &name,
@@ -121,47 +120,10 @@ impl Pool {
     fn unpack(&self) -> io::Result<TempDir> {
         let code = tempfile::tempdir()?;
         for (name, text) in &self.files {
-            if !Path::new(name)
-                .components()
-                .all(|step| matches!(step, Component::Normal(_)))
-            {
-                return Err(io::Error::other(format!(
-                    "{name} is no path inside of the code"
-                )));
-            }
-            let file = code.path().join(name);
-            std::fs::create_dir_all(file.parent().unwrap_or_else(|| code.path()))?;
-            std::fs::write(file, text)?;
+            unpack(code.path(), name, text.as_bytes(), false)?;
         }
         Ok(code)
     }
-}
-
-/// The libraries of the process on this machine. The component names them, so only installed packages count, and never other files.
-fn installed(built: &BuiltProcess, folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let lacks = |what: &str| {
-        format!(
-            "this machine lacks {what}, which its outside code needs; install the project's dependencies, or build it again"
-        )
-    };
-    let program = built
-        .command
-        .first()
-        .map_or("an interpreter", String::as_str);
-    executable(program, folder).ok_or_else(|| lacks(program))?;
-    let found = built
-        .needs
-        .iter()
-        .map(|path| folder.join(path).canonicalize().map_err(|_| lacks(path)));
-    let mut paths = found.collect::<Result<Vec<_>, _>>()?;
-    paths.retain(|path| {
-        path.iter().any(|step| {
-            ["dist-packages", "node_modules", "site-packages"]
-                .iter()
-                .any(|name| step == *name)
-        })
-    });
-    Ok(paths)
 }
 
 fn lock(idle: &Idle) -> MutexGuard<'_, Vec<(Process, Instant)>> {

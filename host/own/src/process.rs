@@ -1,7 +1,6 @@
 //! One process with outside code. It runs one call at a time, and speaks JSON in lines.
 
-use manes_manifest::SecretValue;
-use manes_process::{Launch, Program};
+use manes_process::{Launch, Program, conceal};
 use serde_json::{Map, Value as Json};
 use std::sync::Arc;
 use std::task::{Context, Waker};
@@ -93,7 +92,9 @@ impl Process {
         let why = match serde_json::from_str::<Map<String, Json>>(&line) {
             Ok(mut answer) => {
                 let request = answer.get("request").cloned();
-                answer.values_mut().for_each(|value| self.clean(value));
+                answer
+                    .values_mut()
+                    .for_each(|value| conceal(value, &self.launch.secrets));
                 if answer.get("request") != request.as_ref() {
                     return Err("its request contains a credential of `outside.env`, which the ledger would record; grant it in the agent's `secrets`, or add the server to `connect`".to_owned());
                 }
@@ -104,47 +105,5 @@ impl Process {
             Err(_) => "its process has ended, perhaps for lack of `memory_mib`",
         };
         Err(self.program.explain(why.to_owned()).await)
-    }
-
-    fn clean(&self, value: &mut Json) {
-        match value {
-            Json::String(text) => {
-                for secret in &self.launch.secrets {
-                    *text = escaped(secret)
-                        .iter()
-                        .fold(secret.removed_from(text), |text, form| {
-                            form.removed_from(&text)
-                        });
-                }
-            }
-            Json::Array(items) => items.iter_mut().for_each(|item| self.clean(item)),
-            Json::Object(fields) => fields.values_mut().for_each(|field| self.clean(field)),
-            _ => {}
-        }
-    }
-}
-
-/// A credential as it appears in a JSON text, with and without escapes for letters outside of ASCII. Values arrive as such texts.
-fn escaped(secret: &SecretValue) -> [SecretValue; 2] {
-    let quoted = Json::from(secret.reveal()).to_string();
-    let plain = quoted.get(1..quoted.len() - 1).unwrap_or_default();
-    let ascii = plain.encode_utf16().map(|unit| match u8::try_from(unit) {
-        Ok(byte @ ..0x7f) => char::from(byte).to_string(),
-        _ => format!("\\u{unit:04x}"),
-    });
-    [plain.to_owned(), ascii.collect()].map(SecretValue::new)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_credential_is_found_in_json() {
-        let forms = escaped(&SecretValue::new("a\"é".to_owned()));
-        assert_eq!(
-            forms.each_ref().map(SecretValue::reveal),
-            [r#"a\"é"#, r#"a\"\u00e9"#]
-        );
     }
 }

@@ -1,9 +1,17 @@
-//! Programs that the host starts: MCP servers, and the code of an agent that runs outside of its sandbox.
+//! Programs that the host starts: MCP servers, native programs, and the code of an agent that runs outside of its sandbox.
 
+mod cell;
 mod confine;
+mod credentials;
+mod installed;
+mod own_folders;
 mod path;
 mod program;
 
-pub use confine::{Confinement, Network};
+pub use cell::{Arrival, BUBBLEWRAP_CURE, Cell, Layout, Life, Method, RUNNER, Usage};
+pub use confine::{Cells, Confinement, Network, check_addresses, environment, method, run_cell};
+pub use credentials::conceal;
+pub use installed::{installed, private_folder, unpack};
+pub use own_folders::OwnFolders;
 pub use path::executable;
 pub use program::{CLOSE_TIMEOUT, Launch, Program};

@@ -2,7 +2,9 @@
 //!
 //! Both apply to a thread and to everything that it starts. So a thread of its own restricts itself, starts the program, and ends.
 
-use super::{Failure, Network, UNAVAILABLE, needs};
+use super::{Failure, Network, UNAVAILABLE, filter, needs};
+use crate::cell::Layout;
+use crate::own_folders::OwnFolders;
 use landlock::{
     ABI, Access as _, AccessFs, CompatLevel, Compatible as _, PathBeneath, Ruleset,
     RulesetAttr as _, RulesetCreated, RulesetCreatedAttr as _, Scope, path_beneath_rules,
@@ -12,48 +14,12 @@ use manes_engine::provider::GrantedFolder;
 use manes_manifest::Manifest;
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
-use seccompiler::{
-    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule,
-};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
 /// The first version of Landlock that controls all ways to change the content of a file. Linux 6.2 has it.
 const NEEDED: ABI = ABI::V3;
-/// System calls that reach other processes, their keys or the kernel, or that would get around the filter.
-const REFUSED: [i64; 23] = [
-    libc::SYS_add_key,
-    libc::SYS_bpf,
-    libc::SYS_fanotify_init,
-    libc::SYS_finit_module,
-    libc::SYS_init_module,
-    libc::SYS_io_uring_setup,
-    libc::SYS_kexec_load,
-    libc::SYS_keyctl,
-    libc::SYS_msgctl,
-    libc::SYS_msgrcv,
-    libc::SYS_msgsnd,
-    libc::SYS_open_by_handle_at,
-    libc::SYS_perf_event_open,
-    libc::SYS_pidfd_getfd,
-    libc::SYS_process_vm_readv,
-    libc::SYS_process_vm_writev,
-    libc::SYS_ptrace,
-    libc::SYS_request_key,
-    libc::SYS_semctl,
-    libc::SYS_semop,
-    libc::SYS_semtimedop,
-    libc::SYS_shmat,
-    libc::SYS_shmctl,
-];
-/// Some kernels for x86-64 have each call a second time, with this bit in its number.
-const X32: i64 = 0x4000_0000;
-/// The numbers that only this second set has.
-const ONLY_X32: std::ops::Range<i64> = 512..548;
-
 /// What a confined program may use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Confinement {
@@ -97,25 +63,10 @@ impl Confinement {
         if !manes_system::os::is_linux() {
             return Err(UNAVAILABLE.to_owned());
         }
-        let mut needed = needs::to_start(command, folder, &manifest.writable_directories());
+        let own = OwnFolders::new(manifest, home);
+        let mut needed = needs::to_start(command, folder, &own.writable);
         needed.extend(libraries.iter().filter_map(|path| path.canonicalize().ok()));
-        let ledger = manifest
-            .ledger
-            .as_ref()
-            .map(|folder| manifest.resolve(folder));
-        for own in [Some(&*manifest.folder), ledger.as_deref(), home]
-            .into_iter()
-            .flatten()
-        {
-            let own = own.canonicalize().unwrap_or_else(|_| own.to_owned());
-            if let Some(around) = needed.iter().find(|path| own.starts_with(path)) {
-                return Err(format!(
-                    "cannot confine the program, because it needs {} to start, and would see {}; move that folder",
-                    around.display(),
-                    own.display()
-                ));
-            }
-        }
+        own.check_hidden(&needed)?;
         Ok(Self {
             granted: manifest.directories_of(name),
             needed,
@@ -129,6 +80,35 @@ impl Confinement {
                 ),
             },
         })
+    }
+
+    /// The confinement of a cell that works in `folder`.
+    pub(super) fn of_cell(layout: &Layout, folder: &Path) -> Result<Self, Failure> {
+        let own = DirectoryGrant::new(folder.to_string_lossy(), "/", DirectoryAccess::ReadWrite)?;
+        let addresses = layout
+            .connect
+            .iter()
+            .filter(|_| !layout.is_sealed)
+            .map(|text| text.parse());
+        Ok(Self {
+            granted: layout.granted.iter().cloned().chain([own]).collect(),
+            needed: layout
+                .readable
+                .iter()
+                .chain([&layout.code, &layout.template])
+                .cloned()
+                .collect(),
+            addresses: Some(addresses.collect::<Result<_, _>>()?),
+        })
+    }
+
+    /// Checks that the kernel has the needed version of Landlock.
+    pub(super) fn probe() -> Result<(), String> {
+        let rules = Ruleset::default().set_compatibility(CompatLevel::HardRequirement);
+        rules
+            .handle_access(AccessFs::from_all(NEEDED))
+            .map(drop)
+            .map_err(unenforced)
     }
 
     /// Lets the program also read a folder that the host has created for it.
@@ -160,7 +140,14 @@ impl Confinement {
                 command.env(variable, scratch.path());
             }
         }
-        let (files, calls) = (self.files(project, scratch.path())?, self.calls()?);
+        let has_network = self
+            .addresses
+            .as_ref()
+            .is_none_or(|allowed| !allowed.is_empty());
+        let (files, calls) = (
+            self.files(project, scratch.path())?,
+            filter::beside_host(has_network)?,
+        );
         let runtime = tokio::runtime::Handle::current();
         let start = || {
             files.restrict_self().map_err(unenforced)?;
@@ -205,67 +192,6 @@ impl Confinement {
             rules = rules.add_rule(PathBeneath::new(folder.handle()?, access))?;
         }
         Ok(rules)
-    }
-
-    /// The filter refuses local sockets even with a network, because those of Docker or D-Bus would run anything.
-    fn calls(&self) -> Result<BpfProgram, Failure> {
-        let condition = |argument, test, value: i32| {
-            SeccompCondition::new(
-                argument,
-                SeccompCmpArgLen::Dword,
-                test,
-                value.unsigned_abs().into(),
-            )
-        };
-        let mut sockets = Vec::new();
-        // A broker restricts them further.
-        if self
-            .addresses
-            .as_ref()
-            .is_none_or(|allowed| !allowed.is_empty())
-        {
-            let families = [libc::AF_INET, libc::AF_INET6]
-                .map(|family| condition(0, SeccompCmpOp::Ne, family));
-            sockets.push(SeccompRule::new(
-                families.into_iter().collect::<Result<_, _>>()?,
-            )?);
-        }
-        // Event loops need pairs of sockets, but one for datagrams can also send to any path.
-        let mut pairs = vec![SeccompRule::new(vec![condition(
-            0,
-            SeccompCmpOp::Ne,
-            libc::AF_UNIX,
-        )?])?];
-        for kind in [libc::SOCK_DGRAM, libc::SOCK_RAW] {
-            pairs.push(SeccompRule::new(vec![condition(
-                1,
-                SeccompCmpOp::MaskedEq(0xf),
-                kind,
-            )?])?);
-        }
-        let mut rules =
-            BTreeMap::from([(libc::SYS_socket, sockets), (libc::SYS_socketpair, pairs)]);
-        let second: Vec<i64> = rules
-            .keys()
-            .copied()
-            .chain(REFUSED)
-            .chain(ONLY_X32)
-            .map(|number| number | X32)
-            .collect();
-        rules.extend(
-            REFUSED
-                .into_iter()
-                .chain(second)
-                .map(|number| (number, Vec::new())),
-        );
-        let refusal = SeccompAction::Errno(libc::EPERM.unsigned_abs());
-        Ok(SeccompFilter::new(
-            rules,
-            SeccompAction::Allow,
-            refusal,
-            std::env::consts::ARCH.try_into()?,
-        )?
-        .try_into()?)
     }
 }
 

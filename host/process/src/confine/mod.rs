@@ -1,5 +1,9 @@
 //! Confines a program to its granted folders and addresses. Where the kernel cannot do that, the program is refused.
 
+#[cfg(target_os = "linux")]
+mod cells;
+#[cfg(target_os = "linux")]
+mod filter;
 #[cfg_attr(target_os = "linux", path = "linux.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "refused.rs")]
 mod native;
@@ -7,7 +11,14 @@ mod native;
 mod needs;
 
 pub use native::Confinement;
+#[cfg(not(target_os = "linux"))]
+pub use native::{Cells, check_addresses, environment, method, run_cell};
 pub(crate) use native::{Confined, limit_memory};
+#[cfg(target_os = "linux")]
+pub use {
+    cells::{Cells, check_addresses, method, run_cell},
+    needs::environment,
+};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 

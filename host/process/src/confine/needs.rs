@@ -1,5 +1,6 @@
 //! The files that a confined program may read in order to start: the system's libraries, its interpreter and its own code.
 
+use crate::own_folders::OwnFolders;
 use crate::path::executable;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -11,12 +12,48 @@ const SYSTEM: &str = "/bin /lib /lib64 /sbin /usr/bin /usr/lib /usr/lib64 /usr/l
     /etc/crypto-policies /etc/gai.conf /etc/group /etc/host.conf /etc/hosts /etc/ld.so.cache /etc/localtime /etc/mime.types /etc/nsswitch.conf \
     /etc/os-release /etc/passwd /etc/pki/ca-trust /etc/pki/tls/certs /etc/pki/tls/openssl.cnf /etc/resolv.conf /etc/services /etc/ssl/certs \
     /etc/ssl/openssl.cnf /etc/timezone";
+/// What shells and compilers need besides.
+const TOOLS: &str = "/etc/alternatives /etc/fonts /etc/protocols /usr/include /usr/local/include /usr/local/libexec /usr/local/share";
 /// The endings of the arguments that are code.
 const SCRIPTS: [&str; 8] = ["cjs", "js", "mjs", "php", "py", "rb", "sh", "ts"];
 
 /// The existing paths that `command` needs if it runs in `folder`, without links. Nothing follows from a file in one of the
 /// `writable` folders, because a program could turn it into a link to anything.
 pub(super) fn to_start(command: &[String], folder: &Path, writable: &[PathBuf]) -> Vec<PathBuf> {
+    let paths = with_links(command, folder, writable).into_iter();
+    paths.filter_map(|path| path.canonicalize().ok()).collect()
+}
+
+/// The existing paths that a whole program needs with this interpreter. They include the other commands of its installation.
+#[must_use]
+pub fn environment(interpreter: &Path, own: &OwnFolders) -> Vec<PathBuf> {
+    let mut paths = with_links(
+        &[interpreter.display().to_string()],
+        &own.project,
+        &own.writable,
+    );
+    let is_installation = |top: &&Path| {
+        ["conda-meta", "include/node", "pyvenv.cfg"]
+            .iter()
+            .any(|mark| top.join(mark).exists())
+    };
+    let top = interpreter.ancestors().nth(2).filter(is_installation);
+    let further = top
+        .into_iter()
+        .flat_map(|top| ["bin", "libexec", "share"].map(|name| top.join(name)));
+    if paths.iter().any(|path| path == interpreter) {
+        paths.extend(further);
+    }
+    paths.extend(TOOLS.split(' ').map(PathBuf::from));
+    paths.retain(|path| path.exists());
+    paths
+}
+
+pub(super) fn system() -> impl Iterator<Item = PathBuf> {
+    SYSTEM.split(' ').map(PathBuf::from)
+}
+
+fn with_links(command: &[String], folder: &Path, writable: &[PathBuf]) -> Vec<PathBuf> {
     let writable: Vec<PathBuf> = writable
         .iter()
         .filter_map(|path| path.canonicalize().ok())
@@ -56,13 +93,8 @@ pub(super) fn to_start(command: &[String], folder: &Path, writable: &[PathBuf]) 
         .flatten()
         .filter(is_trusted);
     let files = files.flat_map(|file| file.canonicalize().into_iter().chain([file]));
-    let paths = files
-        .flat_map(|file| with_libraries(&file))
-        .chain(SYSTEM.split(' ').map(PathBuf::from));
-    paths
-        .filter(is_trusted)
-        .filter_map(|path| path.canonicalize().ok())
-        .collect()
+    let paths = files.flat_map(|file| with_libraries(&file)).chain(system());
+    paths.filter(is_trusted).collect()
 }
 
 /// The program after `#!` in the first line of a script.

@@ -1,6 +1,8 @@
 //! Systems other than Linux. The types have no values, so no program can run as if it were confined.
 
 use super::{Failure, Network, UNAVAILABLE};
+use crate::cell::{Cell, Layout, Method};
+use crate::own_folders::OwnFolders;
 use manes_manifest::Manifest;
 use rustix::process::Pid;
 use std::path::{Path, PathBuf};
@@ -50,4 +52,35 @@ impl Confinement {
 
 pub(crate) fn limit_memory(_: Pid, _: u64) -> std::io::Result<()> {
     Err(std::io::Error::other(UNAVAILABLE))
+}
+
+/// Starts the cells of one layout.
+pub enum Cells {}
+
+impl Cells {
+    /// # Errors
+    /// Always.
+    pub fn new(_: Layout) -> Result<Self, String> {
+        Err(UNAVAILABLE.to_owned())
+    }
+
+    pub async fn start(&self, _: &str) -> Result<Cell, String> {
+        match *self {}
+    }
+}
+
+pub fn method() -> Result<Method, String> {
+    Err(UNAVAILABLE.to_owned())
+}
+
+pub fn check_addresses(_: &[String]) -> Result<(), String> {
+    Err(UNAVAILABLE.to_owned())
+}
+
+pub fn environment(_: &Path, _: &OwnFolders) -> Vec<PathBuf> {
+    Vec::new()
+}
+
+pub fn run_cell() -> std::process::ExitCode {
+    std::process::ExitCode::FAILURE
 }

@@ -1,0 +1,134 @@
+//! The seccomp filters of confined programs.
+
+use super::Failure;
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule,
+};
+use std::collections::BTreeMap;
+
+/// System calls that reach other processes, their keys or the kernel, or that would get around the filter.
+const REFUSED: [i64; 23] = [
+    libc::SYS_add_key,
+    libc::SYS_bpf,
+    libc::SYS_fanotify_init,
+    libc::SYS_finit_module,
+    libc::SYS_init_module,
+    libc::SYS_io_uring_setup,
+    libc::SYS_kexec_load,
+    libc::SYS_keyctl,
+    libc::SYS_msgctl,
+    libc::SYS_msgrcv,
+    libc::SYS_msgsnd,
+    libc::SYS_open_by_handle_at,
+    libc::SYS_perf_event_open,
+    libc::SYS_pidfd_getfd,
+    libc::SYS_process_vm_readv,
+    libc::SYS_process_vm_writev,
+    libc::SYS_ptrace,
+    libc::SYS_request_key,
+    libc::SYS_semctl,
+    libc::SYS_semop,
+    libc::SYS_semtimedop,
+    libc::SYS_shmat,
+    libc::SYS_shmctl,
+];
+/// Some kernels for x86-64 have each call a second time, with this bit in its number.
+const X32: i64 = 0x4000_0000;
+/// The numbers that only this second set has.
+const ONLY_X32: std::ops::Range<i64> = 512..548;
+
+/// A call without rules is always refused.
+type Rules = BTreeMap<i64, Vec<SeccompRule>>;
+
+/// For a program in the host's network. It gets no local sockets, because those of Docker or D-Bus would run anything.
+pub(super) fn beside_host(has_network: bool) -> Result<BpfProgram, Failure> {
+    // A broker restricts them further.
+    let sockets = has_network.then(|| other_family(&[libc::AF_INET, libc::AF_INET6]));
+    // Event loops need pairs of sockets, but one for datagrams can also send to any path.
+    let mut pairs = vec![other_family(&[libc::AF_UNIX])?];
+    for kind in [libc::SOCK_DGRAM, libc::SOCK_RAW] {
+        pairs.push(SeccompRule::new(vec![condition(
+            1,
+            SeccompCmpOp::MaskedEq(0xf),
+            kind,
+        )?])?);
+    }
+    let sockets = Vec::from_iter(sockets.transpose()?);
+    let rules = [(libc::SYS_socket, sockets), (libc::SYS_socketpair, pairs)];
+    refusing(always(REFUSED).chain(rules).collect(), libc::EPERM)
+}
+
+/// For a program in its own network. Further families of sockets, such as vsock, would lead out of it.
+pub(super) fn in_namespaces() -> Result<BpfProgram, Failure> {
+    let sockets = other_family(&[
+        libc::AF_INET,
+        libc::AF_INET6,
+        libc::AF_NETLINK,
+        libc::AF_UNIX,
+    ])?;
+    refusing(
+        always(REFUSED)
+            .chain([(libc::SYS_socket, vec![sockets])])
+            .collect(),
+        libc::EPERM,
+    )
+}
+
+/// For a program that may start threads, but no process. A filter cannot read the flags of `clone3`, so that call seems to be missing.
+pub(super) fn without_processes() -> Result<[BpfProgram; 2], Failure> {
+    #[cfg(target_arch = "x86_64")]
+    const FORKS: [i64; 2] = [libc::SYS_fork, libc::SYS_vfork];
+    #[cfg(not(target_arch = "x86_64"))]
+    const FORKS: [i64; 0] = [];
+    let thread = SeccompCmpOp::MaskedEq(libc::CLONE_THREAD.unsigned_abs().into());
+    let process = SeccompRule::new(vec![condition(0, thread, 0)?])?;
+    Ok([
+        refusing(
+            always(FORKS)
+                .chain([(libc::SYS_clone, vec![process])])
+                .collect(),
+            libc::EPERM,
+        )?,
+        refusing(always([libc::SYS_clone3]).collect(), libc::ENOSYS)?,
+    ])
+}
+
+fn always(calls: impl IntoIterator<Item = i64>) -> impl Iterator<Item = (i64, Vec<SeccompRule>)> {
+    calls.into_iter().map(|number| (number, Vec::new()))
+}
+
+fn condition(argument: u8, test: SeccompCmpOp, value: i32) -> Result<SeccompCondition, Failure> {
+    Ok(SeccompCondition::new(
+        argument,
+        SeccompCmpArgLen::Dword,
+        test,
+        value.unsigned_abs().into(),
+    )?)
+}
+
+fn other_family(allowed: &[i32]) -> Result<SeccompRule, Failure> {
+    let differs = allowed
+        .iter()
+        .map(|family| condition(0, SeccompCmpOp::Ne, *family));
+    Ok(SeccompRule::new(differs.collect::<Result<_, _>>()?)?)
+}
+
+fn refusing(mut rules: Rules, error: i32) -> Result<BpfProgram, Failure> {
+    let second = Vec::from_iter(
+        rules
+            .keys()
+            .copied()
+            .chain(ONLY_X32)
+            .map(|number| number | X32),
+    );
+    rules.extend(always(second));
+    let refusal = SeccompAction::Errno(error.unsigned_abs());
+    Ok(SeccompFilter::new(
+        rules,
+        SeccompAction::Allow,
+        refusal,
+        std::env::consts::ARCH.try_into()?,
+    )?
+    .try_into()?)
+}
