@@ -37,6 +37,8 @@ type Result<T> = result::Result<T, Box<dyn error::Error>>;
 
 /// The WIT file with the contract between host and agents.
 const AGENT_WIT: &str = "../../wit/agent.wit";
+/// The WIT file for the driver of native programs.
+const PROCESS_WIT: &str = "../native/process.wit";
 
 fn main() -> ExitCode {
     match generate() {
@@ -50,7 +52,7 @@ fn main() -> ExitCode {
 
 fn generate() -> Result<()> {
     // cargo watches a directory together with everything in it.
-    for path in ["build.rs", "build", "wit", AGENT_WIT] {
+    for path in ["build.rs", "build", "wit", AGENT_WIT, PROCESS_WIT] {
         println!("cargo:rerun-if-changed={path}");
     }
     let root = directory("CARGO_MANIFEST_DIR")?;
@@ -76,11 +78,16 @@ fn generate() -> Result<()> {
 
     let (wasi, world) = world::load(&root.join("wit"), "contract")?;
     let mut text = component::imports(&wasi, &world::interfaces(&wasi, world)?)?;
-    let (agent, package) = world::package(&root.join(AGENT_WIT))?;
-    text.push_str(&component::imports(
-        &agent,
-        &world::named(&agent, package, &["log", "context"])?,
-    )?);
+    for (file, names) in [
+        (AGENT_WIT, &["log", "context"][..]),
+        (PROCESS_WIT, &["process"]),
+    ] {
+        let (own, package) = world::package(&root.join(file))?;
+        text.push_str(&component::imports(
+            &own,
+            &world::named(&own, package, names)?,
+        )?);
+    }
     fs::write(
         out.join("contract.wasm"),
         wat::parse_str(format!("(component\n{text})\n"))?,

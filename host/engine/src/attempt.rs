@@ -8,6 +8,7 @@ use crate::abort::{AbortReason, copy_limit_exceeded, trap_text};
 use crate::call_path::CallPath;
 use crate::content::event::bindings::Agent;
 use crate::content::event::{Draft, Event, EventContent, EventData, Payload, WitFailure};
+use crate::content::native;
 use crate::deploy::Deployment;
 use crate::journal::Journal;
 use crate::journal::background::BackgroundRunner;
@@ -22,6 +23,7 @@ use crate::scheduling::quota::{QuotaShare, Quotas};
 use manes_format::record::EndStatus;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
 use manes_policy::cursor::Divergence;
+use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, Evidence, denial_message};
 use serde_json::Value as Json;
@@ -89,6 +91,8 @@ pub struct AttemptResult {
     pub memory: Option<Arc<QuotaShare>>,
     /// True if another attempt has changed the memory first. The event is then handled again.
     pub is_outdated: bool,
+    /// In a replay that has also run a native program: its first difference, or why it could not run.
+    pub program: Option<Box<Result<Option<Difference>, AbortReason>>>,
 }
 
 impl AttemptResult {
@@ -176,6 +180,7 @@ impl AttemptResult {
             after_ms: None,
             memory: None,
             is_outdated: false,
+            program: None,
         }
     }
 
@@ -292,9 +297,10 @@ async fn handle(
                 let evidence = store.data().call_path.evidence();
                 emit(deployment, drafts, journal, quotas, &evidence)
             }
-            Some(Ok(Err(WitFailure::Reject(reason)))) => {
-                AttemptResult::end(EndStatus::Rejected, reason)
-            }
+            Some(Ok(Err(WitFailure::Reject(reason)))) => AttemptResult::end(
+                EndStatus::Rejected,
+                native::with_name(&reason, &deployment.name),
+            ),
             Some(Ok(Err(WitFailure::Retry(retry)))) => {
                 let after_ms = u64::from(retry.after_ms).min(DELAY_MS_MAX);
                 AttemptResult {
@@ -313,6 +319,11 @@ async fn handle(
         };
     run.fuel = used(&store, deployment.limits.fuel);
     run.stderr = store.data().call_path.stderr_tail();
+    if journal.is_replaying()
+        && let Some(program) = &mut store.data_mut().call_path.program
+    {
+        run.program = Some(Box::new(program.replay().await));
+    }
     run
 }
 
@@ -413,10 +424,20 @@ fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPa
         deployment.providers.clone(),
     )
     .with_folders(deployment.folders.clone());
+    let component = &deployment.component;
+    let program = deployment.native.as_ref().zip(component.native());
+    let program = program.map(|(host, built)| {
+        host.turn(
+            (component.digest, built.clone()),
+            &deployment.limits,
+            &guest,
+        )
+    });
     let providers = ProviderSet::new(guest, deployment.capabilities.clone());
     CallPath::new(CallScope::Agent, providers, deployment.limits.clone())
         .with_active_grants(deployment.active_grants.clone())
         .renewing(deployment.renewed)
+        .driving(program)
 }
 
 /// The functions of the guest that were running, the innermost first.
@@ -452,6 +473,15 @@ fn classify(error: &wasmtime::Error, during: &str, deployment: &Deployment) -> A
             AttemptResult::end(
                 EndStatus::OutOfFuel,
                 format!("the fuel was used up, perhaps by an endless loop; if not, {advice}"),
+            )
+        }
+        Some(trap @ wasmtime::Trap::StackOverflow) if deployment.component.program.is_some() => {
+            let line = native::section(&deployment.name);
+            AttemptResult::end(
+                EndStatus::Trapped,
+                format!(
+                    "{during}: {trap}; if the program needs this depth, run it natively by adding this line to the manifest: {line}"
+                ),
             )
         }
         // The guest did not trap. The host had no room for the instance.

@@ -6,6 +6,7 @@
 
 use crate::interface::Interface;
 use crate::limits::{Limits, Renewed};
+use crate::provider::process::ProgramHost;
 use crate::provider::{Capabilities, ComponentConfig, GrantedFolders, HostProviders};
 use crate::sandbox::component::CompiledComponent;
 use crate::sandbox::engine::LoadError;
@@ -85,6 +86,8 @@ pub struct Deployment {
     pub providers: Arc<HostProviders>,
     /// The capabilities that provide the granted interfaces.
     pub capabilities: Capabilities,
+    /// Runs its native program. A plain replay has none.
+    pub native: Option<Arc<dyn ProgramHost>>,
     /// Maximum number of attempts for one event.
     pub attempts: u64,
     /// The number of seconds for which the agent's requests for a retry do not count as attempts.
@@ -174,6 +177,7 @@ impl Deployment {
             env: Vec::new(),
             providers,
             capabilities: Capabilities::new(),
+            native: None,
             attempts: body.attempts,
             retry_for_s: body.retry_for_s,
             hosts: body.hosts,

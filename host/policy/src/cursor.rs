@@ -121,6 +121,11 @@ pub enum Divergence {
         /// The first difference in the event.
         difference: Difference,
     },
+    /// A native program that runs again makes another request.
+    Program {
+        /// The first difference.
+        difference: Difference,
+    },
     /// Only the fuel differs.
     Fuel {
         /// The recorded fuel.
@@ -531,6 +536,9 @@ impl fmt::Display for Divergence {
                     "event {index}: {}: recorded {}, run {}",
                     d.path, d.expected, d.actual
                 )
+            }
+            Self::Program { difference: d } => {
+                write!(f, "{}: recorded {}, run {}", d.path, d.expected, d.actual)
             }
             Self::Fuel { expected, actual } => write!(f, "fuel: recorded {expected}, run {actual}"),
         }

@@ -23,6 +23,8 @@ pub enum HostPackage {
     Http,
     /// `wasi:io`: streams, polls and errors.
     Io,
+    /// `manes:native`: the process of a native program.
+    Native,
     /// `wasi:random`.
     Random,
     /// `wasi:sockets`.
@@ -42,7 +44,7 @@ pub enum HostAccess {
 
 impl HostPackage {
     /// All packages.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Agent,
         Self::Calls,
         Self::Cli,
@@ -50,6 +52,7 @@ impl HostPackage {
         Self::Filesystem,
         Self::Http,
         Self::Io,
+        Self::Native,
         Self::Random,
         Self::Sockets,
     ];
@@ -73,6 +76,7 @@ impl HostPackage {
             Self::Filesystem => "wasi:filesystem",
             Self::Http => "wasi:http",
             Self::Io => "wasi:io",
+            Self::Native => "manes:native",
             Self::Random => "wasi:random",
             Self::Sockets => "wasi:sockets",
         }
@@ -82,7 +86,7 @@ impl HostPackage {
     #[must_use]
     pub const fn version(self) -> &'static str {
         match self {
-            Self::Agent | Self::Calls => "0.1",
+            Self::Agent | Self::Calls | Self::Native => "0.1",
             _ => "0.2",
         }
     }
@@ -91,9 +95,13 @@ impl HostPackage {
     #[must_use]
     pub const fn access(self) -> HostAccess {
         match self {
-            Self::Agent | Self::Calls | Self::Cli | Self::Clocks | Self::Io | Self::Random => {
-                HostAccess::Always
-            }
+            Self::Agent
+            | Self::Calls
+            | Self::Cli
+            | Self::Clocks
+            | Self::Io
+            | Self::Native
+            | Self::Random => HostAccess::Always,
             Self::Filesystem | Self::Http => HostAccess::Granted,
             Self::Sockets => HostAccess::Never,
         }

@@ -223,6 +223,9 @@ impl CallPath {
         if let Err(failed) = self.await_calls(|_, _| true).await {
             return Refusal::End(failed);
         }
+        if let Err(behind) = self.rehearse().await {
+            return Refusal::End(behind);
+        }
         let approvers = self.approvers(groups);
         let question = QuestionBody {
             key,

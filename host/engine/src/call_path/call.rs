@@ -18,6 +18,7 @@ use crate::interface::{CallForm, InterfaceFunction};
 use crate::journal::scope::CallScope;
 use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent, StartedMark};
 use crate::limits::{LimitKey, Limits};
+use crate::provider::process::ProgramTurn;
 use crate::provider::{BASE, ProviderFailure, ProviderSet, is_capability};
 use crate::recorded::prior_calls::PriorCalls;
 use crate::scheduling::quota::QuotaShare;
@@ -76,6 +77,8 @@ pub struct CallPath {
     pub(super) absence: Absence,
     pub(super) resources: Resources,
     pub(super) snippet: SnippetRole,
+    /// The native program that the guest drives.
+    pub(crate) program: Option<Box<dyn ProgramTurn>>,
 }
 
 /// A call that the policy has decided about.
@@ -119,6 +122,7 @@ impl CallPath {
             absence: Absence::default(),
             resources: Resources::default(),
             snippet: SnippetRole::None,
+            program: None,
         };
         path.with_active_grants(None)
     }
@@ -215,6 +219,7 @@ impl CallPath {
         let decision = self.decide(&classification);
         self.journal
             .observe(Some(self.number), &function.id, &classification, &decision);
+        self.note_request(&function.id, (&classification, &decision));
         let mut call = self.call_record(function, &classification, &decision, &args, &encoded);
         call.started = match form {
             CallForm::Start(_) => Some(self.new_started()?),
@@ -300,6 +305,7 @@ impl CallPath {
             JournalAnswer::Recorded(recorded) => {
                 self.take_recorded(&call, classification, &args, &recorded)?;
                 let outcome = self.replayed(function, &recorded)?;
+                self.recall(&function.id, &args, outcome.as_ref());
                 if let Some(outcome) = &outcome {
                     self.providers
                         .register_handles(&function.id, outcome)

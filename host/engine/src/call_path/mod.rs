@@ -32,6 +32,7 @@ mod once;
 mod open;
 mod perform;
 mod pieces;
+mod process;
 mod progress;
 mod refuse;
 mod repeat;

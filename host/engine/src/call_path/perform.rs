@@ -77,6 +77,14 @@ impl CallPath {
         {
             return self.refuse(function, call, refusal).map(Begun::Answered);
         }
+        if self.program.is_some()
+            && let Err(behind) =
+                boxed(|| self.await_program(&function.id, (classification, decision))).await
+        {
+            return self
+                .refuse(function, call, Refusal::End(behind))
+                .map(Begun::Answered);
+        }
         let mut approval = None;
         if decision.approvers().is_some() || self.is_restrictable(classification) {
             let decided = (classification, decision);

@@ -18,7 +18,7 @@ use crate::shared::spending::Reservation;
 use futures_util::future::BoxFuture;
 use manes_format::ids::Digest;
 use manes_format::value::Value;
-use manes_policy::classifier::{CallFacts, Effect};
+use manes_policy::classifier::{CallFacts, Effect, PROCESS};
 use manes_policy::function::FunctionId;
 use serde_json::json;
 use std::borrow::Cow;
@@ -133,6 +133,19 @@ impl CallPath {
             return Err(AbortReason::Dropped);
         }
         let ReadyCall { announced, request } = call;
+        if announced.record.function.unversioned() == PROCESS {
+            let (journal, function) = (self.journal.clone(), &announced.record.function.name);
+            let performing = async {
+                self.call_program(function, &request.args)
+                    .await
+                    .map_err(ProviderFailure::Ended)
+                    .into()
+            };
+            let answer = boxed(|| announced.when_durable(&journal, performing)).await;
+            return announced
+                .finish(&journal, (&self.scope, self.limits().call_kib), answer)
+                .await;
+        }
         let (journal, record) = (&self.journal, &announced.record);
         if !is_at_endpoint {
             // The provider may be a component.

@@ -40,6 +40,18 @@ impl Absence {
         }
     }
 
+    /// Waits for a native program. The host's memory bounds the number of such waits, and their time counts for the deadline.
+    pub(super) async fn wait_for_process<T>(
+        &mut self,
+        journal: &Journal,
+        work: impl Future<Output = T>,
+    ) -> T {
+        if !std::mem::replace(&mut self.0, true) {
+            journal.subject().shared.slot.leave(WaitEnd::Endpoint);
+        }
+        work.await
+    }
+
     /// Waits until the guest may run again.
     pub(super) async fn end(&mut self, journal: &Journal) {
         if std::mem::take(&mut self.0) {

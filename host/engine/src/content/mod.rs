@@ -3,6 +3,7 @@
 pub mod event;
 pub mod json_text;
 pub mod memory_keys;
+pub mod native;
 pub mod own;
 pub mod pictures;
 pub(crate) mod printed;

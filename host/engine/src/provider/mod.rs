@@ -14,6 +14,7 @@ mod folders;
 mod native;
 pub mod past;
 pub mod per_user;
+pub mod process;
 pub mod renewable;
 pub mod restore;
 pub(crate) mod secrets;

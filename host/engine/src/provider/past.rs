@@ -40,6 +40,11 @@ pub trait Past: Send + Sync + Debug {
 
     /// True if some reads reach their servers, and so need real credentials.
     fn has_real_reads(&self) -> bool;
+
+    /// Ends a run that can say nothing about the change, for this reason.
+    fn give_up(&self, why: String) -> AbortReason {
+        AbortReason::Denied(why)
+    }
 }
 
 /// The inputs of an attempt that depend on its time, or on earlier turns.

@@ -167,6 +167,7 @@ impl ProviderSet {
                 | HostPackage::Clocks
                 | HostPackage::Filesystem
                 | HostPackage::Io
+                | HostPackage::Native
                 | HostPackage::Random
                 | HostPackage::Sockets,
             ) => BASE,

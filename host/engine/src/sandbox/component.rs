@@ -6,6 +6,7 @@
 //! the reason, before any of its code runs.
 
 use crate::content::event::bindings::AgentIndices;
+use crate::content::native::BuiltProgram;
 use crate::content::own::BuiltTools;
 use crate::interface::{Interface, InterfaceFunction, add_started};
 use crate::sandbox::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
@@ -65,6 +66,12 @@ impl CompiledComponent {
     #[must_use]
     pub fn own_tools(&self) -> Option<&Arc<BuiltTools>> {
         self.program.as_ref()?.own.as_ref()
+    }
+
+    /// Its program, if the component only drives a process.
+    #[must_use]
+    pub fn native(&self) -> Option<&Arc<BuiltProgram>> {
+        self.program.as_ref()?.native.as_ref()
     }
 
     /// Compiles and links `bytes`.

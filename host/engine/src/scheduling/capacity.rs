@@ -5,6 +5,7 @@
 //! Attempts that already wait keep their instances, so the cache does not churn.
 
 use manes_system::os;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -38,6 +39,8 @@ pub struct Capacity {
     high_bytes: u64,
     pub(crate) full_bytes: u64,
     measured: Arc<Mutex<Option<(Instant, u64)>>>,
+    /// The memory of the native programs that this process has started.
+    programs: Arc<AtomicU64>,
 }
 
 impl Capacity {
@@ -53,6 +56,7 @@ impl Capacity {
             high_bytes: KEPT_BYTES_DEFAULT.min(full_bytes / 2),
             full_bytes,
             measured: Arc::default(),
+            programs: Arc::default(),
         }
     }
 
@@ -72,14 +76,58 @@ impl Capacity {
         Self { instances, ..self }
     }
 
-    pub(crate) fn memory_use(&self) -> MemoryUse {
+    /// Waits until a native program of this size fits. A quarter of the limit stays free for growth, and the first program always fits.
+    pub async fn reserve(&self, bytes: u64) -> ProcessMemory {
+        let add = |used: u64| {
+            (used == 0 || self.own_bytes() + used + bytes <= self.full_bytes / 4 * 3)
+                .then_some(used + bytes)
+        };
+        while self
+            .programs
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, add)
+            .is_err()
+        {
+            tokio::time::sleep(MEASUREMENT_AGE_MAX).await;
+        }
+        ProcessMemory {
+            all: self.programs.clone(),
+            bytes,
+        }
+    }
+
+    fn own_bytes(&self) -> u64 {
         let mut measured = self.measured.lock().unwrap_or_else(PoisonError::into_inner);
         measured.take_if(|(at, _)| at.elapsed() > MEASUREMENT_AGE_MAX);
         let measure = || (Instant::now(), os::private_bytes().unwrap_or_default());
-        match measured.get_or_insert_with(measure).1 {
+        measured.get_or_insert_with(measure).1
+    }
+
+    pub(crate) fn memory_use(&self) -> MemoryUse {
+        match self.own_bytes() + self.programs.load(Ordering::Relaxed) {
             bytes if bytes >= self.full_bytes => MemoryUse::Full,
             bytes if bytes >= self.high_bytes => MemoryUse::High,
             _ => MemoryUse::Low,
         }
+    }
+}
+
+/// The memory of one native program, which counts for the host's limit until this value is dropped.
+#[derive(Debug)]
+pub struct ProcessMemory {
+    all: Arc<AtomicU64>,
+    bytes: u64,
+}
+
+impl ProcessMemory {
+    pub fn set(&mut self, bytes: u64) {
+        self.all.fetch_add(bytes, Ordering::Relaxed);
+        self.all
+            .fetch_sub(std::mem::replace(&mut self.bytes, bytes), Ordering::Relaxed);
+    }
+}
+
+impl Drop for ProcessMemory {
+    fn drop(&mut self) {
+        self.set(0);
     }
 }

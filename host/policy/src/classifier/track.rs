@@ -204,6 +204,7 @@ fn rules(package: HostPackage) -> PackageRules {
         HostPackage::Filesystem => rules(filesystem::classify, filesystem::handle_updates),
         HostPackage::Http => rules(http::classify, http::handle_updates),
         HostPackage::Io => rules(io::classify, no_updates),
+        HostPackage::Native => rules(super::native::classify, no_updates),
         HostPackage::Random => rules(random::classify, no_updates),
         HostPackage::Sockets => rules(sockets::classify, no_updates),
     }

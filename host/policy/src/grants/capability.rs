@@ -269,6 +269,7 @@ fn native_grant_hint(text: &str) -> Option<&'static str> {
         | HostPackage::Cli
         | HostPackage::Clocks
         | HostPackage::Io
+        | HostPackage::Native
         | HostPackage::Random => "every agent has it",
     })
 }

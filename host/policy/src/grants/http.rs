@@ -116,6 +116,12 @@ pub struct HttpGrant {
 }
 
 impl HttpGrant {
+    /// The port, unless it is the default of the scheme.
+    #[must_use]
+    pub const fn port(&self) -> Option<u16> {
+        self.port
+    }
+
     /// The operator's setting for a request with an unknown outcome; `None` without a setting.
     #[must_use]
     pub const fn on_unknown(&self) -> Option<OnUnknown> {

@@ -1,5 +1,6 @@
 //! The program of a component that is an interpreter: `wit/program/program.wit`.
 
+use crate::content::native::{BuiltProgram, MARK};
 use crate::content::own::{BuiltTools, SEPARATOR};
 use crate::sandbox::engine::{self, LoadError, WasmEngine};
 use crate::sandbox::store_data::StoreData;
@@ -18,6 +19,7 @@ pub(crate) struct Program {
     pub(super) interpreter: Arc<Component>,
     text: String,
     pub(super) own: Option<Arc<BuiltTools>>,
+    pub(super) native: Option<Arc<BuiltProgram>>,
     load: ComponentExportIndex,
 }
 
@@ -36,10 +38,18 @@ impl Program {
         let (text, own) = split
             .and_then(|(text, own)| Some((text, Arc::new(serde_json::from_str(own).ok()?))))
             .unzip();
+        let text = text.unwrap_or(parts.text);
+        let native = text
+            .strip_prefix(MARK)
+            .map(serde_json::from_str)
+            .transpose();
+        let native =
+            native.map_err(|why| LoadError::invalid(format!("its native program: {why}")))?;
         Ok(Self {
             digest: Digest::of(&parts.stub(&digest)),
             interpreter,
-            text: text.unwrap_or(parts.text).to_owned(),
+            text: if native.is_some() { "" } else { text }.to_owned(),
+            native: native.map(Arc::new),
             own,
             load,
         })

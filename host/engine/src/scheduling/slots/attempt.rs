@@ -41,6 +41,8 @@ struct AttemptState {
     is_pinned: bool,
     /// True while it keeps a place at a gate between its calls.
     holds_place: bool,
+    /// True if it has started a native program.
+    holds_process: bool,
 }
 
 impl CountedAttempt {
@@ -77,6 +79,7 @@ impl AttemptSlot {
                 waits_for: None,
                 is_pinned: false,
                 holds_place: false,
+                holds_process: false,
             }),
             returning: tokio::sync::Mutex::default(),
         })))
@@ -107,6 +110,12 @@ impl AttemptSlot {
     /// slot, because the attempts with the slots may wait for that place. The gate bounds the number of such attempts.
     pub fn hold_place(&self, holds: bool) {
         self.change(|state| state.holds_place = holds);
+    }
+
+    /// Notes that the attempt starts a native program. It then keeps its instance, and runs without waiting for a slot, because the
+    /// attempts with the slots may wait for the memory of that program.
+    pub fn hold_process(&self) {
+        self.change(|state| (state.is_pinned, state.holds_process) = (true, true));
     }
 
     pub(crate) fn holds_place(&self) -> bool {
@@ -148,7 +157,7 @@ impl AttemptSlot {
         {
             let mut state = attempt.state();
             state.guests += 1;
-            if state.slot.is_some() || state.holds_place {
+            if state.slot.is_some() || state.holds_place || state.holds_process {
                 return;
             }
         }
