@@ -1,6 +1,6 @@
 //! The folders of MCP programs that run confined.
 
-use super::{Manifest, McpSection};
+use super::{Manifest, McpSection, NativeSection, native_name};
 use crate::outside::{OutsideSection, outside_name};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use schemars::JsonSchema;
@@ -74,14 +74,14 @@ impl McpSection {
 }
 
 impl Manifest {
-    /// The programs that the host may start: MCP servers, and `AGENT.outside`.
+    /// The programs that the host may start: MCP servers, `AGENT.outside` and `AGENT.native`.
     #[must_use]
     pub fn programs(&self) -> Vec<String> {
-        let names = self
-            .mcp
-            .keys()
-            .cloned()
-            .chain(self.agent.keys().map(|name| outside_name(name)));
+        let names = self.mcp.keys().cloned().chain(
+            self.agent
+                .keys()
+                .flat_map(|name| [outside_name(name), native_name(name)]),
+        );
         names
             .filter(|name| self.folders_of_program(name).is_some())
             .collect()
@@ -89,6 +89,9 @@ impl Manifest {
 
     fn folders_of_program(&self, name: &str) -> Option<Vec<ProgramDirectory>> {
         match name.split_once('.') {
+            Some((agent, "native")) => {
+                Some(NativeSection::in_settings(&self.agent.get(agent)?.config)?.directories)
+            }
             Some((agent, _)) => {
                 Some(OutsideSection::in_settings(&self.agent.get(agent)?.config)?.directories)
             }

@@ -54,8 +54,9 @@ pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
 pub use program::MODELS_SETTING;
-pub use program::setting::Kept;
+pub use program::native::{NativeSection, native_name};
 pub use program::setting::only_loading;
+pub use program::setting::{Kept, PROGRAM_SETTING};
 pub use project::{Project, SCRIPT, TOOLS_FILE};
 pub use role::{RoleExample, RoleSection};
 pub use rules::RuleProblem;
@@ -280,7 +281,7 @@ pub struct AgentSection {
     pub source: Option<PathBuf>,
     /// Runs an [existing program](programs.md) in Python, JavaScript or TypeScript: this function in `source` gets the data of
     /// each event, and its result is an event on TOPIC.done. It can also name a graph, an agent of a framework or a web app.
-    /// `NAME()` is a factory of one of these, and `__main__` runs the file as a script.
+    /// `NAME()` is a factory of one of these, and `__main__` runs the file as a script. Any other expression works too, such as `Agent().graph`.
     #[serde(default)]
     #[schemars(extend("examples" = ["answer"]))]
     pub function: Option<String>,
@@ -320,6 +321,9 @@ pub struct AgentSection {
     /// The code of `function` that runs [outside of the sandbox](#agentnameoutside).
     #[serde(default)]
     pub outside: Option<OutsideSection>,
+    /// Runs the whole program of `function` [natively](#agentnamenative).
+    #[serde(default)]
+    pub native: Option<NativeSection>,
     /// The model of the manifest for each [name of a model](programs.md#names-of-models) in the program of `function`, as in
     /// `{ "gpt-5-mini" = "cheap" }`. `*` stands for all other names.
     #[serde(default)]
@@ -512,6 +516,7 @@ impl AgentSection {
             keep: Vec::new(),
             env_file: None,
             outside: None,
+            native: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
             renewed: Renewed::default(),

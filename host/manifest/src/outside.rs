@@ -39,7 +39,7 @@ pub struct OutsideSection {
 }
 
 /// No interpreter starts with less.
-const MEMORY_MIB_MIN: u32 = 64;
+pub(crate) const MEMORY_MIB_MIN: u32 = 64;
 
 impl Default for OutsideSection {
     fn default() -> Self {

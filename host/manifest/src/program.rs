@@ -1,5 +1,6 @@
 //! Agents that are existing programs: the key `function` of `[agent.NAME]`, and the keys that belong to it.
 
+pub(crate) mod native;
 mod order;
 pub(crate) mod setting;
 
@@ -58,6 +59,7 @@ impl AgentSection {
             keep: Vec::new(),
             env_file: None,
             outside: None,
+            native: None,
             model_names: BTreeMap::new(),
             memory_is_default: false,
             ..self
@@ -101,6 +103,7 @@ impl AgentSection {
             ("keep", !self.keep.is_empty()),
             ("env_file", self.env_file.is_some()),
             ("outside", self.outside.is_some()),
+            ("native", self.native.is_some()),
         ];
         keys.into_iter()
             .find_map(|(key, is_set)| is_set.then_some(key))
@@ -220,6 +223,7 @@ impl Manifest {
             agent
                 .add_own_tools(is_taken)
                 .map_err(|why| at(("outside", why)))?;
+            agent.add_native(name).map_err(at)?;
             let table = agent.model_table(&self.model).map_err(at)?;
             let embedder = table.get(EMBEDDINGS).and_then(|name| self.model.get(name));
             let mut config = key("config").map(|config| serde_json::json!(config));
@@ -238,6 +242,6 @@ impl Manifest {
             let table = serde_json::json!(table);
             Arc::make_mut(&mut agent.config).insert(MODELS_SETTING.to_owned(), table.to_string());
         }
-        Ok(())
+        self.check_native_approvals()
     }
 }

@@ -160,6 +160,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         keep: Vec::new(),
         env_file: None,
         outside: None,
+        native: None,
         model_names: BTreeMap::new(),
         memory_is_default: false,
         renewed: body.renewed,

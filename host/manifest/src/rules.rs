@@ -102,8 +102,15 @@ impl Manifest {
     /// What the agent or capability `name` may do.
     #[must_use]
     pub fn access(&self, name: &str, catalog: &Catalog) -> Vec<Access> {
-        self.policy(name, &self.grants(name).unwrap_or_default(), catalog)
-            .access()
+        let mut access = self
+            .policy(name, &self.grants(name).unwrap_or_default(), catalog)
+            .access();
+        let rules = self.native_powers(name);
+        access.extend((!rules.is_empty()).then(|| Access {
+            target: "native".to_owned(),
+            rules,
+        }));
+        access
     }
 
     /// What this manifest allows and an older one did not.
@@ -125,6 +132,14 @@ impl Manifest {
                         .map(|what| format!("[{}.{name}] {what}", self.kind_of(name))),
                 );
             }
+        }
+        for name in self.agent.keys() {
+            let before = old.native_powers(name);
+            let new = self
+                .native_powers(name)
+                .into_iter()
+                .filter(|power| !before.contains(power));
+            found.extend(new.map(|power| format!("[agent.{name}] {power}")));
         }
         for (name, now) in self.secret.iter().filter(|(_, now)| !now.to.is_empty()) {
             let is_wider = |before: &SecretSection| {

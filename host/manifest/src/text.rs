@@ -65,6 +65,10 @@ pub fn section(body: &DeploymentBody, grants: &Grants, files: ComponentFiles<'_>
             crate::OutsideSection::in_settings(&config).map(|outside| line("outside", &outside)),
         );
         config.remove(own::SETTING);
+        text.extend(
+            crate::NativeSection::in_settings(&config).map(|native| line("native", &native)),
+        );
+        config.remove(manes_engine::content::native::SETTING);
         let program: ProgramSetting = config
             .remove(PROGRAM_SETTING)
             .and_then(|json| serde_json::from_str(&json).ok())

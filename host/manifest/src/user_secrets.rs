@@ -151,6 +151,8 @@ impl Manifest {
                 .iter()
                 .flat_map(|outside| outside.env.values());
             shared(["agent", name, "outside"], references(variables))?;
+            let variables = agent.native.iter().flat_map(|native| native.env.values());
+            shared(["agent", name, "native"], references(variables))?;
         }
         for (name, webhook) in &self.webhook {
             shared(["webhook", name, "key"], vec![&webhook.key])?;

@@ -1,0 +1,145 @@
+//! `[agent.NAME.native]`.
+
+use super::Invalid;
+use crate::outside::MEMORY_MIB_MIN;
+use crate::services::VariableValue;
+use crate::{AgentSection, Manifest, ProgramDirectory, storable};
+use manes_engine::content::native::{SETTING, section};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Runs the agent's whole program in the project's own Python or Node, as a [confined process](native.md) instead of the sandbox.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct NativeSection {
+    /// Folders of the host that the program sees at their usual paths. All users share them, and their use is not recorded.
+    pub directories: Vec<ProgramDirectory>,
+    /// The addresses to which it may open TCP connections, which are not recorded.
+    #[schemars(extend("examples" = [["db.internal:5432"]]))]
+    pub connect: Vec<String>,
+    /// Further variables, as text or as `secret:NAME`. The program gets the real credential. Texts are recorded with the deployment.
+    #[schemars(extend("examples" = [{ "DATABASE_URL": "secret:db" }]))]
+    pub env: BTreeMap<String, VariableValue>,
+    /// The most memory for all processes and written files of one turn, in MiB.
+    #[schemars(range(min = MEMORY_MIB_MIN))]
+    pub memory_mib: u32,
+    /// Declares that it does no harm to repeat what the program does through `connect` and in writable folders.
+    pub repeats: bool,
+}
+
+impl Default for NativeSection {
+    fn default() -> Self {
+        Self {
+            directories: Vec::new(),
+            connect: Vec::new(),
+            env: BTreeMap::new(),
+            memory_mib: 2048,
+            repeats: false,
+        }
+    }
+}
+
+/// The name of an agent's native program among the programs of a manifest.
+#[must_use]
+pub fn native_name(agent: &str) -> String {
+    format!("{agent}.native")
+}
+
+impl NativeSection {
+    /// The section in the settings of an agent, where it is a part of the deployment's record.
+    #[must_use]
+    pub fn in_settings(config: &BTreeMap<String, String>) -> Option<Self> {
+        serde_json::from_str(config.get(SETTING)?).ok()
+    }
+
+    /// True if the program can cause effects that the host does not record.
+    #[must_use]
+    pub fn reaches_outside(&self) -> bool {
+        !self.connect.is_empty() || self.directories.iter().any(ProgramDirectory::is_writable)
+    }
+
+    fn powers(&self) -> Vec<String> {
+        let folders = self.directories.iter().map(|folder| {
+            let verb = if folder.is_writable() {
+                "change"
+            } else {
+                "read"
+            };
+            format!("can {verb} the folder {}", folder.host.display())
+        });
+        let secrets = self
+            .env
+            .iter()
+            .filter(|(_, value)| matches!(value, VariableValue::Secret(_)));
+        ["runs outside of the sandbox".to_owned()]
+            .into_iter()
+            .chain(self.connect.iter().map(|to| format!("can connect to {to}")))
+            .chain(folders)
+            .chain(secrets.map(|(name, _)| format!("gets a real credential in {name}")))
+            .chain(
+                self.repeats
+                    .then(|| "may repeat unrecorded effects".to_owned()),
+            )
+            .collect()
+    }
+}
+
+impl AgentSection {
+    pub(super) fn add_native(&mut self, name: &str) -> Result<(), Invalid> {
+        let Some(native) = &self.native else {
+            return Ok(());
+        };
+        if !self.directories.is_empty() {
+            let example = r#"directories = [{ host = "data", access = "read" }]"#;
+            return Err((
+                "directories",
+                format!(
+                    "a native program sees folders at their usual paths; name them in {}, as in {example}",
+                    section(name)
+                ),
+            ));
+        }
+        if native.memory_mib < MEMORY_MIB_MIN {
+            return Err((
+                "native",
+                format!("memory_mib must be at least {MEMORY_MIB_MIN}"),
+            ));
+        }
+        let text = toml::to_string(native).map_err(|error| error.to_string());
+        text.and_then(|text| storable::storable(&text))
+            .map_err(|why| ("native", why))?;
+        let setting = serde_json::json!(native).to_string();
+        Arc::make_mut(&mut self.config).insert(SETTING.to_owned(), setting);
+        Ok(())
+    }
+}
+
+impl Manifest {
+    /// What the section `native` of an agent allows, in words.
+    pub(crate) fn native_powers(&self, agent: &str) -> Vec<String> {
+        let section = self
+            .agent
+            .get(agent)
+            .and_then(|agent| NativeSection::in_settings(&agent.config));
+        section.map(|section| section.powers()).unwrap_or_default()
+    }
+
+    /// Refuses approvals for a program that would repeat unrecorded effects after each of them.
+    pub(super) fn check_native_approvals(&self) -> Result<(), ([String; 3], String)> {
+        let would_repeat = |(_, agent): &(&String, &AgentSection)| {
+            agent
+                .native
+                .as_ref()
+                .is_some_and(|native| native.reaches_outside() && !native.repeats)
+                && self.agent_grants(agent).need_approvals()
+        };
+        self.agent.iter().find(would_repeat).map_or(Ok(()), |(name, _)| {
+            let why = "this agent can wait for people, and a native program then runs again from its start. It would repeat what it \
+                has done through `connect` or in a writable folder. Move that code to `outside`, whose calls are recorded, or add \
+                `repeats = true` if a repetition is harmless";
+            Err((["agent", name, "native"].map(str::to_owned), why.to_owned()))
+        })
+    }
+}
