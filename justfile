@@ -78,11 +78,11 @@ bindings:
     MANES_UPDATE=1 cargo test {{workspace}} --lib the_sdk_has_the_bindings
 
 # Their messages do not have the paths of this machine. A test compares the hashes of their sources.
-# Write the components that are a part of `manes`: workflow, role and the HTTP client.
+# Write the components that are a part of `manes`: workflow, role, driver and the HTTP client.
 components: setup
     cd guests && RUSTFLAGS="--remap-path-prefix=$(dirname "$PWD")=manes --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}/registry/src=crates" \
         cargo build --release --locked --target {{wasm}} --target-dir target/portable \
-        --package workflow --package role --package http-client --features workflow/exact-numbers,role/exact-numbers
+        --package workflow --package role --package driver --package http-client --features workflow/exact-numbers,role/exact-numbers
     host/build/store-components.sh guests/target/portable/{{wasm}}/release
 
 # Build the agents and capabilities as components.
@@ -247,6 +247,8 @@ compare *ARGS: build fixtures
     python3 -m venv target/compare
     target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
     MANES_HOME=target/languages target/release/manes setup python
+    npm install --silent --no-save --prefix target/compare/node @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 zod@4.6.7
+    MANES_HOME=target/languages target/release/manes setup javascript
     target/compare/bin/python tests/compare/compare.py "$@"
 
 # Record turns of a role and of a LangGraph program, and check that `manes eval` finds a planted change.
@@ -282,6 +284,9 @@ soak: build build-released fixtures setup-languages setup-clients
     for hosts in 1 3; do for rule in "" --rule; do \
         target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --hosts $hosts $rule || exit 1; \
     done; done
+    for hosts in 1 "3 --rule"; do \
+        target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --native --hosts $hosts || exit 1; \
+    done
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.
 # Fuzz the parsers of untrusted input, SECONDS per target: `./justw fuzz 600`.
