@@ -1,0 +1,302 @@
+//! The running processes of one turn: their lines, their output, their connections and their limits.
+
+use crate::intercept::Interceptor;
+use crate::news::{News, Reply, Reporter};
+use crate::site::Site;
+use crate::transcript::Answer;
+use manes_engine::abort::AbortReason;
+use manes_engine::scheduling::capacity::{Capacity, ProcessMemory};
+use manes_manifest::SecretValue;
+use manes_process::{Arrival, Life, Usage};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::io::{
+    AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _,
+    BufReader,
+};
+use tokio::net::unix::{OwnedReadHalf, pipe};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+/// The longest line. The agent's limit for calls is usually lower.
+const LINE_BYTES_MAX: u64 = 64 << 20;
+const OUTPUT_LINE_BYTES_MAX: u64 = 64 << 10;
+const PROCESSES_MAX: usize = 512;
+const CONNECTIONS_MAX: usize = 128;
+const MEASURING_INTERVAL: Duration = Duration::from_millis(200);
+/// The time for the last words of a process that has ended.
+const LAST_WORDS: Duration = Duration::from_millis(300);
+/// The time after which a process no longer counts as starting, even if it has made no request.
+const STARTING_MAX: Duration = Duration::from_secs(10);
+/// The time in which a parent has to load its libraries.
+const LOADING_MAX: Duration = Duration::from_secs(300);
+
+/// How to start a process.
+pub(crate) struct Start {
+    pub(crate) site: Arc<Site>,
+    /// Equal for all processes of a turn.
+    pub(crate) key: String,
+    pub(crate) first_line: String,
+    pub(crate) secrets: Vec<SecretValue>,
+    /// The header of the agent's section, for advice.
+    pub(crate) section: String,
+    pub(crate) is_sealed: bool,
+    pub(crate) memory_mib: u32,
+    pub(crate) call_kib: u64,
+}
+
+/// Dropping it ends the cell.
+pub(crate) struct Process {
+    pub(crate) news: mpsc::Receiver<News>,
+    /// Who waits for each request, by its number in the record.
+    replies: HashMap<u64, Reply>,
+    lines: [mpsc::UnboundedSender<String>; 2],
+    watch: Arc<Mutex<Option<Watch>>>,
+    _tasks: JoinSet<()>,
+}
+
+/// What a cell holds of the machine.
+struct Watch {
+    life: Box<dyn Life>,
+    site: Arc<Site>,
+    memory: ProcessMemory,
+    peak_bytes: u64,
+    starting: Option<(OwnedSemaphorePermit, Instant)>,
+    busy_at: Instant,
+}
+
+impl Process {
+    /// Waits until the host has room for a process, and starts it.
+    pub(crate) async fn start(start: Start, capacity: &Capacity) -> Result<Self, String> {
+        let site = start.site;
+        let starting = site.starting.clone().acquire_owned().await.ok();
+        let memory = capacity.reserve(site.usual_bytes()).await;
+        let cell = timeout(LOADING_MAX, site.cells.start(&start.key)).await;
+        let cell = cell.map_err(|_| "its libraries have not loaded in five minutes")??;
+
+        let (sender, news) = mpsc::channel(16);
+        let reporter = Reporter {
+            news: sender,
+            secrets: start.secrets,
+            section: start.section,
+        };
+        let interceptor = Interceptor {
+            authority: site.authority.clone(),
+            reporter: reporter.clone(),
+            body_bytes_max: usize::try_from(start.call_kib << 10).unwrap_or(usize::MAX),
+        };
+        let now = Instant::now();
+        let starting = starting.zip(Some(now));
+        let watch = Arc::new(Mutex::new(Some(Watch {
+            life: cell.life,
+            site,
+            memory,
+            peak_bytes: 0,
+            starting,
+            busy_at: now,
+        })));
+        let [(requests, first), (_, second)] = cell.channels.map(|socket| socket.into_split());
+        let mut tasks = JoinSet::new();
+        let lines = [first, second].map(|socket| {
+            let (sender, lines) = mpsc::unbounded_channel();
+            tasks.spawn(write_lines(socket, lines));
+            sender
+        });
+        tasks.spawn(read_lines(requests, reporter.clone()));
+        tasks.spawn(read_output(cell.output, reporter.clone()));
+        tasks.spawn(accept(cell.arrivals, interceptor, start.is_sealed));
+        tasks.spawn(enforce(watch.clone(), start.memory_mib, reporter));
+        let process = Self {
+            news,
+            replies: HashMap::new(),
+            lines,
+            watch,
+            _tasks: tasks,
+        };
+        process.write(false, start.first_line);
+        Ok(process)
+    }
+
+    fn write(&self, is_sync: bool, line: String) {
+        let [first, second] = &self.lines;
+        let _may_have_ended = if is_sync { second } else { first }.send(line + "\n");
+    }
+
+    /// Notes the number that a request has in the record.
+    pub(crate) fn expect(&mut self, number: u64, reply: Reply) {
+        self.replies.insert(number, reply);
+        lock(&self.watch)
+            .iter_mut()
+            .for_each(|watch| watch.starting = None);
+    }
+
+    pub(crate) fn answer(&mut self, Answer { id: number, fields }: &Answer) {
+        if let Some(Reply::Line { id, is_sync }) = self.replies.get(number) {
+            self.write(
+                *is_sync,
+                fields.replacen('{', &format!("{{\"id\":{id},"), 1),
+            );
+        } else if let Some(Reply::Intercepted(client)) = self.replies.remove(number) {
+            let _may_have_left = client.send(fields.clone());
+        }
+    }
+
+    /// Forgets the request to which the program gave this id, and returns its number.
+    pub(crate) fn cancel(&mut self, given: u64) -> Option<u64> {
+        let found = self
+            .replies
+            .extract_if(|_, reply| matches!(reply, Reply::Line { id, .. } if *id == given));
+        found.map(|(number, _)| number).max()
+    }
+
+    /// Waits until the processes have done nothing for this time.
+    pub(crate) fn quiet(&self, time: Duration) -> impl Future<Output = ()> + use<> {
+        let watch = self.watch.clone();
+        let busy_after = move |since| {
+            lock(&watch)
+                .as_ref()
+                .map(|watch| watch.busy_at)
+                .filter(|at| *at > since)
+        };
+        async move {
+            let mut busy_at = Some(Instant::now());
+            while let Some(since) = busy_at {
+                sleep_until(since + time).await;
+                busy_at = busy_after(since);
+            }
+        }
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        if let Some(watch) = lock(&self.watch)
+            .take()
+            .filter(|watch| watch.peak_bytes > 0)
+        {
+            watch.site.learn(watch.peak_bytes);
+        }
+    }
+}
+
+fn lock(watch: &Mutex<Option<Watch>>) -> MutexGuard<'_, Option<Watch>> {
+    watch.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Watch {
+    fn measure(&mut self) -> Usage {
+        let usage = self.life.usage();
+        self.peak_bytes = self.peak_bytes.max(usage.bytes);
+        self.memory.set(usage.bytes.max(self.site.usual_bytes()));
+        // A process that waits, or that computes for long, does not hold up the others.
+        self.starting
+            .take_if(|(_, since)| !usage.is_busy || since.elapsed() > STARTING_MAX);
+        if usage.is_busy {
+            self.busy_at = Instant::now();
+        }
+        usage
+    }
+}
+
+/// Ends a cell that exceeds a limit, also while its driver waits for something else.
+async fn enforce(watch: Arc<Mutex<Option<Watch>>>, memory_mib: u32, reporter: Reporter) {
+    let (what, advice) = loop {
+        sleep(MEASURING_INTERVAL).await;
+        let usage = lock(&watch)
+            .as_mut()
+            .map(Watch::measure)
+            .unwrap_or_default();
+        if usage.processes > PROCESSES_MAX {
+            break (
+                format!("the number of the program's processes ({PROCESSES_MAX})"),
+                "start fewer at a time".to_owned(),
+            );
+        } else if usage.bytes > u64::from(memory_mib) << 20 {
+            let advice = format!(
+                "raise it in {} with: memory_mib = {}",
+                reporter.section,
+                memory_mib.saturating_mul(2)
+            );
+            break (
+                format!("the memory of the program ({memory_mib} MiB)"),
+                advice,
+            );
+        }
+    };
+    lock(&watch).take();
+    reporter
+        .send(News::Failed(AbortReason::Limit { what, advice }))
+        .await;
+}
+
+async fn write_lines(
+    mut socket: impl AsyncWrite + Unpin,
+    mut lines: mpsc::UnboundedReceiver<String>,
+) {
+    while let Some(line) = lines.recv().await
+        && socket.write_all(line.as_bytes()).await.is_ok()
+    {}
+}
+
+async fn next_line(from: impl AsyncBufRead + Unpin, bytes_max: u64) -> Option<Vec<u8>> {
+    let mut line = Vec::new();
+    let read = from.take(bytes_max).read_until(b'\n', &mut line).await;
+    matches!(read, Ok(1..)).then_some(line)
+}
+
+async fn read_lines(socket: OwnedReadHalf, reporter: Reporter) {
+    let mut socket = BufReader::new(socket);
+    let why = loop {
+        match next_line(&mut socket, LINE_BYTES_MAX).await {
+            Some(line) if line.ends_with(b"\n") => {
+                if reporter.line(&line).await.is_none() {
+                    break "has sent something that is no request";
+                }
+            }
+            Some(line) if line.len() as u64 == LINE_BYTES_MAX => {
+                break "has sent a request of more than 64 MiB";
+            }
+            _ => break "has ended without a result",
+        }
+    };
+    sleep(LAST_WORDS).await;
+    reporter.fail(format!("the program's process {why}")).await;
+}
+
+async fn read_output(output: pipe::Receiver, reporter: Reporter) {
+    let mut output = BufReader::new(output);
+    while let Some(line) = next_line(&mut output, OUTPUT_LINE_BYTES_MAX).await {
+        reporter
+            .note("stderr", String::from_utf8_lossy(&line).into())
+            .await;
+    }
+}
+
+async fn accept(mut arrivals: mpsc::Receiver<Arrival>, interceptor: Interceptor, is_sealed: bool) {
+    let (mut open, reporter) = (JoinSet::new(), &interceptor.reporter);
+    while let Some(arrival) = arrivals.recv().await {
+        if open.len() >= CONNECTIONS_MAX {
+            open.join_next().await;
+        }
+        match arrival {
+            Arrival::Intercepted(stream) => drop(open.spawn(interceptor.clone().serve(stream))),
+            // The program learns of the failure only afterwards, when `_held` closes.
+            Arrival::Failed {
+                address,
+                stream: _held,
+                ..
+            } if is_sealed => reporter.send(News::Sealed(address)).await,
+            Arrival::Failed {
+                address,
+                why,
+                stream: _held,
+            } => {
+                reporter
+                    .warn(format!("cannot connect to {address}: {why}"))
+                    .await
+            }
+        }
+    }
+}
