@@ -1,0 +1,17 @@
+//! Native programs. Each turn runs in a [cell](manes_process::Cell), and asks its driver for every call of the host. The records of
+//! this exchange are all that is left of a process, and another one can catch up from them.
+
+mod authority;
+mod catch_up;
+mod difference;
+mod intercept;
+mod news;
+mod process;
+mod setup;
+mod site;
+mod transcript;
+mod turn;
+
+pub use setup::{Purpose, Setup};
+pub use site::close;
+pub use turn::NativeHost;
