@@ -65,6 +65,9 @@ pub struct FlowSummary {
     /// The version of the project under which its first attempt began. `None` without `manes deploy`.
     #[serde(default)]
     pub version: Option<u64>,
+    /// True if one of its programs ran natively, outside of the sandbox.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub native: bool,
 }
 
 /// An event.
@@ -212,6 +215,9 @@ pub struct ActivationView {
     pub at_ns: u64,
     /// Index of the start record.
     pub record: u64,
+    /// The interpreter and the confinement, if its program ran natively.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub native: Option<String>,
 }
 
 /// A flow.

@@ -56,8 +56,8 @@ pub use memory::{ChangeMemoryRequest, MemoryEntryView, MemoryQuery};
 pub use quality::{BehaviorView, CaseFile, ScoreRequest, ScoreView, TraitView};
 pub use records::{RecordPage, RecordView, RecordsQuery};
 pub use replay::{
-    FuelComparison, PolicyDifference, PolicyReply, PolicyRequest, ReplayReply, ReplayReport,
-    ReplayRequest, SkippedAttempt, SuggestedGrants,
+    FuelComparison, NativeReplay, PolicyDifference, PolicyReply, PolicyRequest, ReplayReply,
+    ReplayReport, ReplayRequest, SkippedAttempt, SuggestedGrants,
 };
 pub use runs::{ModelList, ModelView, RunEnd, RunEvent, RunRequest, RunResult};
 pub use tokens::{ClientView, Scopes, TokenReply, TokenRequest, TokenView};

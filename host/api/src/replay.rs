@@ -7,6 +7,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+/// What a replay has checked of a native program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum NativeReplay {
+    /// Its recorded calls and their grants. The program has not run.
+    Calls,
+    /// Also that the program makes the same requests again.
+    Program,
+}
+
 /// Result of comparing the fuel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -55,6 +65,9 @@ pub struct ReplayReport {
     /// first.
     #[serde(default)]
     pub backtrace: Vec<String>,
+    /// What was checked, if the agent is a native program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub native: Option<NativeReplay>,
 }
 
 /// Which attempts of a flow to replay.

@@ -11,7 +11,7 @@ mod zig;
 use crate::encode;
 use crate::language::Language;
 use crate::sources::{BuildMethod, BuildTarget};
-use crate::toolchain::{InstalledToolchain, Toolchain};
+use crate::toolchain::InstalledToolchain;
 use crate::world::{Imports, World};
 use anyhow::{Context as _, Result, anyhow, bail};
 use manes_manifest::BUILD_FOLDER;
@@ -69,11 +69,15 @@ impl<'a> SourceBuild<'a> {
                 source.display()
             )
         })?;
-        let tools = Toolchain::of(language);
-        let mut installed = tools.find(home).await?;
-        if target.function.is_some() && !tools.is_current(&installed) {
-            installed = tools.install(home).await?;
-        }
+        let installed = match target.toolchain() {
+            Some(tools) => match tools.find(home).await? {
+                old if target.function.is_some() && !tools.is_current(&old) => {
+                    tools.install(home).await?
+                }
+                installed => installed,
+            },
+            None => InstalledToolchain::only_python().await?,
+        };
         let project = target.project.clone();
         let work = project.join(BUILD_FOLDER).join(&target.name);
         std::fs::create_dir_all(&work)

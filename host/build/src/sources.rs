@@ -8,6 +8,7 @@ pub(crate) mod package;
 pub(crate) mod program;
 
 use crate::language::Language;
+use crate::toolchain::Toolchain;
 use ignore::{DirEntry, WalkBuilder};
 use manes_engine::content::own::Wanted;
 use manes_format::ids::Digest;
@@ -58,6 +59,8 @@ pub struct BuildTarget {
     pub method: BuildMethod,
     /// The function in the source, if that is an existing program.
     pub function: Option<String>,
+    /// True if that program runs natively.
+    pub is_native: bool,
     /// The paths that must stay out of that program.
     pub(crate) private: Vec<PathBuf>,
     /// The names in the `.env` of that program, which gets a warning if it misses one of these variables.
@@ -115,6 +118,10 @@ impl BuildTarget {
             name: files.name.to_owned(),
             is_agent: files.is_agent,
             function: files.function.map(str::to_owned),
+            is_native: manifest
+                .agent
+                .get(files.name)
+                .is_some_and(|agent| agent.native.is_some()),
             private: files
                 .function
                 .map(|_| program::private_paths(manifest))
@@ -146,6 +153,14 @@ impl BuildTarget {
             BuildMethod::Command(_) => None,
             BuildMethod::Source(source) => Language::of_source(source),
         }
+    }
+
+    /// The tools that `manes setup` has to install for it. A native program in Python needs none.
+    #[must_use]
+    pub fn toolchain(&self) -> Option<Toolchain> {
+        self.language()
+            .map(Toolchain::of)
+            .filter(|tools| !(self.is_native && *tools == Toolchain::Python))
     }
 
     fn record_file(&self) -> PathBuf {
@@ -414,8 +429,7 @@ fn named_data(manifest: &Manifest) -> impl Iterator<Item = PathBuf> {
     let outside = manifest
         .agent
         .values()
-        .flat_map(|agent| &agent.outside)
-        .flat_map(|outside| &outside.directories)
+        .flat_map(program::process_folders)
         .filter(|folder| folder.is_writable());
     granted.chain(scripts).chain(
         of_servers

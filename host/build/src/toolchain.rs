@@ -345,11 +345,25 @@ impl Toolchain {
 }
 
 impl InstalledToolchain {
+    /// A Python without the compiler of components.
+    pub(crate) async fn only_python() -> Result<Self, ToolchainError> {
+        let python = Toolchain::Python.python().await?;
+        Ok(Self {
+            version: python.to_owned(),
+            folder: None,
+            python,
+        })
+    }
+
     /// A command that runs one of the tools.
     #[must_use]
     pub fn command(&self, program: &str) -> Command {
         let Some(folder) = &self.folder else {
-            return Command::new(program);
+            return Command::new(if program == "python3" {
+                self.python
+            } else {
+                program
+            });
         };
         let mut command = match program {
             "python3" => {

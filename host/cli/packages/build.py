@@ -290,7 +290,7 @@ def debian(processor, programs, shared):
         "Maintainer: The Manes authors <manes@localhost>",
         f"Installed-Size: {sum(len(file.content) for file in files) // 1024}",
         "Depends: passwd",
-        "Recommends: ca-certificates",
+        "Recommends: bubblewrap, ca-certificates",
         "Section: utils",
         "Priority: optional",
         f"Description: {SUMMARY.split(',')[0]}",

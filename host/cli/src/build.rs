@@ -89,11 +89,11 @@ async fn install_missing(
     let interpreters = Interpreter::outdated(manifest, home)
         .into_iter()
         .filter(|interpreter| !interpreter.built.is_file());
-    let languages = targets
+    let toolchains: BTreeSet<Toolchain> = targets
         .iter()
-        .filter_map(BuildTarget::language)
-        .chain(interpreters.map(|interpreter| interpreter.language));
-    let toolchains: BTreeSet<Toolchain> = languages.map(Toolchain::of).collect();
+        .filter_map(BuildTarget::toolchain)
+        .chain(interpreters.map(|interpreter| Toolchain::of(interpreter.language)))
+        .collect();
     let mut missing = Vec::new();
     for toolchain in toolchains {
         match toolchain.find(home).await {

@@ -35,6 +35,10 @@ use std::process::ExitCode;
 use tracing_appender::non_blocking::WorkerGuard;
 
 fn main() -> ExitCode {
+    // Each turn of a native program starts this, so it comes before the costly parser of arguments.
+    if std::env::args_os().skip(1).eq([manes_process::RUNNER]) {
+        return manes_process::run_cell();
+    }
     let cli = invocation::parse();
     let _log = log(cli.global.verbose, matches!(cli.command, CliCommand::Up(_)));
     let runtime = match tokio::runtime::Builder::new_multi_thread()
@@ -54,6 +58,7 @@ fn main() -> ExitCode {
     });
     // If a component is still being compiled after its host stopped, the process does not wait.
     runtime.shutdown_background();
+    manes_native::close();
     match ended {
         Ok(exit) => exit.into(),
         Err(error) => {

@@ -7,6 +7,7 @@ use console::{Alignment, measure_text_width, pad_str};
 use manes_api::ScoreView;
 use manes_engine::recorded::bodies::REFUSED;
 use manes_policy::budget::dollars;
+use manes_policy::classifier::PROCESS;
 use manes_runtime::query::{ActivationView, CallView, FlowView};
 
 /// Maximum number of lines shown from a failed activation's standard error. `--json` has all.
@@ -266,11 +267,19 @@ fn branch(
             line(activation, style)
         ));
         let below = format!("{indent}{} ", if is_last { " " } else { "│" });
+        out.extend(
+            activation
+                .native
+                .iter()
+                .map(|about| format!("{below}  native: {}", plain(about))),
+        );
         out.extend(log_notes(activation).map(|line| format!("{below}  {}", style.dim(&line))));
         if calls {
             // The calls of a capability are recorded before the agent's call that they served. Here
             // they are shown below it.
             let mut calls: Vec<&CallView> = activation.calls.iter().collect();
+            // The pipe of a native program only repeats the other calls.
+            calls.retain(|call| !call.function.starts_with(PROCESS) || call.ended.is_some());
             calls.sort_by_key(|c| (c.parent.unwrap_or(c.call), c.parent.is_some(), c.record));
             let shown = |c: &&CallView| {
                 format!(

@@ -1,13 +1,15 @@
 //! Builds what runs from the body of a deployment and from what this machine adds. The leader and its workers both do it here, so
 //! an agent is the same on every host.
 
-use manes_engine::content::own;
+use manes_engine::content::{native, own};
 use manes_engine::deploy::{Deployment, DeploymentBody};
 use manes_engine::interface::WitError;
+use manes_engine::provider::process::ProgramHost;
 use manes_engine::provider::{Capabilities, GrantedFolders, HostProviders, ProviderFactory};
 use manes_engine::providers::{ComponentCapability, ToolCapability, component_servers};
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
+use manes_native::{NativeHost, Purpose, Setup};
 use manes_own::{Agent, Machine};
 use manes_policy::grants::EffectClaims;
 use std::any::Any;
@@ -97,4 +99,30 @@ pub(crate) fn add_own_tools(
         }
     }
     Ok(())
+}
+
+/// What runs the agent's native program, if it has one. The component and the manifest must agree about the mode.
+pub(crate) fn native_host(
+    agent: Agent<'_>,
+    machine: Option<Machine<'_>>,
+    purpose: Purpose,
+) -> Result<Option<Arc<dyn ProgramHost>>, String> {
+    match (
+        agent.component.native(),
+        machine.filter(|_| agent.config.contains_key(native::SETTING)),
+    ) {
+        (None, None) => Ok(None),
+        (Some(built), Some(Machine { manifest, home })) => {
+            let setup = Setup::new(manifest, agent.name, home, purpose)?;
+            setup.check(built)?;
+            Ok(Some(Arc::new(NativeHost(Arc::new(setup)))))
+        }
+        (Some(_), None) => Err(format!(
+            "its program was built to run outside of the sandbox, which only {} allows; run `manes build`",
+            native::section(agent.name)
+        )),
+        (None, Some(_)) => {
+            Err("its program was built for the sandbox; run `manes build`".to_owned())
+        }
+    }
 }

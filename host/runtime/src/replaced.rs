@@ -33,7 +33,8 @@ impl ActiveGrants {
 
 /// The deployment under which an attempt of `old` continues from its records. `None` if it has to begin again.
 pub(crate) fn continued(old: &Deployment, active: &Deployment) -> Option<Deployment> {
-    if !can_resume(&old.grants, &active.grants) {
+    let has_lost_its_mode = old.component.native().is_some() && active.native.is_none();
+    if has_lost_its_mode || !can_resume(&old.grants, &active.grants) {
         return None;
     }
     let provider = |(interface, before): (&String, &Arc<dyn ProviderFactory>)| {
@@ -63,6 +64,7 @@ pub(crate) fn continued(old: &Deployment, active: &Deployment) -> Option<Deploym
         active_grants: Some(binding_grants(old, active.grants.clone())),
         env: env.cloned().collect(),
         folders: active.folders.clone(),
+        native: active.native.clone(),
         ..old.clone()
     })
 }

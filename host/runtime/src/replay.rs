@@ -9,9 +9,11 @@
 mod compare;
 mod decisions;
 
-pub use manes_api::{FuelComparison, ReplayReport};
+pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 
+use crate::assembly;
 use crate::attempt_record::{AttemptRecord, root_event};
+use crate::manifest::Manifest;
 use crate::undoing;
 use crate::unfinished;
 use compare::{compare, is_imposed};
@@ -22,6 +24,7 @@ use manes_engine::deploy::{self, Deployment, DeploymentBody};
 use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall};
 use manes_engine::limits::FUEL_AFTER_END;
 use manes_engine::provider::HostProviders;
+use manes_engine::provider::process::ProgramHost;
 use manes_engine::providers::host_providers;
 use manes_engine::recorded::calls::MissingRecord;
 use manes_engine::recorded::prior_calls::PriorCalls;
@@ -32,9 +35,12 @@ use manes_format::ids::Digest;
 use manes_format::record::EndStatus;
 use manes_ledger::LedgerError;
 use manes_ledger::records::Records;
+use manes_native::Purpose;
+use manes_own::{Agent, Machine};
 use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
 use manes_system::System;
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use thiserror::Error;
 
@@ -59,6 +65,9 @@ pub enum ReplayError {
     /// The attempt has not ended.
     #[error("this attempt has not ended yet")]
     Open,
+    /// Its native program cannot run here.
+    #[error("cannot run its program: {0}")]
+    Program(String),
 }
 
 /// Replays attempts of one ledger. Compiles each component once.
@@ -72,6 +81,8 @@ pub struct Replayer {
     replacement: Option<Arc<CompiledComponent>>,
     /// The number of the call before which each attempt stops.
     until: Option<u64>,
+    /// The manifest and the home folder with which native programs run too.
+    programs: Option<(Manifest, PathBuf)>,
 }
 
 impl Replayer {
@@ -95,6 +106,7 @@ impl Replayer {
             compiled: HashMap::new(),
             replacement: instead,
             until: None,
+            programs: None,
         })
     }
 
@@ -105,6 +117,42 @@ impl Replayer {
             until: call,
             ..self
         }
+    }
+
+    /// Also runs each native program against its record, with the libraries and the folders of this manifest.
+    #[must_use]
+    pub fn with_programs(self, manifest: Manifest, home: PathBuf) -> Self {
+        Self {
+            programs: Some((manifest, home)),
+            ..self
+        }
+    }
+
+    fn native_host(&self, deployment: &Deployment) -> Result<Option<Arc<dyn ProgramHost>>, String> {
+        let Some((manifest, home)) = &self.programs else {
+            return Ok(None);
+        };
+        let Deployment {
+            name,
+            component,
+            grants,
+            config,
+            ..
+        } = deployment;
+        let machine = Machine {
+            manifest,
+            home: Some(home),
+        };
+        assembly::native_host(
+            Agent {
+                name,
+                component,
+                grants,
+                config,
+            },
+            Some(machine),
+            Purpose::Past,
+        )
     }
 
     fn load(
@@ -189,6 +237,9 @@ impl Replayer {
         let left_at_end = limits.fuel.saturating_sub(recorded_fuel);
         let deployment = Deployment {
             limits,
+            native: self
+                .native_host(&recorded_deployment)
+                .map_err(ReplayError::Program)?,
             ..recorded_deployment
         };
         let subject = AttemptContext {
@@ -230,7 +281,7 @@ impl Replayer {
         // The depth at which the stack overflows differs by a frame from run to run.
         let exhausted = wasmtime::Trap::StackOverflow.to_string();
         let is_exhausted =
-            recorded.message().ends_with(&exhausted) && run.message.ends_with(&exhausted);
+            recorded.message().contains(&exhausted) && run.message.contains(&exhausted);
         let fuel = if comparable && !imposed && !is_exhausted && !is_stopped {
             FuelComparison::Equal
         } else {
@@ -255,7 +306,22 @@ impl Replayer {
                 expected: recorded_fuel,
                 actual: run.fuel,
             });
-        let divergence = difference.or(fuel_difference);
+        let program = run
+            .program
+            .map(|replayed| *replayed)
+            .transpose()
+            .map_err(|why| ReplayError::Program(why.to_string()))?;
+        let native = loaded.native().map(|_| {
+            if program.is_some() {
+                NativeReplay::Program
+            } else {
+                NativeReplay::Calls
+            }
+        });
+        let of_program = program
+            .flatten()
+            .map(|difference| Divergence::Program { difference });
+        let divergence = difference.or(fuel_difference).or(of_program);
         let diverged = matches!(run.ended, Some(AbortReason::Diverged(_)));
         let stopped_before = self.until.filter(|_| is_stopped);
         let ended = match imposed {
@@ -281,6 +347,7 @@ impl Replayer {
             used_fuel: run.fuel,
             stopped_before,
             backtrace: run.backtrace,
+            native,
         };
         Ok((verdict, asked))
     }

@@ -56,10 +56,19 @@ fn agents(flow: &ProvenFlow) -> Vec<&str> {
     agents
 }
 
+/// True if a program of the flow ran as a process, outside of the sandbox.
+fn is_native(flow: &ProvenFlow) -> bool {
+    let mut functions = flow
+        .records
+        .iter()
+        .filter_map(|record| record.envelope.function.as_ref());
+    functions.any(|function| function.starts_with("manes:native/"))
+}
+
 /// Returns the stable JSON form.
 #[must_use]
 pub fn to_json(flow: &ProvenFlow, tier: &str) -> Value {
-    json!({
+    let mut json = json!({
         "verified": true,
         "tier": tier,
         "ledger": flow.ledger,
@@ -67,7 +76,11 @@ pub fn to_json(flow: &ProvenFlow, tier: &str) -> Value {
         "records": flow.records.len(),
         "agents": agents(flow),
         "components": flow.components.keys().collect::<Vec<_>>(),
-    })
+    });
+    if let Some(fields) = json.as_object_mut().filter(|_| is_native(flow)) {
+        fields.insert("native".to_owned(), true.into());
+    }
+    json
 }
 
 /// Returns the result as aligned text.
@@ -80,8 +93,11 @@ pub fn to_text(flow: &ProvenFlow, tier: &str) -> String {
         ("records", flow.records.len().to_string()),
         ("agents", agents(flow).join(", ")),
     ];
+    let note = "a program ran outside of the sandbox; the records prove its calls of the host, and nothing else that it did";
+    let native = is_native(flow).then(|| ("native", note.to_owned()));
     lines
         .iter()
+        .chain(&native)
         .map(|(name, value)| format!("{name:<10}{}\n", escape_control(value)))
         .collect()
 }

@@ -5,9 +5,10 @@ use super::{SourceBuild, javascript, python};
 use crate::encode;
 use crate::language::Language;
 use crate::sources::BuildTarget;
-use crate::sources::program::OUTPUT;
+use crate::sources::program::{DRIVER, OUTPUT};
 use crate::toolchain::{LackingCompiler, Toolchain};
 use anyhow::{Context as _, Result, bail};
+use manes_engine::content::native;
 use manes_engine::content::own::{BuiltTools, SEPARATOR};
 use manes_manifest::did_you_mean::suggest;
 use manes_policy::wildcard::matches_text;
@@ -33,6 +34,9 @@ pub(super) async fn build(
         ("MANES_PROJECT", target.folder.display().to_string()),
     ];
     let mut command = match language {
+        Language::Python if target.is_native => {
+            python::native_command(build, function, &output, &target.folder)
+        }
         Language::Python if build.is_agent => {
             python::program_command(build, function, &output, &own).await?
         }
@@ -50,12 +54,15 @@ pub(super) async fn build(
     };
     // Native extensions take minutes, so the progress appears at once. Standard output is for results.
     let progress = std::io::stderr().as_fd().try_clone_to_owned()?;
-    let private = target.private.iter().map(|path| path.to_string_lossy());
+    let private = target.private_paths(home);
+    let private = private.iter().map(|path| path.to_string_lossy());
     let private: Vec<_> = private.collect();
     let granted = target.outside_folders.iter();
     let granted: Vec<_> = granted.map(|path| path.to_string_lossy()).collect();
     command
         .envs(own)
+        .env("MANES_AGENT", &target.name)
+        .env("MANES_NATIVE", if target.is_native { "1" } else { "" })
         .env("MANES_PRIVATE_PATHS", private.join("\n"))
         .env("MANES_OUTSIDE_FOLDERS", granted.join("\n"))
         .env("MANES_DOTENV_NAMES", target.dotenv.join("\n"))
@@ -70,7 +77,8 @@ pub(super) async fn build(
         .with_context(|| format!("cannot run the tools for {}", language.title()))?;
     let ended = running.wait_with_output().await?;
     if !ended.status.success() {
-        let message = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
+        let message =
+            native::with_name(String::from_utf8_lossy(&ended.stderr).trim(), &target.name);
         // `manes_extensions/tools.py` defines these exit codes.
         let toolchain = match (language, ended.status.code()) {
             (Language::Python, Some(10)) => Toolchain::Rust,
@@ -79,7 +87,6 @@ pub(super) async fn build(
         };
         return Err(LackingCompiler { toolchain, message }.into());
     }
-    let interpreter = std::fs::read(&output).context("the build made no component")?;
     let mut text = std::fs::read_to_string(output.with_extension("program"))
         .context("the build made no program")?;
     if build.is_agent {
@@ -96,7 +103,13 @@ pub(super) async fn build(
                 .then(|| format!("{SEPARATOR}{}", json!(built))),
         );
     }
-    let mut component = encode::link_http(interpreter, target.sends_whole)?;
+    let mut component = if target.is_native {
+        text.insert_str(0, native::MARK);
+        DRIVER.to_vec()
+    } else {
+        let interpreter = std::fs::read(&output).context("the build made no component")?;
+        encode::link_http(interpreter, target.sends_whole)?
+    };
     manes_format::program::append(&mut component, &text);
     Ok(component)
 }

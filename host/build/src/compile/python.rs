@@ -55,6 +55,25 @@ pub(super) async fn program_command(
     Ok(command)
 }
 
+/// The command that packs a native program. `folder` is the manifest's.
+pub(super) fn native_command(
+    build: &SourceBuild<'_>,
+    function: &str,
+    output: &Path,
+    folder: &Path,
+) -> Command {
+    let mut command = build.tools.command("python3");
+    command
+        .arg("-B")
+        .arg(build.sdk.join("python/manes_native_build.py"))
+        .arg(build.source)
+        .arg(function)
+        .arg(output)
+        .env("MANES_SOURCE_PROJECT", &build.project)
+        .current_dir(folder);
+    command
+}
+
 /// Writes the world with the imports that this step of the script lists, and returns its path.
 async fn write_world(
     build: &SourceBuild<'_>,

@@ -1,14 +1,18 @@
 //! What the build of an existing program reads besides the sources of its project.
 
-use super::{BuildTarget, is_inside};
+use super::{BuildTarget, can_be_source, is_inside, is_ledger};
 use crate::language::Language;
+use ignore::WalkBuilder;
 use manes_format::ids::Digest;
-use manes_manifest::{BUILD_FOLDER, Manifest, dotenv};
+use manes_manifest::{AgentSection, BUILD_FOLDER, Manifest, ProgramDirectory, dotenv};
 use std::collections::BTreeSet;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 /// The name of the files that the SDK writes for a program, without their endings.
 pub(crate) const OUTPUT: &str = "interpreter";
+/// The component of every native program.
+pub(crate) const DRIVER: &[u8] = include_bytes!("../../driver.wasm");
 const ENVIRONMENTS: [&str; 2] = [".venv", "venv"];
 
 /// The closest folder above a source that has libraries or a list of them, or else the manifest's folder.
@@ -40,18 +44,59 @@ pub(super) fn private_paths(manifest: &Manifest) -> Vec<PathBuf> {
         .filter_map(|secret| secret.file.as_ref());
     let named = secrets
         .chain(&manifest.ledger)
+        .chain(
+            manifest
+                .agent
+                .values()
+                .filter(|agent| agent.native.is_some())
+                .flat_map(|agent| &agent.env_file),
+        )
         .chain(&manifest.file)
         .map(|path| manifest.resolve(path));
     named.chain(super::named_data(manifest)).collect()
 }
 
-/// The folders in `outside.directories` of an agent.
+/// The folders in `outside.directories` and `native.directories`.
+pub(super) fn process_folders(agent: &AgentSection) -> impl Iterator<Item = &ProgramDirectory> {
+    let outside = agent.outside.iter().flat_map(|own| &own.directories);
+    outside.chain(agent.native.iter().flat_map(|own| &own.directories))
+}
+
+/// True for a ledger, an exported flow and a test case. They contain the conversations of users.
+fn has_records(path: &Path) -> bool {
+    const EXPORT: &[u8; 22] = br#"{"format":"manes-flow/"#;
+    let mut start = [0; EXPORT.len()];
+    let is_case = path
+        .parent()
+        .is_some_and(|folder| folder.ends_with("cases"))
+        && path.extension().is_some_and(|ending| ending == "toml");
+    let is_read = path.is_file()
+        && std::fs::File::open(path)
+            .and_then(|mut file| file.read_exact(&mut start))
+            .is_ok();
+    is_case || (is_read && start == *EXPORT) || is_ledger(path)
+}
+
+/// The content of a file, or the names in a folder.
+fn content(path: PathBuf) -> Option<Vec<u8>> {
+    let Ok(entries) = path.read_dir() else {
+        return std::fs::read(path).ok();
+    };
+    let names = entries
+        .flatten()
+        .filter(|entry| can_be_source(&entry.path()) && !has_records(&entry.path()));
+    let names: BTreeSet<_> = names
+        .map(|entry| entry.file_name().into_encoded_bytes())
+        .collect();
+    Some(Vec::from_iter(names).join(&0))
+}
+
+/// The paths of the [`process_folders`] of an agent.
 pub(super) fn outside_folders(manifest: &Manifest, agent: &str) -> Vec<PathBuf> {
     let section = manifest.agent.get(agent);
     section
         .into_iter()
-        .flat_map(|section| &section.outside)
-        .flat_map(|outside| &outside.directories)
+        .flat_map(process_folders)
         .map(|folder| manifest.resolve(&folder.host))
         .collect()
 }
@@ -67,6 +112,26 @@ pub(super) fn dotenv_names(folders: &[&Path]) -> Vec<String> {
 }
 
 impl BuildTarget {
+    /// The paths that must stay out of the program. A native one takes along its whole project, in which the host may keep data too.
+    pub(crate) fn private_paths(&self, home: &Path) -> Vec<PathBuf> {
+        let mut paths = self.private.clone();
+        if self.is_native {
+            let mut walk = WalkBuilder::new(&self.folder);
+            walk.add(&self.project)
+                .standard_filters(false)
+                .filter_entry(|entry| {
+                    can_be_source(entry.path()) && !entry.path().parent().is_some_and(is_ledger)
+                });
+            let all = walk.build().flatten().map(ignore::DirEntry::into_path);
+            paths.extend(
+                all.filter(|path| has_records(path))
+                    .collect::<BTreeSet<_>>(),
+            );
+            paths.extend(home.canonicalize());
+        }
+        paths
+    }
+
     /// A digest of the installed libraries, the private paths, the names in `.env`, and the files that the last build has packed. Git may ignore those.
     pub(super) fn program_inputs(&self) -> Digest {
         let listed = self
@@ -80,13 +145,16 @@ impl BuildTarget {
             .lines()
             .map(PathBuf::from)
             .chain(self.lists_of_libraries());
-        let contents = files.filter_map(|file| std::fs::read(file).ok());
+        let contents = files.filter_map(content);
+        let granted = self.outside_folders.iter().filter(|_| self.is_native);
         let private = self
             .private
             .iter()
+            .chain(granted)
             .map(|path| self.relative(path).as_os_str().as_encoded_bytes().to_vec());
         let mut digests: Vec<_> = contents
             .chain(private)
+            .chain(self.is_native.then(|| DRIVER.to_vec()))
             .chain(
                 self.own
                     .iter()

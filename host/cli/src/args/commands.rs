@@ -477,6 +477,9 @@ pub(crate) struct ReplayArgs {
     /// Stop before this call of the agent, and show its fuel and its backtrace
     #[arg(long, value_name = "CALL", conflicts_with = "policy")]
     pub(crate) until: Option<u64>,
+    /// Also run a native program against its record, with the libraries of this project
+    #[arg(long, conflicts_with_all = ["policy", "until"])]
+    pub(crate) program: bool,
 }
 
 #[derive(Debug, Args)]

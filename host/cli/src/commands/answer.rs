@@ -63,6 +63,12 @@ fn request(
         AnswerChoice::Done => Decision::Done,
         AnswerChoice::GiveUp => Decision::GiveUp,
     };
+    if letter.question.is_none() && matches!(choice, AnswerChoice::Yes | AnswerChoice::No) {
+        return Err(usage(format!(
+            "this question is not about an approval; `manes answer {}` shows its possible answers",
+            letter.activation.short()
+        )));
+    }
     if args.change.is_some() && choice != AnswerChoice::Yes {
         return Err(usage("--change needs the answer `yes`"));
     }

@@ -9,6 +9,7 @@ use crate::{context, paths, render};
 use manes_build::sources::{self, BuildTarget};
 use manes_build::toolchain::{Toolchain, ToolchainError};
 use manes_ledger::{LedgerReader, OpenError};
+use manes_process::{BUBBLEWRAP_CURE, Method};
 use std::time::Duration;
 
 const RULES: &str = "rules";
@@ -58,6 +59,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
     let findings = findings
         .into_iter()
         .chain(tools(global).await)
+        .chain([confinement(global)])
         .chain(rules(global).await);
     let findings: Vec<DoctorCheck> = findings.collect();
     let style = render::Style::stdout();
@@ -138,10 +140,7 @@ async fn tools(global: &Global) -> Vec<DoctorCheck> {
     let targets = targets.unwrap_or_default();
     let mut checks = Vec::new();
     for toolchain in Toolchain::ALL {
-        let needs = |target: &&BuildTarget| {
-            let language = target.language();
-            language.is_some_and(|language| Toolchain::of(language) == toolchain)
-        };
+        let needs = |target: &&BuildTarget| target.toolchain() == Some(toolchain);
         let what = toolchain.name();
         let help = format!("manes setup {what}");
         checks.push(
@@ -168,6 +167,29 @@ async fn tools(global: &Global) -> Vec<DoctorCheck> {
         );
     }
     checks
+}
+
+/// Tries to confine a process. A failure is a problem only if the manifest has a native program.
+fn confinement(global: &Global) -> DoctorCheck {
+    let what = "native mode";
+    let agents = context::manifest(global)
+        .map(|manifest| manifest.agent)
+        .unwrap_or_default();
+    let user = agents.iter().find(|(_, agent)| agent.native.is_some());
+    match (manes_process::method(), user) {
+        (Ok(Method::Landlock(why)), _) => DoctorCheck::open(
+            what,
+            format!("only Landlock, under which a program can start no process: {why}"),
+            BUBBLEWRAP_CURE,
+        ),
+        (Ok(method), _) => DoctorCheck::good(what, method.to_string()),
+        (Err(why), Some((name, _))) => DoctorCheck::bad(
+            what,
+            format!("not available, so hosts will refuse {name}"),
+            why,
+        ),
+        (Err(why), None) => DoctorCheck::open(what, "not available", why),
+    }
 }
 
 fn manifest(global: &Global) -> DoctorCheck {

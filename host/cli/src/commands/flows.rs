@@ -66,7 +66,8 @@ pub(crate) async fn flows(global: &Global, args: &FlowsArgs) -> anyhow::Result<C
             .unwrap_or_default();
         let version = flow.version.map(|number| format!("  version {number}"));
         let score = flow.score.map(|score| format!("  score {score}"));
-        let marks: String = version.into_iter().chain(score).collect();
+        let native = flow.native.then(|| "  native".to_owned());
+        let marks: String = [version, score, native].into_iter().flatten().collect();
         let cells = vec![
             match flow.forked_from {
                 Some(_) => format!("└ {}", style.name(&flow.flow.short())),

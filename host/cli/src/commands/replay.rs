@@ -5,14 +5,15 @@ use crate::args::{Global, ReplayArgs};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, render};
-use manes_api::{FuelComparison, ReplayReply, ReplayReport};
+use crate::{context, paths, render};
+use manes_api::{FuelComparison, NativeReplay, ReplayReply, ReplayReport};
 use manes_ledger::records::Records;
 use manes_policy::cursor::Divergence;
 use manes_runtime::exported_flow::ExportedFlow;
 use manes_runtime::replay::Replayer;
 use manes_server::replay;
 use manes_system::System;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Replays each attempt, and compares it with its record.
@@ -64,6 +65,9 @@ async fn replay_from(
         other_component.as_deref(),
     )?
     .until(args.until);
+    if args.program {
+        replayer = replayer.with_programs(context::manifest(global)?, paths::home()?);
+    }
     let progress = Progress::with_parts("replaying", attempts.len());
     let step = || progress.step();
     let ReplayReply { reports, skipped } =
@@ -163,6 +167,20 @@ fn print(global: &Global, verdicts: &[ReplayReport]) -> anyhow::Result<()> {
         );
     } else {
         print_line!("{same} of {} identical", verdicts.len());
+    }
+    let native = verdicts
+        .iter()
+        .filter_map(|verdict| Some((&verdict.agent, verdict.native?)));
+    for (agent, checked) in BTreeMap::from_iter(native) {
+        let checked = match checked {
+            NativeReplay::Calls => {
+                "This has checked its recorded calls and their grants, but has not run the program; --program does"
+            }
+            NativeReplay::Program => {
+                "The program has run again, and its requests and its result were compared with the record"
+            }
+        };
+        print_line!("{} is a native program. {checked}.", render::plain(agent));
     }
     Ok(())
 }

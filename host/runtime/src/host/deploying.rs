@@ -19,6 +19,7 @@ use manes_engine::providers::{ComponentCapability, ToolCapability, check_toolbox
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::record::Record;
+use manes_native::Purpose;
 use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
@@ -304,12 +305,21 @@ impl Host {
             .script
             .as_ref()
             .is_none_or(|script| script.is_real(OUTSIDE));
-        let machine = runs_outside.then(|| Machine {
+        let machine = Machine {
             manifest: &manifest,
             home: self.own.home.as_deref(),
-        });
-        assembly::add_own_tools(&mut capabilities, agent, machine)
-            .map_err(|why| HostError::Native(format!("[agent.{name}]: {why}")))?;
+        };
+        let purpose = match (&self.script, &self.context.providers.past) {
+            (None, _) => Purpose::Live,
+            (Some(_), None) => Purpose::Test {
+                is_live: runs_outside,
+            },
+            (Some(_), Some(_)) => Purpose::Past,
+        };
+        let native =
+            assembly::add_own_tools(&mut capabilities, agent, runs_outside.then_some(machine))
+                .and_then(|()| assembly::native_host(agent, Some(machine), purpose))
+                .map_err(|why| HostError::Native(format!("[agent.{name}]: {why}")))?;
         let limits = section.limits_for(loaded.bytes);
         let settings = DeploymentSettings::of_agent(section, limits, &manifest);
         let body = body(
@@ -341,6 +351,7 @@ impl Host {
             config: section.config.clone(),
             // A stub that fails does not recover.
             retry_for_s: body.retry_for_s.filter(|_| self.script.is_none()),
+            native,
             ..parts.agent(body, leaf, providers)
         });
         Ok(())

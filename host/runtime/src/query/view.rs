@@ -18,7 +18,7 @@ use manes_format::next_step::{ActivationState, NextStep};
 use manes_format::record::{CallStatus, Envelope, RecordKind};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError};
-use manes_policy::classifier::{Effect, MODELS};
+use manes_policy::classifier::{Effect, MODELS, PROCESS};
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
 
@@ -126,6 +126,7 @@ impl FlowCounter {
             record: root.index,
             score: None,
             version: None,
+            native: false,
         };
         Self(summary, root.envelope.time_ns)
     }
@@ -146,6 +147,10 @@ impl FlowCounter {
             RecordKind::Outcome => {
                 let is_denied = envelope.is_denied();
                 summary.denied += u64::from(is_denied);
+                summary.native |= envelope
+                    .function
+                    .as_ref()
+                    .is_some_and(|name| name.starts_with(PROCESS));
                 summary.cost += envelope.cost.unwrap_or_default();
                 // The calls of a capability are a part of the agent's call.
                 if envelope.parent.is_none() {
@@ -362,6 +367,7 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
         .as_ref()
         .map(|wait| &wait.envelope)
         .filter(|wait| wait.rule.is_some());
+    let calls = calls(attempt, begin);
     ActivationView {
         activation: attempt.start.envelope.activation.unwrap_or_default(),
         agent: attempt.agent().to_owned(),
@@ -400,10 +406,23 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
             .chain(&attempt.emitted)
             .filter_map(|event| event.envelope.topic.clone())
             .collect(),
-        calls: calls(attempt, begin),
+        native: native(&calls),
+        calls,
         at_ns: attempt.start.envelope.time_ns.saturating_sub(begin),
         record: attempt.start.index,
     }
+}
+
+/// How a native program ran, as its first call has recorded it.
+fn native(calls: &[CallView]) -> Option<String> {
+    let first = calls
+        .iter()
+        .find(|call| call.function.starts_with(PROCESS))?;
+    let about = first
+        .outcome
+        .as_ref()
+        .and_then(|setup| setup.get("about")?.as_str());
+    Some(about.unwrap_or("outside of the sandbox").to_owned())
 }
 
 /// Creates the views of all calls. The arguments may be in the intent record instead of the outcome record. A call

@@ -188,9 +188,10 @@ impl Caller<'_> {
 }
 
 fn kind(function: &FunctionId, effect: Effect, args: &[Value], has_handles: bool) -> Kind {
-    const OF_HOST: [&str; 6] = [
+    const OF_HOST: [&str; 7] = [
         "manes:agent",
         "manes:calls",
+        "manes:native",
         "wasi:cli",
         "wasi:clocks",
         "wasi:http",

@@ -577,6 +577,10 @@ impl Past for World {
         }
     }
 
+    fn give_up(&self, why: String) -> AbortReason {
+        self.stop(why)
+    }
+
     fn has_real_reads(&self) -> bool {
         self.options.reads
     }

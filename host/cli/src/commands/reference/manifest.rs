@@ -41,6 +41,7 @@ pub(super) fn page() -> anyhow::Result<String> {
     );
     for (name, title) in [
         ("agent", "`[agent.NAME]`"),
+        ("native", "`[agent.NAME.native]`"),
         ("outside", "`[agent.NAME.outside]`"),
         ("capability", "`[capability.NAME]`"),
         ("role", "`[role.NAME]`"),
@@ -64,7 +65,7 @@ pub(super) fn page() -> anyhow::Result<String> {
     ] {
         let section = match name {
             "step" => &top["workflow"]["additionalProperties"]["properties"]["steps"]["items"],
-            "outside" => &top["agent"]["additionalProperties"]["properties"][name],
+            "native" | "outside" => &top["agent"]["additionalProperties"]["properties"][name],
             "chat" | "code" | "memory" => &top[name],
             _ => &top[name]["additionalProperties"],
         };

@@ -5,6 +5,7 @@ use crate::client::HostClient;
 use crate::output::print_note;
 use crate::render;
 use manes_api::{ActivationView, CallView};
+use manes_engine::content::native;
 use manes_format::ids::FlowId;
 use manes_runtime::manifest::Manifest;
 use std::collections::HashSet;
@@ -58,7 +59,13 @@ fn complaints(attempt: &ActivationView, with_errors: bool) -> impl Iterator<Item
     let stderr = (attempt.status == "done").then_some(("stderr", attempt.stderr.as_str()));
     logged.chain(stderr).flat_map(move |(kind, text)| {
         let lines = text.lines().filter(|line| !line.trim().is_empty());
-        lines.map(move |line| format!("{}: {kind}: {}", attempt.agent, render::plain(line)))
+        lines.map(move |line| {
+            format!(
+                "{}: {kind}: {}",
+                attempt.agent,
+                render::plain(&native::with_name(line, &attempt.agent))
+            )
+        })
     })
 }
 

@@ -318,7 +318,8 @@ impl CaseRunner {
                 manifest
                     .agent
                     .values()
-                    .filter_map(|agent| agent.outside.as_ref().and(Some(OUTSIDE))),
+                    .filter(|agent| agent.outside.is_some() || agent.native.is_some())
+                    .map(|_| OUTSIDE),
             )
             .collect();
         known.dedup();

@@ -463,6 +463,7 @@ impl CaseRecorder<'_> {
         let waits = HostPackage::of(&id.interface) == Some(HostPackage::Calls) && id.name != "send";
         if drop
             || waits
+            || HostPackage::of(&id.interface) == Some(HostPackage::Native)
             || id.name == "get-environment"
             || (!ambient && is_answered_by_host(call, function))
         {

@@ -6,16 +6,18 @@
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
 use crate::assembly::{self, Parts};
-use crate::manifest::{Manifest, NativeCapabilities, OutsideSection};
+use crate::manifest::{Manifest, NativeCapabilities, NativeSection, OutsideSection};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
 use manes_engine::content::{own, snippet};
 use manes_engine::deploy::{AGENT, AgentHosts, Deployment, DeploymentBody};
+use manes_engine::provider::process::ProgramHost;
 use manes_engine::provider::{Capabilities, HostProviders, ProviderFactory, SendableSecrets};
 use manes_engine::providers::introspection::{self, Introspection};
 use manes_engine::providers::{ComponentCapability, ToolCapability};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
+use manes_native::Purpose;
 use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
 use manes_policy::function::unversioned;
@@ -76,14 +78,17 @@ impl DeploymentFactory {
             pinned: None,
         };
         let mut parts = plan.parts(agent).await?;
-        plan.add_own_tools(&mut parts)?;
+        let native = plan.add_processes(&mut parts)?;
         let providers = Arc::new(HostProviders {
             secrets: plan.read_secrets()?,
             ..HostProviders::clone(&self.providers)
         });
         match plan.pinned {
             Some(why) => Err(Refusal::Pinned(why)),
-            None => Ok(parts.agent(agent.clone(), message.deployment, providers)),
+            None => Ok(Deployment {
+                native,
+                ..parts.agent(agent.clone(), message.deployment, providers)
+            }),
         }
     }
 }
@@ -124,7 +129,8 @@ impl Plan<'_> {
         })
     }
 
-    fn add_own_tools(&mut self, parts: &mut Parts) -> Result<(), String> {
+    /// Adds the program's own tools, and returns what runs it if it is native.
+    fn add_processes(&mut self, parts: &mut Parts) -> Result<Option<Arc<dyn ProgramHost>>, String> {
         let DeploymentBody {
             name,
             grants,
@@ -132,46 +138,57 @@ impl Plan<'_> {
             hosts,
             ..
         } = self.agent;
-        let outside = OutsideSection::in_settings(config);
+        let sections = |config: &_| {
+            (
+                OutsideSection::in_settings(config),
+                NativeSection::in_settings(config),
+            )
+        };
+        let (outside, native) = sections(config);
         let is_local = |address: &String| {
             ["localhost:", "127.", "[::1]"]
                 .iter()
                 .any(|start| address.starts_with(start))
         };
-        if *hosts != Some(AgentHosts::All)
-            && outside.as_ref().is_some_and(|outside| {
-                !outside.directories.is_empty() || outside.connect.iter().any(is_local)
-            })
-        {
-            self.pinned.get_or_insert_with(|| format!("its outside code uses a folder or a server on the leader's machine; {IF_EVERYWHERE}"));
-        }
-        let manifest = outside.is_some().then(|| self.manifest()).transpose()?;
-        if manifest.is_some_and(|manifest| {
-            manifest
+        let of_outside = outside
+            .iter()
+            .map(|own| ("outside code", &own.directories, &own.connect));
+        let of_native = native
+            .iter()
+            .map(|own| ("native program", &own.directories, &own.connect));
+        for (code, directories, connect) in of_outside.chain(of_native) {
+            if *hosts != Some(AgentHosts::All)
+                && (!directories.is_empty() || connect.iter().any(is_local))
+            {
+                self.pinned.get_or_insert_with(|| format!("its {code} uses a folder or a server on the leader's machine; {IF_EVERYWHERE}"));
+            }
+            if self
+                .manifest()?
                 .agent
                 .get(name)
-                .and_then(|own| OutsideSection::in_settings(&own.config))
-                != outside
-        }) {
-            return Err(
-                "this host's files describe its outside code differently from the leader's"
-                    .to_owned(),
-            );
+                .map(|own| sections(&own.config))
+                != Some(sections(config))
+            {
+                return Err(format!(
+                    "this host's files describe its {code} differently from the leader's"
+                ));
+            }
         }
+        let manifest = (outside.is_some() || native.is_some())
+            .then(|| self.manifest())
+            .transpose()?;
+        let machine = manifest.map(|manifest| Machine {
+            manifest,
+            home: None,
+        });
         let agent = Agent {
             name,
             component: &parts.component,
             grants,
             config,
         };
-        assembly::add_own_tools(
-            &mut parts.capabilities,
-            agent,
-            manifest.map(|manifest| Machine {
-                manifest,
-                home: None,
-            }),
-        )
+        assembly::add_own_tools(&mut parts.capabilities, agent, machine)?;
+        assembly::native_host(agent, machine, Purpose::Live)
     }
 
     fn read_secrets(&mut self) -> Result<SendableSecrets, String> {
