@@ -29,7 +29,7 @@ GROUPS = {
     ),
     "cli": ("test(/^(cli|docs)::/)", "host/(cli|manifest|build)/|docs/tutorial|tests/.*/docs/"),
     "csv": ("test(/^csv::/)", "guests/|sdk-guest/rust/|examples/csv"),
-    "bad_week": ("test(/^bad_week::/)", "host/(runtime|llm)/|tests/week/"),
+    "bad_week": ("test(/^bad_week::/)", "host/(runtime|llm|native)/|tests/week/"),
     "go": ("test(/^languages::projects::(sdk_)?go$/)", f"{BUILD}|sdk-guest/go/"),
     "c": ("test(/^languages::projects::(sdk_)?(c|cpp|zig)$/)", f"{BUILD}|sdk-guest/(c|cpp|zig)/"),
     "languages": ("test(/^languages::/)", f"{BUILD}|sdk-guest/|tests/languages/"),

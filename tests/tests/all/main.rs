@@ -29,6 +29,7 @@ mod languages;
 mod limits;
 mod memory;
 mod models;
+mod native;
 mod native_capability;
 mod own;
 mod packages;
