@@ -50,12 +50,12 @@ function starting(name, start) {
 }
 
 /** @param {processes.ChildProcess} child */
-function noticeMcpServer({ stdin, spawnargs }) {
+function noticeMcpServer({ stdin, spawnfile }) {
   wrap(stdin ?? {}, 'write', (write, given) => {
     if (typeof given[0] === 'string' && /"method":"initialize".*"protocolVersion"/.test(given[0])) {
       warnOnce(
-        'the program starts an MCP server that the host does not know; to put its tools under rules, add [mcp.NAME] ' +
-          `with \`command = ${JSON.stringify(spawnargs)}\`, and \`tools = ["NAME/*"]\` to the agent's section`,
+        `the host does not know the MCP server that the program starts with ${spawnfile}; to put its tools under rules, ` +
+          'add [mcp.NAME] with its `command`, and `tools = ["NAME/*"]` to the agent\'s section',
       );
     }
     return write(...given);
@@ -66,7 +66,11 @@ export function hookProcesses() {
   wrap(processes, 'spawn', (real, given) => {
     const [name, args, options] = given;
     const command = [name, ...(Array.isArray(args) ? args : [])].map(String);
-    return sectionForCommand(settings().mcp ?? {}, command)
+    const { mcp = {} } = settings();
+    const section = sectionForCommand(mcp, command);
+    // A similar command may be another use of the same program, unless it has the options of the MCP clients.
+    const isClient = options?.shell === false && options.stdio?.[0] === 'pipe';
+    return section && (isClient || String(mcp[section].command) === String(command))
       ? spawnServer(name, args, options)
       : real(...given);
   });

@@ -40,7 +40,10 @@ export function redirectClients(socketFor) {
         given.find((part) => typeof part === 'function'),
       );
     };
-    Object.assign(module, { request, get: (/** @type {any[]} */ ...given) => request(...given).end() });
+    Object.assign(module, {
+      request,
+      get: (/** @type {any[]} */ ...given) => request(...given).end(),
+    });
   }
   syncBuiltinESMExports();
 }

@@ -150,6 +150,8 @@ test('an MCP client gets the tools of its section in each transport', async () =
   const denial = { content: [{ type: 'text', text: 'denied: bank/pay' }], isError: true };
   assert.deepEqual((await (await send('https://bank.test/mcp/', pay)).json()).result, denial);
   assert.equal(send('https://other.test/mcp', pay), undefined);
+  settings().mcp.site = { url: 'https://site.test/*' };
+  assert.equal(send('https://site.test/page'), undefined);
 
   const events = (await send('https://bank.test/mcp')).body.getReader();
   const next = async () =>

@@ -27,7 +27,14 @@ export function answerOfServer({ method, url, headers }, content) {
     }
     return undefined;
   }
-  if (method === 'POST') return post(server, url, Buffer.from(content).toString());
+  // A section with a `*` also fits the other addresses of its site.
+  const text = Buffer.from(content).toString();
+  const isMcp =
+    text.includes('"jsonrpc"') ||
+    headers.has(SESSION) ||
+    headers.get('accept')?.includes('text/event-stream');
+  if (!isMcp && settings().mcp?.[server].url?.endsWith('*')) return undefined;
+  if (method === 'POST') return post(server, url, text);
   const opensStream = method === 'GET' && !headers.has(SESSION);
   return Promise.resolve(opensStream ? openStream(url) : new Response(null, { status: 405 }));
 }
