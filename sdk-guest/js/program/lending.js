@@ -49,6 +49,14 @@ export function runContext() {
 export function graphSettings(own = {}) {
   // The host's own API for LangGraph clients also names an assistant by its topic.
   const { topic } = activation.event ?? {};
-  const { assistant_id = topic, graph_id = topic } = own;
-  return { assistant_id, graph_id, ...runContext() };
+  const ids = ['assistant_id', 'graph_id'].filter((id) => !(id in own) && !hasFallback(id));
+  return { ...Object.fromEntries(ids.map((id) => [id, topic])), ...runContext() };
+}
+
+/** @param {string} id True if the program has its own value for a missing id, under which it may have stored items. */
+function hasFallback(id) {
+  if (!program.code.includes(id)) return false;
+  const copies = program.code.matchAll(new RegExp(`(\\w+) = [\\w.?["]*${id}|${id}: (\\w+)`, 'g'));
+  const names = [id, ...[...copies].map(([, assigned, renamed]) => assigned ?? renamed)];
+  return new RegExp(`(?<![!\\w])(${names.join('|')})["\\]]* (\\?|\\|\\||= ["A-Z])`).test(program.code);
 }

@@ -89,6 +89,16 @@ test('`function` can name a method, an expression or a factory', async () => {
     user_id: 'ada',
     userId: 'ada',
   });
+  for (const [code, id] of [
+    ['const id = given?.assistant_id; if (!id || !store) throw 1;', 't'],
+    ['const id = given?.assistant_id ?? "default";', undefined],
+    ['const id = given["assistant_id"]; store.get([id || "all"]);', undefined],
+    ['const { assistant_id: id = DEFAULT } = given;', undefined],
+    ['', 't'],
+  ]) {
+    program.code = code;
+    assert.equal((await ask(make, '')).assistant_id, id, code);
+  }
   program.parameter = 'none';
   assert.equal(await ask(make, ''), 'nothing');
   await assert.rejects(ask(shop, ''), /remove the parentheses/);

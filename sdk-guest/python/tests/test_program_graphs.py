@@ -293,6 +293,16 @@ def test_a_client_gets_the_state_and_only_the_messages_of_its_turn(serve):
     assert "answer is empty" in testing.log()[-1].message
 
 
+def test_a_graph_gets_the_id_of_its_assistant_unless_it_has_its_own(ask):
+    def seen(use, more=""):
+        program = f"f = of(lambda s, r, c: {{'configurable': c}}['configurable']{use}).compile(){more}"
+        return ask(program)
+
+    assert seen("['assistant_id']") == graphs.activation.event.topic
+    assert seen("['assistant_id']", ".with_config(assistant_id='own')") == "own"
+    assert seen(".get('assistant_id', 'own')") == "own"
+
+
 def test_a_client_chooses_neither_the_user_nor_the_thread_nor_the_input_of_the_manifest(serve):
     chosen = dict.fromkeys(["tone", "user_id", "thread_id", "langgraph_auth_user"], "x")
     graph = f"single(lambda s, config: say(s['city'], *map(config['configurable'].get, {chosen})))"

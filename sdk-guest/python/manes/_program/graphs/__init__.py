@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import dis
 import functools
+import re
 import sys
 from types import SimpleNamespace
 from typing import Any
@@ -29,12 +30,20 @@ def is_graph(value: object) -> bool:
     return isinstance(value, (getattr(pregel, "Pregel", ()), getattr(state, "StateGraph", ())))
 
 
-def config_of(event: Event) -> dict[str, Any]:
+def config_of(event: Event, graph: object = None) -> dict[str, Any]:
     """Returns the config that a graph and its factory get."""
     user = {"user_id": event.user, "langgraph_auth_user_id": event.user} if event.user else {}
     thread = {"thread_id": event.thread or event.flow}
     chosen = {**(settings.get("config") or {}), **request.configurable()}
-    return {"configurable": {**chosen, **user, **thread}}
+    own = (getattr(graph, "config", None) or {}).get("configurable", {})
+    ids = {name: event.topic for name in ("assistant_id", "graph_id") if name not in own and _is_lent(name)}
+    return {"configurable": {**ids, **chosen, **user, **thread}}
+
+
+def _is_lent(name: str) -> bool:
+    """A graph in the sandbox that can do without this id may have stored items under a fallback."""
+    texts = activation.own_files.values() if isinstance(activation.own_files, dict) else ()
+    return activation.is_native or any(re.search(rf"\]\[['\"]{name}['\"]\]", text) for text in texts)
 
 
 async def invoke(graph: Any, event: Event) -> Any:
@@ -42,7 +51,7 @@ async def invoke(graph: Any, event: Event) -> Any:
     from manes._program.graphs import interrupts, lending, served
 
     graph = lending.lend(graph if hasattr(graph, "checkpointer") else graph.compile())
-    given, config = turn.data(event), config_of(event)
+    given, config = turn.data(event), config_of(event, graph)
     has_text = isinstance(values.data(event), str)
     is_chat = has_text and "messages" in graph.channels
     if is_chat and isinstance(given, str):
