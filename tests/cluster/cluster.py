@@ -201,7 +201,7 @@ class Cluster:
         """The first host creates the ledger and a token, and enrols the later ones."""
         host = Host(self.folder / f"host{len(self.hosts) + 1}", self.program)
         self.hosts.append(host)
-        shutil.copytree(self.project, host.folder, dirs_exist_ok=True)
+        shutil.copytree(self.project, host.folder, symlinks=True, dirs_exist_ok=True)
         if addresses := [await self.address(host, server, server.port) for server in self.servers]:
             host.variables["MANES_LEDGER"] = f"nats://{','.join(addresses)}/test"
         if core is not None:

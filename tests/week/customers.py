@@ -55,12 +55,12 @@ class Customers:
             return None
 
     async def wait(self, order: Order, text: str) -> str | None:
-        """Waits for the result of a message's flow. Returns None if the message has reached no host."""
+        """Waits for the result of a message's flow. Returns None if the message has reached no host or was given up."""
         while True:
             await asyncio.sleep(1)
             flows = await self.cluster.ask(f"/v1/flows?user={order.name}", seconds=60)
             flows = [flow for flow in flows if text in flow["data"]]
-            if not flows:
+            if all(flow["flow"] in order.given_up for flow in flows):
                 return None
             for flow in flows:
                 if flow["status"] == "done":

@@ -6,6 +6,7 @@ import math
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,11 +14,24 @@ from pathlib import Path
 from cluster import PATIENCE_S, REPOSITORY, Cluster, Failed, Host, until
 from orders import SMALL
 
+ROLE = """\
+[role.support]
+prompt = "Refund orders by edition 1 of the handbook."
+"""
+NATIVE = """\
+[agent.support]
+source    = "support.py"
+function  = "answer"
+input     = { messages = "{messages}" }
+subscribe = ["support"]
+models    = ["default"]
+memory    = ["thread/*"]
+native    = {}
+"""
 MANIFEST = """\
 {patience}
 
-[role.support]
-prompt = "Refund orders by edition {version} of the handbook."
+{agent}
 tools  = ["shop/refund if amount <= {small}{once}", "shop/refund{once} ask leads"]
 
 [people.leads]
@@ -36,6 +50,11 @@ file = "model.key"
 """
 
 
+def replace(file: Path, text: str) -> None:
+    file.with_name("next").write_text(text)
+    file.with_name("next").replace(file)
+
+
 @dataclass
 class Term:
     """When a version may be given to new flows: from the start of its command to the end of the next one."""
@@ -46,9 +65,10 @@ class Term:
 
 
 class Hosts:
-    def __init__(self, cluster: Cluster, model: str, shop: str, has_rule: bool, is_old: bool) -> None:
-        self.cluster, self.is_old = cluster, is_old
+    def __init__(self, cluster: Cluster, model: str, shop: str, has_rule: bool, is_old: bool, is_native: bool) -> None:
+        self.cluster, self.is_old, self.is_native = cluster, is_old, is_native
         self.settings = {
+            "agent": NATIVE if is_native else ROLE,
             "model": model,
             "shop": shop,
             "once": " once per order" if has_rule else "",
@@ -58,15 +78,22 @@ class Hosts:
         # A command that finds no host would open the ledger itself, so commands and kills take turns.
         self.turn = asyncio.Lock()
 
-    def manifest(self, version: int) -> str:
-        return MANIFEST.format(version=version, small=SMALL, **self.settings)
+    def write(self, folder: Path, version: int) -> None:
+        """Writes the files that differ between versions."""
+        files = {"manes.toml": MANIFEST.format(version=version, small=SMALL, **self.settings)}
+        if self.is_native:
+            files["support.py"] = Path(__file__).with_name("support.py").read_text()
+        for name, text in files.items():
+            replace(folder / name, text.replace("edition 1", f"edition {version}"))
 
     async def start(self, count: int, key: str) -> str:
         """Returns the token of the customers' application."""
         cluster = self.cluster
         cluster.project.mkdir()
         shutil.copy(Path(__file__).with_name("shop.yaml"), cluster.project)
-        (cluster.project / "manes.toml").write_text(self.manifest(1))
+        self.write(cluster.project, 1)
+        if self.is_native:
+            (cluster.project / ".venv").symlink_to(sys.prefix)
         (cluster.project / "model.key").write_text(key)
         if count > 1:
             # Other tests must not install the server at the same time.
@@ -86,13 +113,13 @@ class Hosts:
 
         return await until("a leader", find) if self.cluster.servers else self.cluster.hosts[0]
 
-    async def command(self, *arguments: str, codes: tuple[int, ...] = (0,), manifest: str = "") -> str:
-        """Runs `manes` on the leader's machine. Only that machine gets the new manifest, if there is one."""
+    async def command(self, *arguments: str, codes: tuple[int, ...] = (0,), version: int | None = None) -> str:
+        """Runs `manes` on the leader's machine. Only that machine gets the new version, if there is one."""
 
         async def once() -> tuple[Host, subprocess.CompletedProcess[str]] | None:
             host = await self.leader()
-            if manifest:
-                (host.folder / "manes.toml").write_text(manifest)
+            if version:
+                self.write(host.folder, version)
             options = {"cwd": host.folder, "env": host.variables, "input": "", "capture_output": True, "text": True}
             ran = await asyncio.to_thread(subprocess.run, [host.program, *arguments], timeout=PATIENCE_S, **options)
             # On a busy machine, a command can give up at its greeting, before it has asked for anything.
@@ -107,18 +134,14 @@ class Hosts:
             raise Failed(report)
         return ran.stdout.strip()
 
-    def distribute(self, name: str, text: str) -> None:
-        for host in self.cluster.hosts:
-            (host.folder / "next").write_text(text)
-            (host.folder / "next").replace(host.folder / name)
-
     async def switch(self, version: int, command: str) -> None:
         self.terms.append(Term(version, time.monotonic()))
         if self.is_old:
-            self.distribute("manes.toml", self.manifest(version))
+            for host in self.cluster.hosts:
+                self.write(host.folder, version)
             await self.command("apply")
         else:
-            await self.command(command, manifest=self.manifest(version) if command == "deploy" else "")
+            await self.command(command, version=version if command == "deploy" else None)
         self.terms[-2].end = time.monotonic()
 
     async def deploy(self) -> None:
@@ -132,7 +155,8 @@ class Hosts:
         await self.switch(self.terms[-2].version, "rollback")
 
     async def store_key(self, key: str) -> None:
-        self.distribute("model.key", key)
+        for host in self.cluster.hosts:
+            replace(host.folder / "model.key", key)
         if self.is_old:
             await self.command("apply")
 

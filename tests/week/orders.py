@@ -60,6 +60,8 @@ class Order:
     unknown: set[str] = field(default_factory=set)
     #: The reasons of its dead letters.
     failures: set[str] = field(default_factory=set)
+    #: The flows that the operator has given up, and after which the customer has to write again.
+    given_up: set[str] = field(default_factory=set)
 
     async def reach(self, moment: Moment) -> None:
         """Holds a request at its planned moment, so that a trouble finds it there on a machine of any speed."""

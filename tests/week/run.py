@@ -64,7 +64,8 @@ async def live(options: argparse.Namespace, troubles: Troubles, customers: Custo
             victims = list(troubles.victims(len(visits) + 1, options.rule))
             staff.orders.update({order.name: order for order in victims})
             visits += [tasks.create_task(customers.visit(order)) for order in victims]
-            await at_most(15, arrival(victims))
+            # After a crash or a deployment, a native program loads its libraries again.
+            await at_most(60 if options.native else 15, arrival(victims))
             held = sum(order.arrived.is_set() for order in victims)
             note(f"{trouble.__name__.replace('_', ' ')}: {victims[0].name} to {victims[-1].name}, {held} in place")
             await trouble(victims)
@@ -97,7 +98,8 @@ async def main(options: argparse.Namespace) -> None:
     with Cluster(options.manes) as cluster:
         note(f"seed {options.seed}, hosts: {options.hosts}, {'with' if options.rule else 'without'} the rule")
         model, shop, proxy = Model(orders, counts), Shop(orders, counts), Proxy(cluster, options.seed, counts)
-        hosts = Hosts(cluster, await address(model.serve), await address(shop.serve), options.rule, options.old)
+        addresses = await address(model.serve), await address(shop.serve)
+        hosts = Hosts(cluster, *addresses, options.rule, options.old, options.native)
         token = await hosts.start(options.hosts, model.key)
         staff = (OldStaff if options.old else Staff)(hosts, orders, options.seed, counts)
         troubles = Troubles(hosts, model, shop, proxy, random.Random(options.seed), options.outage)
@@ -120,6 +122,7 @@ if __name__ == "__main__":
     parser.add_argument("--days", type=int, default=1, help="how often each trouble happens")
     parser.add_argument("--outage", type=float, default=0, help="seconds of one long outage of the model")
     parser.add_argument("--patience", type=float, default=240, help="seconds for the answers after the last trouble")
+    parser.add_argument("--native", action="store_true", help="run support.py as a native program instead of a role")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--rule", action="store_true", help="grant refunds `once per order`, and try to pay twice")
     mode.add_argument("--old", action="store_true", help="operate with the commands of 0.3.0, which fails")

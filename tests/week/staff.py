@@ -78,6 +78,9 @@ class Staff:
 
     async def recover(self, letter: Letter, _unknown: set[str]) -> None:
         path = f"/v1/dead-letters/{letter['activation']}"
+        if letter["flow"] in self.orders[letter["user"]].given_up:
+            await self.post(f"{path}/dismiss")
+            return
         if self.random.random() < 0.25:
             arguments = ["retry", letter["activation"], "--timeout", "0", "--json"]
             [row] = json.loads(await self.hosts.command(*arguments, codes=FLOW_CODES))
@@ -93,9 +96,19 @@ class Staff:
         [own] = [flow for flow in flows if flow["flow"] == letter["flow"]]
         return any(flow["thread"] == own["thread"] and flow["record"] > own["record"] for flow in flows)
 
+    def has_met_new_code(self, letter: Letter) -> bool:
+        """True if a program's retry has left its record because of another prompt. Only a role keeps its prompt."""
+        uses = [use for use in self.orders[letter["user"]].uses if f"(message {use.message})" in letter["request"]]
+        editions = {use.version for use in uses if use.what == "the prompt"}
+        return self.hosts.is_native and len(editions) > 1 and "has not made the same call" in letter["message"]
+
     async def resolve(self, letter: Letter, unknown: set[str]) -> None:
         """Answers from the shop's books. Any other question stays open, and the judge reports it."""
-        if unknown:
+        if self.has_met_new_code(letter):
+            self.counts["given up after new code"] += 1
+            await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up")
+            self.orders[letter["user"]].given_up.add(letter["flow"])
+        elif unknown:
             answer = "done" if self.is_booked(letter, unknown) else "repeat"
             self.counts[f"answers `{answer}`"] += 1
             await self.hosts.command("answer", letter["id"], answer, "--timeout", "0", codes=FLOW_CODES)

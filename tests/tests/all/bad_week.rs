@@ -29,3 +29,10 @@ fn one_host_refunds_no_order_twice_without_a_rule() {
 fn three_hosts_refund_no_order_twice_although_the_model_tries() {
     one_day(&["--hosts", "3", "--rule"]);
 }
+
+#[test]
+fn a_native_program_refunds_no_order_twice_without_a_rule() {
+    if crate::cli::system::can_confine() {
+        one_day(&["--hosts", "1", "--native"]);
+    }
+}
