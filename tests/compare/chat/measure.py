@@ -2,8 +2,9 @@
 
     MANES=… MANES_HOME=… VENV/bin/python measure.py SERVER USERS TURNS [SECONDS_PER_ANSWER [TOOL_STEPS]]
 
-SERVER is `role` or `graph` (Manes with default settings), `asyncio`, `graph-memory` or `graph-sqlite` (peers).
-VENV needs aiohttp, langchain, langchain-openai and langgraph-checkpoint-sqlite.
+SERVER is `role`, `graph`, `native` or `native-node` (Manes with default settings), or one of the peers `asyncio`,
+`graph-memory`, `graph-sqlite` and `node`. With 0 USERS, it measures the first answer of a new native project or a peer.
+VENV needs aiohttp, langchain, langchain-openai and langgraph-checkpoint-sqlite, and LangGraph.js in its folder `node`.
 FOLDER keeps the project and its build. Prints one line of JSON.
 """
 
@@ -22,7 +23,9 @@ import time
 from pathlib import Path
 
 from aiohttp import ClientSession, ClientTimeout, TCPConnector, web
+from usage import Usage
 
+HERE = Path(__file__).resolve().parent
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 seeded = random.Random(1)
 WORDS = ["".join(seeded.choices("etaoinshrdlu", k=seeded.randint(2, 8))) for _ in range(3000)]
@@ -191,6 +194,16 @@ def peer(port, kind, url):
     serve(port, web.post("/v1/chat/completions", chat))
 
 
+def stop(process):
+    """Gives a host the time to remove its unpacked programs."""
+    process.terminate()
+    try:
+        process.wait(5)
+    except subprocess.TimeoutExpired:
+        process.kill()
+        process.wait()
+
+
 def start(command, folder):
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
@@ -201,7 +214,7 @@ def start(command, folder):
         stdout=subprocess.DEVNULL,
         stderr=open(folder / "log", "a"),
     )
-    atexit.register(lambda: (process.kill(), process.wait()))
+    atexit.register(stop, process)
     for _ in range(9000):
         with socket.socket() as probe:
             if not probe.connect_ex(("127.0.0.1", port)):
@@ -210,6 +223,42 @@ def start(command, folder):
             break
         time.sleep(0.1)
     sys.exit((folder / "log").read_text())
+
+
+def write_graph(kind, folder):
+    """Writes a project with its libraries, and returns the name of its source."""
+    if kind.endswith("node"):
+        source, link, libraries = "agent.mjs", "node_modules", Path(sys.prefix, "node/node_modules")
+        shutil.copy(HERE / source, folder)
+        (folder / "package.json").write_text('{"type": "module"}')
+        (folder / "texts.mjs").write_text(f"export const PROMPT = {PROMPT!r}, WORDS = {WORDS[:500]!r};\n")
+    else:
+        source, link, libraries = "agent.py", ".venv", sys.prefix
+        ending = "from langgraph.checkpoint.memory import InMemorySaver\ngraph = build(InMemorySaver())\n"
+        if kind == "graph":
+            ending = "from manes.frameworks.langgraph import ThreadSaver\ngraph = build(ThreadSaver())\n"
+        (folder / source).write_text(GRAPH + ending)
+    if not (folder / link).exists():
+        (folder / link).symlink_to(libraries)
+    return source
+
+
+def first_run(kind, folder, url):
+    """Takes a project to its first answer with an empty MANES_HOME, so installing any build tools counts too."""
+    write_graph(kind, folder)
+    binary, manifest = os.path.abspath(os.environ["MANES"]), folder / "manes.toml"
+    with tempfile.TemporaryDirectory(prefix="home-") as home:
+        options = {"cwd": folder, "env": {**os.environ, "MANES_HOME": home}, "input": "", "text": True}
+        subprocess.check_output([binary, "new", "chat", "--from", ".", "--native"], **options)
+        agent = manifest.read_text().partition("\n[model.default]")[0]
+        manifest.write_text(f'{agent}\n[model.default]\nuses = "openai/m"\nurl = "{url}/v1"\n')
+        answer = subprocess.check_output([binary, "run", "chat", words(20), "--thread", "first"], **options)
+    return [] if "END" in answer else [f"no whole answer: {answer}"]
+
+
+def report_first(kind, usage, errors):
+    first_s = round(usage.processor_s(), 1)
+    print(json.dumps({"server": kind, "first_answer_cpu_s": first_s, "errors": len(errors), "error": errors[:1]}))
 
 
 def manes(kind, folder, url):
@@ -230,15 +279,12 @@ def manes(kind, folder, url):
             f'[openapi.shop]\nspec = "shop.json"\nurl = "{url}"\n[role.chat]\nprompt = "{PROMPT}"\ntools = ["shop/*"]\n'
         )
     else:
-        if not (folder / ".venv").exists():
-            (folder / ".venv").symlink_to(sys.prefix)
-        (folder / "agent.py").write_text(
-            GRAPH + "from manes.frameworks.langgraph import ThreadSaver\ngraph = build(ThreadSaver())\n"
-        )
         agent = (
-            '[agent.chat]\nsource = "agent.py"\nfunction = "graph"\n'
+            f'[agent.chat]\nsource = "{write_graph(kind, folder)}"\nfunction = "graph"\n'
             'subscribe = ["chat"]\nmodels = ["default"]\nmemory = ["thread/*"]\n'
         )
+        if kind.startswith("native"):
+            agent += "native = {}\n"
     (folder / "manes.toml").write_text(
         f'{agent}{os.environ.get("AGENT_KEYS", "")}\n[model.default]\nuses = "openai/m"\nurl = "{url}/v1"\n'
     )
@@ -259,14 +305,25 @@ async def measure(kind, users, turns, seconds=3.0, steps=1):
         atexit.register(shutil.rmtree, folder, True)
     this = [sys.executable, os.path.abspath(__file__)]
     _, url = start([*this, "model", "PORT", seconds, steps], folder)
-    server, address, token = (
-        manes(kind, folder, url)
-        if kind in ("role", "graph")
-        else (*start([*this, "peer", "PORT", kind, url], folder), "none")
-    )
+    usage, token = Usage(), "none"
+    if kind.startswith("native") and not users:
+        return report_first(kind, usage, first_run(kind, folder, url))
+    if kind in ("role", "graph", "native", "native-node"):
+        server, address, token = manes(kind, folder, url)
+    elif kind == "node":
+        write_graph(kind, folder)
+        server, address = start(["node", HERE / "peer.mjs", "PORT", url], folder)
+    else:
+        server, address = start([*this, "peer", "PORT", kind, url], folder)
 
-    def cpu():
-        return sum(map(int, Path(f"/proc/{server.pid}/stat").read_text().rsplit(")", 1)[1].split()[11:13])) / 100
+    async def cpu():
+        """Waits for the work that follows an answer, such as the start of a spare process."""
+        for _ in range(30):
+            before = usage.processor_s()
+            await asyncio.sleep(0.3)
+            if usage.processor_s() - before < 0.01:
+                break
+        return usage.processor_s(), usage.machine_s()
 
     def stored():
         return sum(
@@ -306,21 +363,22 @@ async def measure(kind, users, turns, seconds=3.0, steps=1):
                     return errors.append(f"turn {turn + 1}: {error!r}"[:400])
                 firsts.append(first)
 
-        async def watch():  # Shared pages count once.
+        async def watch():
             while True:
-                rollup = await asyncio.to_thread(Path(f"/proc/{server.pid}/smaps_rollup").read_text)
-                memory.append(int(rollup.split("Pss:")[1].split()[0]) // 1024)
-                await asyncio.sleep(2)
+                memory.append(await asyncio.to_thread(usage.memory_mib))
+                await asyncio.sleep(1)
 
         await converse("warm", 1)
+        if not users:
+            return report_first(kind, usage, errors)
         firsts.clear()
         errors.clear()
         if os.environ.get("PID_FILE"):
             Path(os.environ["PID_FILE"]).write_text(str(server.pid))
-        size, used, began, watching = stored(), cpu(), time.time(), asyncio.create_task(watch())
+        size, before, began, watching = stored(), await cpu(), time.time(), asyncio.create_task(watch())
         await asyncio.gather(*(converse(f"u{n}", turns) for n in range(users)))
         watching.cancel()
-        took, used, seen = time.time() - began, cpu() - used, await (await session.get(url + "/stats")).json()
+        took, after, seen = time.time() - began, await cpu(), await (await session.get(url + "/stats")).json()
     done, peak = max(1, len(firsts)), max(memory)
     print(
         json.dumps(
@@ -330,7 +388,8 @@ async def measure(kind, users, turns, seconds=3.0, steps=1):
                 "turns": turns,
                 "answered": len(firsts),
                 "seconds": round(took, 1),
-                "cpu_ms_per_turn": round(1000 * used / done, 1),
+                "cpu_ms_per_turn": round(1000 * (after[0] - before[0]) / done, 1),
+                "machine_ms_per_turn": round(1000 * (after[1] - before[1]) / done, 1),
                 "first_word_p95_s": round(sorted(firsts or [0])[int(0.95 * done)], 2),
                 "stored_kib_per_turn": round((stored() - size) / done / 1024, 1),
                 "request_kib": round(seen["bytes"] / max(1, seen["requests"]) / 1024, 1),

@@ -1,6 +1,6 @@
 """Compares streamed chat in Manes with its peers, as medians of alternating rounds: run.py [--rounds N] [WORD…]
 
-Only the rows whose titles contain one of the words are measured.
+Only the rows whose titles contain one of the words are measured, such as `native` or `Node`.
 """
 
 import argparse
@@ -14,6 +14,11 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TARGET = HERE.parents[2] / "target"
+#: In a row with this text in its title, the host has that limit for its memory.
+LIMIT_MIB = 2048
+LIMITED = f"within {LIMIT_MIB} MiB"
+#: Equal sizes of the requests show that both sides have kept the same history.
+TURN = ["cpu_ms_per_turn", "machine_ms_per_turn", "request_kib"]
 #: The title, the server in Manes and its peer, the arguments of measure.py, and the figures.
 ROWS = [
     ("a graph, 10 users", ["graph", "graph-sqlite"], "10 3", ["cpu_ms_per_turn"]),
@@ -26,11 +31,22 @@ ROWS = [
         for kind in ("graph", "role")
         for turns in (5, 50)
     ),
+    *(
+        (f"native {language}, {work}", servers, arguments, figures)
+        for language, servers in [("Python", ["native", "graph-sqlite"]), ("Node", ["native-node", "node"])]
+        for work, arguments, figures in [
+            ("10 users", "10 3", TURN),
+            ("a new project", "0 0 0", ["first_answer_cpu_s"]),
+            (f"200 users {LIMITED}", "200 1", ["answered", "peak_mib", "first_word_p95_s", *TURN]),
+        ]
+    ),
 ]
 
 
-def measure(server, arguments):
+def measure(title, server, arguments):
     environment = {"MANES": str(TARGET / "release/manes"), "MANES_HOME": str(TARGET / "languages"), **os.environ}
+    if LIMITED in title:
+        environment["MANES_MEMORY_MIB"] = str(LIMIT_MIB)
     if server == "graph":
         # The folder keeps the build, and each round gets a new ledger.
         folder = TARGET / "compare/chat"
@@ -49,10 +65,11 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("words", nargs="*", default=[""])
     options = parser.parse_args()
+    subprocess.run([sys.executable, HERE / "usage.py"], stdout=sys.stderr, check=True)
     print("| work | Manes | peer | ratio |\n|---|---|---|---|")
     for title, servers, arguments, figures in ROWS:
         if any(word in title for word in options.words):
-            rounds = [[measure(server, arguments) for server in servers] for _ in range(options.rounds)]
+            rounds = [[measure(title, server, arguments) for server in servers] for _ in range(options.rounds)]
             for figure in figures:
                 own, *peer = (statistics.median(run[figure] for run in runs) for runs in zip(*rounds, strict=True))
                 beside = f"{servers[1]}: {peer[0]} | {own / peer[0]:.2f}" if peer else " | "
