@@ -1,6 +1,7 @@
 // The user's own code, which the host passes to each new instance.
 
 import { isPlaceholder, placeholder } from './absent.js';
+import * as closures from './kept/closures.js';
 import { loaded } from './libraries.js';
 import { rememberMatches } from './matches.js';
 
@@ -111,6 +112,7 @@ export function compiled() {
 export async function evaluate(own) {
   const link = {
     awaited,
+    closures,
     linkNames,
     loaded,
     meta,

@@ -164,3 +164,23 @@ test('the answer to a question after a write does not go to an earlier question'
   assert.match(turn('tea', 'j').warnings.join(), cause);
   assert.match(failure('run', 'ask', '1900', '--thread', 'j'), cause);
 });
+
+test('a new object of closures is kept, unless its factory also acts', () => {
+  program(
+    `function queueOf(name: string) {
+      let count = 0;
+      const items = [];
+      return { items, add(item) { items.push(item); return name + (count += 1) } }
+    }
+    function loudOf() { const said = console.log('made'); return { get: () => said }; }
+    const queues = new Map(), louds = [];
+    export function answer(text: string) {
+      if (!queues.has('q')) queues.set('q', queueOf(text));
+      return [queues.get('q').add(text), queues.get('q').items, louds.push(loudOf())].join();
+    }`,
+    { grants },
+  );
+  const say = (text) => manes('run', 'ask', text, '--thread', 'closures');
+  assert.match(say('a').stderr, /without the change of `agent.ts:louds`/);
+  assert.equal(say('b').stdout.trim(), 'a2,a,b,1');
+});

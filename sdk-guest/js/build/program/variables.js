@@ -4,6 +4,10 @@ import { around, isFunction, parsed, specifierOf, within } from '../survey/synta
 
 /** @typedef {import('../survey/syntax.js').Node} Node */
 
+/** @typedef {{ at: number, code: string, replaces?: number }} Edit */
+
+const HARMLESS = /^(Array|Map|Set|Date(\.now)?|Object\.freeze|(crypto\.)?randomUUID)$/;
+
 /** A chat for the terminal also has its state in the variables of a function. */
 const READS_TERMINAL = /readline/;
 
@@ -38,6 +42,47 @@ function declaredIn(node, onlyEmpty) {
     .map((/** @type {string} */ name) => [name, node.kind === 'const']);
 }
 
+/** @type {(node: Node, text: string) => boolean} Whether evaluating it again could repeat an action. */
+const mayAct = (node, text) =>
+  within(node, (part) => !isFunction(part)).some(
+    ({ type, kind, callee }) =>
+      /^(Assignment|Update|TaggedTemplate|This)Expression$/.test(type) ||
+      /^[gs]et$|using/.test(kind) ||
+      (callee && !HARMLESS.test(text.slice(callee.start, callee.end))),
+  );
+
+/** @type {(statement: Node, path: string, text: string) => Edit[]} Reports a factory to `program/kept/closures.js`. */
+function factoryEdits(statement, path, text) {
+  const declaration = statement.declaration ?? statement;
+  const { id, init: factory = declaration } = declaration.declarations?.[0] ?? declaration;
+  if (!id?.name || !isFunction(factory) || factory.async || factory.generator) return [];
+  /** @type {Node[][]} */
+  const [params, [last, ...before]] = [factory.params, [factory.body?.body].flat().reverse()];
+  const object = last?.type === 'ReturnStatement' && last.argument;
+  const given = params.map((param) => (param.left ?? param).name);
+  const isFactory =
+    object?.type === 'ObjectExpression' &&
+    within(factory.body).some(isFunction) &&
+    given.every((name) => name && name !== 'this') &&
+    before.every(({ type }) => /^(Variable|Function)Declaration$/.test(type)) &&
+    ![...params, factory.body].some((part) => mayAct(part, text));
+  if (!isFactory) return [];
+  const names = before.flatMap(({ kind, declarations = [] }) =>
+    declarations.flatMap((/** @type {Node} */ one) =>
+      kind === 'const' && isFunction(one.init) ? [] : namesOf(one.id),
+    ),
+  );
+  const key = JSON.stringify(`${path}:${id.name}(${[...given, ...names]})`);
+  const scope = `{ given: () => [${given}], get: () => [${names}], set: (__manesAll) => [${names}] = __manesAll }`;
+  const constants = before.filter(({ kind }) => kind === 'const');
+  return [
+    ...constants.map(({ start }) => ({ at: start, code: 'let', replaces: 'const'.length })),
+    { at: object.start, code: ` __manes.closures.made(${key}, ${scope}, ` },
+    { at: object.end, code: ')' },
+    { at: statement.end, code: `;__manes.closures.factories.set(${key}, ${id.name});` },
+  ];
+}
+
 /**
  * Returns the source with a call of `__manes.note` after each declaration, on the same line.
  *
@@ -63,7 +108,9 @@ export function withNotedVariables(tools, path, text) {
   );
   /** @type {Node[]} */
   const statements = [program, ...blocks].flatMap(({ body }) => body);
-  for (const statement of statements.sort((one, other) => other.end - one.end)) {
+  /** @type {Edit[]} */
+  const edits = program.body.flatMap((/** @type {Node} */ one) => factoryEdits(one, path, text));
+  for (const statement of statements) {
     const owner = around(statement).find(isFunction);
     const scope = owner ? `${(owner.id ?? owner.key ?? owner.parent.id)?.name ?? ''}().` : '';
     const declared = declaredIn(statement.declaration ?? statement, Boolean(owner) && !isChat);
@@ -71,7 +118,9 @@ export function withNotedVariables(tools, path, text) {
       const setter = isConstant ? '' : `, (__manesValue) => ${name} = __manesValue`;
       return `;__manes.note(${JSON.stringify(`${path}:${scope}${name}`)}, () => ${name}${setter});`;
     });
-    text = text.slice(0, statement.end) + notes.join('') + text.slice(statement.end);
+    edits.push({ at: statement.end, code: notes.join('') });
   }
+  for (const { at, code, replaces = 0 } of edits.sort((one, other) => other.at - one.at))
+    text = text.slice(0, at) + code + text.slice(at + replaces);
   return text;
 }

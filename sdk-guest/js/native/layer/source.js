@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { runInThisContext } from 'node:vm';
 import { placeholder } from '../../program/absent.js';
+import * as closures from '../../program/kept/closures.js';
 import { isScript, note, program } from '../../program/source.js';
 import { library, load } from './libraries.js';
 
@@ -49,7 +50,7 @@ export const compiled = () => runInThisContext(program.code, BUNDLE);
 export async function evaluate(own) {
   const entry = /** @type {any} */ (undefined);
   const { require } = meta(program.source);
-  const link = { entry, library, load, meta, note, own, placeholder, require, sdk };
+  const link = { closures, entry, library, load, meta, note, own, placeholder, require, sdk };
   await compiled()(link, {}, require);
   return link;
 }

@@ -1,6 +1,7 @@
 // Objects of a program as JSON. Each one becomes a list that begins with its kind.
 
 import { loaded } from '../libraries.js';
+import { factories, scopes } from './closures.js';
 
 /** @typedef {Map<string, any>} Objects Those that the program makes at each start, by their paths. */
 
@@ -60,6 +61,16 @@ export function encoder(objects, promises) {
     const prototype = Object.getPrototypeOf(value) ?? Object.prototype;
     if (prototype === Date.prototype) return ['date', value.getTime()];
     if (value instanceof Promise) return ['promise', encode(valueOf(value))];
+    const scope = scopes.get(value);
+    if (scope) {
+      const given = encode(scope.given());
+      seen.set(value, seen.size);
+      // A method that is still the factory's needs only its name.
+      const fields = Object.entries(value).map(([key, field]) =>
+        typeof field === 'function' && field === scope.first[key] ? [key] : [key, field],
+      );
+      return ['made', scope.factory, given, encode(scope.get()), encode(fields)];
+    }
     seen.set(value, seen.size);
     const { name } = prototype.constructor;
     /** @type {(pairs: Iterable<unknown[]>) => unknown[]} */
@@ -107,6 +118,16 @@ export function decoder(objects) {
     if (!map.has(key)) throw new Error(key);
     return map.get(key);
   };
+  /** @type {(parts: any[]) => object} */
+  function remade([, factory, given, variables, fields]) {
+    const value = find(factories, factory)(...decode(given));
+    seen.push(value);
+    scopes.get(value)?.set(decode(variables));
+    for (const key of Object.keys(value)) if (typeof value[key] !== 'function') delete value[key];
+    for (const [key, ...field] of decode(fields))
+      if (field.length > 0) setField(value, key, field[0]);
+    return value;
+  }
   /** @type {(given: any) => any} */
   function decode(given) {
     if (!Array.isArray(given)) return given;
@@ -118,6 +139,7 @@ export function decoder(objects) {
     if (kind === 'date') return new Date(first);
     if (kind === 'promise') return Promise.resolve(decode(first));
     if (kind === 'undefined') return undefined;
+    if (kind === 'made') return remade(given);
     const isFields = kind === 'object';
     const prototype =
       isFields && first ? find((prototypes ??= prototypesOf(objects)), first) : Object.prototype;
