@@ -248,7 +248,7 @@ compare *ARGS: build fixtures
     target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
     MANES_HOME=target/languages target/release/manes setup python
     npm install --silent --no-save --prefix target/compare/node @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 zod@4.6.7
-    MANES_HOME=target/languages target/release/manes setup javascript
+    MANES_HOME=target/languages target/release/manes setup js
     target/compare/bin/python tests/compare/compare.py "$@"
 
 # Record turns of a role and of a LangGraph program, and check that `manes eval` finds a planted change.
