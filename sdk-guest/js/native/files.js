@@ -6,6 +6,7 @@ import { activation, warnOnce } from '../program/activation.js';
 import { atEnd } from '../program/ending.js';
 import { load, store } from '../program/frameworks/stored.js';
 import { keptPrefix } from '../program/lending.js';
+import { turn } from './channel.js';
 import { HOME, ROOT } from './layer/source.js';
 import { wrap } from './wrap.js';
 
@@ -22,11 +23,15 @@ function stampsIn(root, granted, shown = '') {
       if (CACHES.includes(name) || granted.includes(path)) continue;
       const stats = lstatSync(join(root, path), { throwIfNoEntry: false });
       if (stats?.isDirectory() && stats.dev === dev) folders.push(path);
-      else if (stats?.isFile()) stamps.set(join(shown, path), `${stats.size} ${stats.ctimeMs}`);
+      else if (stats?.isFile())
+        stamps.set(join(shown, path), `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}`);
     }
   }
   return stamps;
 }
+
+/** @type {(file: string, ms: number) => void} */
+const setTime = (file, ms) => fs.utimesSync(file, ms / 1000, ms / 1000);
 
 /** @param {string[]} paths */
 function warnOfLoss(paths) {
@@ -51,15 +56,19 @@ export function continueFiles(granted) {
     path.startsWith(HOME) ? home + path.slice(HOME.length) : join(ROOT, path);
   const foreign = hasHome ? granted : [...granted, HOME];
 
+  // The times of files reach prompts, so they must be the same in a process that catches up.
+  for (const path of stamps().keys()) setTime(fileAt(path), turn.time);
   const [given, prefix] = [stamps(), keptPrefix('files')];
-  /** @type {Array<[path: string, base64?: string, isExecutable?: boolean]>} */
+  /** @type {Array<[path: string, base64?: string, isExecutable?: boolean, time?: number]>} */
   const stored = (prefix && load(prefix)) || [];
   const own = stored.filter(([path]) => !foreign.some((folder) => path.startsWith(`${folder}/`)));
   for (const [path] of own) if (existsSync(fileAt(path))) rmSync(fileAt(path), { recursive: true });
-  for (const [path, base64, isExecutable] of own) {
+  for (const [path, base64, isExecutable, time = turn.time] of own) {
     if (base64 === undefined) continue;
     mkdirSync(dirname(fileAt(path)), { recursive: true });
     writeFileSync(fileAt(path), base64, { encoding: 'base64', mode: isExecutable ? 0o755 : 0o644 });
+    setTime(fileAt(path), time);
+    if (given.has(path)) given.set(path, '');
   }
   atEnd(() => {
     const now = stamps();
@@ -70,6 +79,7 @@ export function continueFiles(granted) {
         path,
         readFileSync(fileAt(path), 'base64'),
         (lstatSync(fileAt(path)).mode & 0o100) > 0,
+        Math.round(lstatSync(fileAt(path)).mtimeMs),
       ]),
       ...[...given.keys()].filter((path) => !now.has(path)).map((path) => [path]),
     ];

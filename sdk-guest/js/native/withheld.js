@@ -1,28 +1,31 @@
 // Warns if the program looks for a file that the build has left out.
 
 import fs from 'node:fs';
-import { dirname, relative, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { warnOnce } from '../program/activation.js';
-import { program, ROOT } from './layer/source.js';
+import { placesOf, program } from './layer/source.js';
 import { wrap } from './wrap.js';
 
 const LOOKS = ['access', 'copyFile', 'cp', 'exists', 'lstat', 'open', 'readFile', 'stat'];
 const LISTS = ['opendir', 'readdir'];
 const { existsSync } = fs;
+/** @type {string[][] | undefined} */
+let withheld;
 
 /** @type {(target: unknown, lists: boolean, isDeep: boolean) => void} */
 function check(target, lists, isDeep) {
   const given =
     target instanceof URL && target.protocol === 'file:' ? fileURLToPath(target) : target;
   if (typeof given !== 'string' || given.includes('/node_modules/')) return;
-  const path = relative(ROOT, resolve(given)) || '.';
-  for (const [name, reason] of Object.entries(program.withheld)) {
-    const isBelow = isDeep ? path === '.' || name.startsWith(`${path}/`) : dirname(name) === path;
+  const path = resolve(given);
+  withheld ??= Object.entries(program.withheld).map((entry) => [placesOf(entry[0])[0], ...entry]);
+  for (const [file, name, reason] of withheld) {
+    const isBelow = isDeep ? file.startsWith(`${path}/`) : dirname(file) === path;
     const isWanted =
-      `${path}/`.startsWith(`${name}/`) ||
-      (lists && isBelow && !/(^|\/)\.|^manes\.toml$/.test(name));
-    if (isWanted && !existsSync(resolve(ROOT, name)))
+      `${path}/`.startsWith(`${file}/`) ||
+      (lists && isBelow && !/(^|\/)\.\w|^manes\.toml$/.test(name));
+    if (isWanted && !existsSync(file))
       warnOnce(`the program looks for ${name}, but was not given it, as ${reason}`);
   }
 }

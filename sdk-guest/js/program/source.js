@@ -21,6 +21,7 @@ import { rememberMatches } from './matches.js';
  * @property {{ rules: string[], functions: string[], outside: string[], advice?: string }} own The names in its `own/` rules, the plain functions with a rule, those outside, and what else could be there.
  * @property {boolean} [usesMemory] Whether it keeps its state itself, so that nothing is lent to it.
  * @property {boolean} [isNative] Whether it runs in Node instead of the sandbox.
+ * @property {Array<{ path: string, real: string }>} [neighbours] The other packages of its workspace whose files a native program has.
  * @property {boolean} [hasParts] Whether the messages of its chat client consist of parts.
  */
 
@@ -67,7 +68,7 @@ export const arrivals = new WeakMap();
 
 // The stack of a library's exception ends at the library's last `await`. To find the user's line, the
 // build turns `await value` into `await (awaited[LINE] = value)`.
-const awaited = new Proxy(
+export const awaited = new Proxy(
   {},
   {
     set(_, line, value) {

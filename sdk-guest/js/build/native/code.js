@@ -40,6 +40,37 @@ function withComputedImports(tools, path, text) {
   return text;
 }
 
+/** @type {(name: string, otherwise: string) => string} */
+const optional = (name, otherwise) => `(typeof ${name} === 'undefined' ? ${otherwise} : ${name})`;
+
+/**
+ * Marks each `await` for `program/source.js`. The build's additions do nothing in a function whose text the program
+ * sends elsewhere, as to a browser.
+ *
+ * @type {(tools: Toolchain, bundle: string) => string}
+ */
+function withMarks(tools, bundle) {
+  const edits = within(parsed(tools, 'bundle.js', bundle)).flatMap(
+    ({ type, start, end, loc, callee }) => {
+      if (type === 'AwaitExpression') {
+        const mark = `await (${optional('__manes', '{ awaited: {} }')}.awaited[${loc.start.line}] =`;
+        return [
+          [start, start + 'await'.length, mark],
+          [end, end, ')'],
+        ];
+      }
+      if (callee?.name === '__name')
+        return [[start, callee.end, optional('__name', '(value) => value')]];
+      const isNote = callee?.object?.name === '__manes' && callee.property.name === 'note';
+      return isNote ? [[start, callee.object.end, optional('__manes', '{ note() {} }')]] : [];
+    },
+  );
+  let [text, done] = ['', 0];
+  for (const [start, end, code] of edits.sort((one, other) => one[0] - other[0]))
+    [text, done] = [text + bundle.slice(done, start) + code, end];
+  return text + bundle.slice(done);
+}
+
 /**
  * @param {Toolchain} tools
  * @param {string} main The absolute path of the source.
@@ -78,7 +109,7 @@ export async function bundleCode(tools, main, name, ownTools) {
   const isStrict = modules.every((path) => metafile.inputs[path]?.format !== 'cjs');
   return {
     ...withLines(body, map),
-    code: `(async function (__manes, module, require) { ${isStrict ? '"use strict"; ' : ''}${withLoads(body)}})`,
+    code: `(async function (__manes, module, require) { ${isStrict ? '"use strict"; ' : ''}${withLoads(withMarks(tools, body))}})`,
     links,
     modules,
     parameter: firstParameter(text, name),

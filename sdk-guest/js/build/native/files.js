@@ -15,7 +15,7 @@ const CREDENTIALS =
   /^\.(aws|dev\.vars.*|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh|yarnrc.*|\w+_history)$|^\.?(secrets?|credentials)$|\.(env|jks|key|p12|pfx|tfstate)$/;
 /** These often mention keys and tokens, so only the known forms of keys count in them. */
 const CODE_OR_PROSE = /\.([cm]?[jt]sx?|css|html|mdx?|py)$|(^|\/)package\.json$/;
-const GRANT = 'grant its folder with `directories` in `[agent.NAME.native]`';
+export const GRANT = 'grant its folder with `directories` in `[agent.NAME.native]`';
 
 /** @type {(path: string, text: string) => boolean} */
 const isSuspect = (path, text) =>

@@ -9,14 +9,9 @@ import { bundleBinding } from './binding.js';
 import { bundleCode } from './code.js';
 import { projectFiles } from './files.js';
 import { portable } from './links.js';
+import { upwards, workspaceFiles } from './workspace.js';
 
 const manifest = realpathSync(process.env.MANES_PROJECT || '.');
-
-/** @type {(folder: string) => string[]} Returns it with all folders around it. */
-const upwards = (folder) => [
-  folder,
-  ...(dirname(folder) === folder ? [] : upwards(dirname(folder))),
-];
 
 /** @param {string[]} files Returns each `node_modules` in which Node would look for their imports. */
 function needsOf(files) {
@@ -51,6 +46,9 @@ export async function buildNative(tools, main, name, ownTools) {
   const { code, links, modules, ...described } = await bundleCode(tools, main, name, ownTools);
   for (const path of [...modules, ...ownTools.modules]) checkModule(path, main);
   const { files, inputs, ...layout } = projectFiles(main);
+  const asking = modules.filter((path) => code.includes(`__manes.meta(${JSON.stringify(path)})`));
+  const workspace = workspaceFiles(main, asking, manifest);
+  Object.assign(layout.withheld, workspace.withheld);
   for (const [path, reason] of Object.entries(layout.withheld))
     if (/secrets|MiB|link/.test(reason))
       console.log(`leaving out ${path}, as ${reason.split(';')[0]}`);
@@ -61,6 +59,7 @@ export async function buildNative(tools, main, name, ownTools) {
     name,
     ...described,
     ...layout,
+    neighbours: workspace.neighbours,
     own: { ...ownTools.forGuest, advice: undefined },
     dotenv: process.env.MANES_DOTENV_NAMES?.split('\n').filter(Boolean) ?? [],
     usesMemory: links.sdk.has('memory.js') || /new [\w.]*Thread(Saver|Session)\b/.test(code),
@@ -72,6 +71,7 @@ export async function buildNative(tools, main, name, ownTools) {
   const text = JSON.stringify({
     command: ['node', '{code}/binding.cjs'],
     code: {
+      ...workspace.files,
       'binding.cjs': { text: await bundleBinding(tools, [...links.sdk].sort()) },
       'code.js': { text: code },
       'program.json': { text: JSON.stringify(program) },
@@ -84,5 +84,5 @@ export async function buildNative(tools, main, name, ownTools) {
     forks: false,
   });
   const manifests = packages.map(({ folder }) => join(folder, 'package.json'));
-  return { text, inputs: [...modules, ...inputs, ...manifests] };
+  return { text, inputs: [...modules, ...inputs, ...workspace.inputs, ...manifests] };
 }

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { runInThisContext } from 'node:vm';
 import { placeholder } from '../../program/absent.js';
 import * as closures from '../../program/kept/closures.js';
-import { isScript, note, program } from '../../program/source.js';
+import { awaited, isScript, note, program } from '../../program/source.js';
 import { library, load } from './libraries.js';
 
 export * from '../../program/source.js';
@@ -28,17 +28,26 @@ function importAt(filename) {
   return module.exports;
 }
 
+/** @param {string} path From the project. Returns where the file is, and from where it finds its libraries. */
+export function placesOf(path) {
+  const { neighbours = [] } = program;
+  const number = neighbours.findIndex((one) => path.startsWith(`${one.path}/`));
+  if (number < 0) return [join(ROOT, path), join(ROOT, path)];
+  const rest = path.slice(neighbours[number].path.length);
+  return [join(__dirname, String(number), rest), join(neighbours[number].real, rest)];
+}
+
 /** @param {string} path Returns `import.meta` for this file, with what loads modules whose names the build cannot see. */
 function meta(path) {
-  const filename = join(ROOT, path);
-  const [url, require] = [pathToFileURL(filename).href, createRequire(filename)];
+  const [filename, installed] = placesOf(path);
+  const [url, require] = [pathToFileURL(filename).href, createRequire(installed)];
   return {
     filename,
     dirname: dirname(filename),
     url,
     main: isScript() && path === program.source,
     require,
-    import: (/** @type {unknown[]} */ ...given) => importAt(filename)(...given),
+    import: (/** @type {unknown[]} */ ...given) => importAt(installed)(...given),
     resolve: (/** @type {string} */ name) =>
       new URL(/^[./]/.test(name) ? name : require.resolve(name), url).href,
   };
@@ -50,7 +59,19 @@ export const compiled = () => runInThisContext(program.code, BUNDLE);
 export async function evaluate(own) {
   const entry = /** @type {any} */ (undefined);
   const { require } = meta(program.source);
-  const link = { closures, entry, library, load, meta, note, own, placeholder, require, sdk };
+  const link = {
+    awaited,
+    closures,
+    entry,
+    library,
+    load,
+    meta,
+    note,
+    own,
+    placeholder,
+    require,
+    sdk,
+  };
   await compiled()(link, {}, require);
   return link;
 }
