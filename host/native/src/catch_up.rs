@@ -18,6 +18,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// The time without any work after which a process is taken to wait for an answer that the host holds back.
 const QUIET: Duration = Duration::from_secs(3);
+/// The longest sleep of a task that the host waits for before it reports a difference.
+const SLEEP_MAX: Duration = Duration::from_secs(30);
 const PUT: &str = "memory.put";
 
 /// Why a process has not caught up.
@@ -38,8 +40,20 @@ pub(crate) enum ToolResults {
     Compared,
 }
 
+/// How a process catches up.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms {
+    /// The most time between two recorded requests.
+    pub(crate) patience: Duration,
+    /// How long the turn has lasted. None of its tasks has slept for longer.
+    pub(crate) age: Duration,
+    pub(crate) results: ToolResults,
+}
+
 struct Record<'a> {
+    transcript: &'a Transcript,
     ahead: BTreeMap<u64, Message>,
+    made: BTreeMap<u64, Message>,
     answers: VecDeque<&'a Answer>,
     /// The entries of the memory that now have other values, such as checkpoints with a new id.
     changed: BTreeMap<String, Message>,
@@ -47,46 +61,56 @@ struct Record<'a> {
     held: VecDeque<News>,
 }
 
-/// Returns the news that the driver has to get next. `patience` is the most time between two recorded requests.
+/// Returns the news that the driver has to get next.
 pub(crate) async fn catch_up(
     process: &mut Process,
     transcript: &Transcript,
-    patience: Duration,
-    results: ToolResults,
+    terms: Terms,
 ) -> Result<VecDeque<News>, Behind> {
     let mut record = Record {
+        transcript,
         ahead: transcript.requests(),
+        made: BTreeMap::new(),
         answers: transcript.answers.iter().collect(),
         changed: BTreeMap::new(),
         held: VecDeque::new(),
     };
-    let mut until = Instant::now() + patience;
+    let mut until = Instant::now() + terms.patience;
     while !record.ahead.is_empty() {
-        let is_holding = record.unknown().next().is_some() || record.first_asked().is_some();
-        let quiet = process.quiet(QUIET);
+        let quiet = process.quiet(
+            match (record.first_asked(), requests(&record.held).next()) {
+                (Some(_), _) => QUIET,
+                (None, Some(_)) => terms.age.clamp(QUIET, SLEEP_MAX),
+                (None, None) => terms.patience,
+            },
+        );
         let news = tokio::select! {
             news = process.news.recv() => news,
-            () = quiet, if is_holding => None,
+            () = quiet => None,
             () = sleep_until(until) => None,
         };
         match news {
-            Some(News::Request(request, reply)) => match record.take(&request, results) {
+            Some(News::Request(request, reply)) => match record.take(&request, terms.results) {
                 Some(number) => {
                     process.expect(number, reply);
-                    until = Instant::now() + patience;
+                    until = Instant::now() + terms.patience;
                 }
-                None if record.hold(request, reply) => {}
-                None => return Err(record.difference(transcript)),
+                None => record.hold(request, reply)?,
             },
-            Some(cancel @ News::Cancel(_)) => record.held.push_back(cancel),
+            Some(News::Cancel(id)) => match process
+                .given_up(id)
+                .into_iter()
+                .find(|number| transcript.was_awaited(*number))
+            {
+                Some(number) => return Err(record.impatience(number)),
+                None => record.held.push_back(News::Cancel(id)),
+            },
             Some(News::Note(_)) => {}
             Some(News::Failed(reason)) => return Err(Behind::Failed(reason)),
             Some(News::Sealed(address)) => return Err(Behind::Sealed(address)),
             // With fewer threads than before, the process may need a later answer first.
             None => {
-                let number = record
-                    .first_asked()
-                    .ok_or_else(|| record.difference(transcript))?;
+                let number = record.first_asked().ok_or_else(|| record.difference())?;
                 record
                     .answers
                     .make_contiguous()
@@ -150,25 +174,45 @@ impl Record<'_> {
             |old: &Message| old == request || (wanted.is_some() && essence(old, results) == wanted);
         let (number, old) = self.ahead.extract_if(.., |_, old| is_same(old)).next()?;
         match entry(request) {
-            Some((key, _)) if old == *request => self.changed.remove(&key),
+            Some((key, _)) if old == *request => drop(self.changed.remove(&key)),
             // The memory changes only at the end of the attempt, so the new value can still replace the old one.
-            Some((key, value)) => self
-                .changed
-                .insert(key.clone(), Message::new(PUT, &json!([key, value, null]))),
-            None => None,
-        };
+            Some((key, value)) => drop(
+                self.changed
+                    .insert(key.clone(), Message::new(PUT, &json!([key, value, null]))),
+            ),
+            None if old != *request => self.warn_of_result(&old, request),
+            None => {}
+        }
+        self.made.insert(number, old);
         Some(number)
     }
 
-    /// Keeps an unknown request, which may belong to a task that is now ahead of the others. False if nothing can follow it.
-    fn hold(&mut self, request: Message, reply: Reply) -> bool {
-        let goes_on = request.kind != END;
-        self.held.push_back(News::Request(request, reply));
-        goes_on
+    /// The old result may name a file or a commit that only the old process had.
+    fn warn_of_result(&mut self, old: &Message, new: &Message) {
+        let Difference {
+            expected, actual, ..
+        } = difference::between(Some(old), [new].into_iter());
+        let text = format!(
+            "a tool has run again, and has returned {actual}; the program goes on with the recorded {expected}, but its files come from the new run"
+        );
+        self.held
+            .push_back(News::Note(Message::new("log", &json!(["Warn", text, []]))));
     }
 
-    fn unknown(&self) -> impl Iterator<Item = &Message> {
-        requests(&self.held)
+    /// Keeps an unknown request, which may belong to a task that is now ahead of the others.
+    fn hold(&mut self, request: Message, reply: Reply) -> Result<(), Behind> {
+        // A client whose answer is held back may try again, which would send a write twice.
+        let mut waiting = self
+            .answers
+            .iter()
+            .map(|answer| answer.id)
+            .filter(|id| self.transcript.effects.contains(id));
+        if let Some(number) = waiting.find(|id| self.made.get(id) == Some(&request)) {
+            return Err(self.impatience(number));
+        }
+        let goes_on = request.kind != END;
+        self.held.push_back(News::Request(request, reply));
+        goes_on.then_some(()).ok_or_else(|| self.difference())
     }
 
     /// The first request that the process has made, and whose answer waits for its place in the order.
@@ -179,14 +223,28 @@ impl Record<'_> {
             .find(|id| !self.ahead.contains_key(id))
     }
 
-    fn difference(&self, transcript: &Transcript) -> Behind {
-        let misses_effect = transcript
-            .effects
-            .iter()
-            .any(|id| self.ahead.contains_key(id));
+    fn difference(&self) -> Behind {
+        self.differs(difference::between(
+            self.ahead.values().next(),
+            requests(&self.held),
+        ))
+    }
+
+    fn impatience(&self, number: u64) -> Behind {
+        self.differs(Difference {
+            path: difference::show(self.made.get(&number)),
+            expected: "with its answer".to_owned(),
+            actual: "given up after a timeout".to_owned(),
+        })
+    }
+
+    fn differs(&self, difference: Difference) -> Behind {
         Behind::Differs(
-            difference::between(self.ahead.values().next(), self.unknown()),
-            misses_effect,
+            difference,
+            self.transcript
+                .effects
+                .iter()
+                .any(|id| self.ahead.contains_key(id)),
         )
     }
 }

@@ -17,18 +17,6 @@ pub(crate) fn between<'a>(
             .filter(|old| old.kind == made.kind)
             .map(|old| equal_bytes(&old.json, &made.json))
     };
-    let show = |message: Option<&Message>| {
-        message.map_or_else(
-            || "nothing".to_owned(),
-            |message| {
-                format!(
-                    "{} {}",
-                    name(message),
-                    excerpt(&message.json, CONTEXT_BYTES)
-                )
-            },
-        )
-    };
     match (recorded, made.max_by_key(likeness)) {
         (Some(old), Some(new)) if old.kind == new.kind => {
             let mut found = first(
@@ -52,6 +40,17 @@ pub(crate) fn between<'a>(
             actual: show(new),
         },
     }
+}
+
+pub(crate) fn show(message: Option<&Message>) -> String {
+    let Some(message) = message else {
+        return "nothing".to_owned();
+    };
+    format!(
+        "{} {}",
+        name(message),
+        excerpt(&message.json, CONTEXT_BYTES)
+    )
 }
 
 fn name(message: &Message) -> &str {

@@ -2,7 +2,7 @@
 //! from here.
 
 use crate::authority::Authority;
-use crate::news::{HTTP, Reply, Reporter};
+use crate::news::{HTTP, News, Reply, Reporter};
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, HOST, UPGRADE};
 use http::{Method, Request, Response, StatusCode};
@@ -63,6 +63,7 @@ impl Interceptor {
             );
             self.reporter.warn(text).await;
         }
+        self.reporter.send(News::Cancel(None)).await;
     }
 
     async fn unwrap_tls(&self, stream: TcpStream, host: &mut String) -> Result<(), Failure> {
@@ -89,7 +90,6 @@ impl Interceptor {
         // Today's date would differ when the program catches up.
         match server
             .auto_date_header(false)
-            .half_close(true)
             .serve_connection(TokioIo::new(stream), service)
             .await
         {

@@ -3,6 +3,7 @@
 use crate::transcript::{END, Message};
 use manes_engine::abort::AbortReason;
 use manes_engine::content::native::JsonBytes;
+use manes_engine::content::own;
 use manes_manifest::SecretValue;
 use manes_process::conceal;
 use serde::Deserialize as _;
@@ -10,12 +11,14 @@ use serde_json::{Map, Value as Json, json};
 use tokio::sync::{mpsc, oneshot};
 
 pub(crate) const HTTP: &str = "http.send";
+/// These requests would do something else if the host changed their text.
+const ACTING: [&str; 4] = [HTTP, "schedules.set", "tasks.start", "tools.call"];
 
 #[derive(Debug)]
 pub(crate) enum News {
     Request(Message, Reply),
-    /// The program has given up the request to which it gave this id.
-    Cancel(u64),
+    /// The program has given up the request to which it gave this id. Without an id, a client has closed its connection.
+    Cancel(Option<u64>),
     /// A line of the log, or printed text.
     Note(Message),
     Failed(AbortReason),
@@ -62,14 +65,23 @@ impl Reporter {
     }
 
     pub(crate) async fn request(&self, function: &str, mut args: Json, reply: Reply) {
-        if function == HTTP && self.has_credential(&args) {
-            let section = &self.section;
-            let why = format!(
-                "a request contains a credential of `env` in {section}, which the ledger would record; grant it in the agent's `secrets`, or add the server to `connect`"
-            );
-            return self.fail(why).await;
+        if self.has_credential(&args) {
+            let what = format!("a credential of `env` in {}", self.section);
+            let is_report = args.get(0).and_then(Json::as_str).is_some_and(own::is_step);
+            if ACTING.contains(&function) && !is_report {
+                let advice = "grant it in the agent's `secrets`, or add the server to `connect`";
+                return self
+                    .fail(format!(
+                        "a request contains {what}, which the ledger would record; {advice}"
+                    ))
+                    .await;
+            }
+            conceal(&mut args, &self.secrets);
+            self.warn(format!(
+                "the host has replaced {what} with [secret] in the program's `{function}`"
+            ))
+            .await;
         }
-        conceal(&mut args, &self.secrets);
         self.send(News::Request(Message::new(function, &args), reply))
             .await;
     }
@@ -113,7 +125,7 @@ impl Reporter {
         }
         let (kind, json) = fields.into_iter().next()?;
         match kind.as_str() {
-            "cancel" => self.send(News::Cancel(json.as_u64()?)).await,
+            "cancel" => self.send(News::Cancel(Some(json.as_u64()?))).await,
             "log" | "stdout" | "stderr" => self.note(&kind, json).await,
             END => {
                 self.request(

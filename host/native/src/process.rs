@@ -5,6 +5,7 @@ use crate::news::{News, Reply, Reporter};
 use crate::site::Site;
 use crate::transcript::Answer;
 use manes_engine::abort::AbortReason;
+use manes_engine::limits::Limits;
 use manes_engine::scheduling::capacity::{Capacity, ProcessMemory};
 use manes_manifest::SecretValue;
 use manes_process::{Arrival, Life, Usage};
@@ -22,7 +23,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// The longest line. The agent's limit for calls is usually lower.
 const LINE_BYTES_MAX: u64 = 64 << 20;
-const OUTPUT_LINE_BYTES_MAX: u64 = 64 << 10;
+const OUTPUT_BYTES_MAX: usize = 64 << 10;
+const OUTPUT_INTERVAL: Duration = Duration::from_millis(10);
 const PROCESSES_MAX: usize = 512;
 const CONNECTIONS_MAX: usize = 128;
 const MEASURING_INTERVAL: Duration = Duration::from_millis(200);
@@ -44,7 +46,7 @@ pub(crate) struct Start {
     pub(crate) section: String,
     pub(crate) is_sealed: bool,
     pub(crate) memory_mib: u32,
-    pub(crate) call_kib: u64,
+    pub(crate) limits: Limits,
 }
 
 /// Dropping it ends the cell.
@@ -85,7 +87,7 @@ impl Process {
         let interceptor = Interceptor {
             authority: site.authority.clone(),
             reporter: reporter.clone(),
-            body_bytes_max: usize::try_from(start.call_kib << 10).unwrap_or(usize::MAX),
+            body_bytes_max: usize::try_from(start.limits.call_kib << 10).unwrap_or(usize::MAX),
         };
         let now = Instant::now();
         let starting = starting.zip(Some(now));
@@ -105,7 +107,11 @@ impl Process {
             sender
         });
         tasks.spawn(read_lines(requests, reporter.clone()));
-        tasks.spawn(read_output(cell.output, reporter.clone()));
+        tasks.spawn(read_output(
+            cell.output,
+            start.limits.log_kib,
+            reporter.clone(),
+        ));
         tasks.spawn(accept(cell.arrivals, interceptor, start.is_sealed));
         tasks.spawn(enforce(watch.clone(), start.memory_mib, reporter));
         let process = Self {
@@ -143,12 +149,21 @@ impl Process {
         }
     }
 
-    /// Forgets the request to which the program gave this id, and returns its number.
-    pub(crate) fn cancel(&mut self, given: u64) -> Option<u64> {
-        let found = self
-            .replies
-            .extract_if(|_, reply| matches!(reply, Reply::Line { id, .. } if *id == given));
-        found.map(|(number, _)| number).max()
+    /// The numbers of the requests that a [`News::Cancel`] stands for.
+    pub(crate) fn given_up(&self, given: Option<u64>) -> Vec<u64> {
+        let is_meant = |reply: &Reply| match reply {
+            Reply::Line { id, .. } => Some(*id) == given,
+            Reply::Intercepted(client) => client.is_closed(),
+        };
+        self.replies
+            .iter()
+            .filter(|(_, reply)| is_meant(reply))
+            .map(|(number, _)| *number)
+            .collect()
+    }
+
+    pub(crate) fn forget(&mut self, number: u64) {
+        self.replies.remove(&number);
     }
 
     /// Waits until the processes have done nothing for this time.
@@ -265,19 +280,38 @@ async fn read_lines(socket: OwnedReadHalf, reporter: Reporter) {
     reporter.fail(format!("the program's process {why}")).await;
 }
 
-async fn read_output(output: pipe::Receiver, reporter: Reporter) {
-    let mut output = BufReader::new(output);
-    while let Some(line) = next_line(&mut output, OUTPUT_LINE_BYTES_MAX).await {
-        reporter
-            .note("stderr", String::from_utf8_lossy(&line).into())
-            .await;
+/// Reports the output in whole lines, many at a time, because each report takes several records.
+async fn read_output(output: pipe::Receiver, kib_max: u64, reporter: Reporter) {
+    let (mut output, mut bytes) = (BufReader::with_capacity(OUTPUT_BYTES_MAX, output), 0);
+    while let Some(mut lines) = next_line(&mut output, OUTPUT_BYTES_MAX as u64).await {
+        let read = lines.len();
+        lines.extend(
+            output
+                .buffer()
+                .split_inclusive(|byte| *byte == b'\n')
+                .filter(|line| line.ends_with(b"\n"))
+                .flatten(),
+        );
+        output.consume(lines.len() - read);
+        if bytes <= kib_max << 10 {
+            bytes += lines.len() as u64;
+            reporter
+                .note("stderr", String::from_utf8_lossy(&lines).into())
+                .await;
+            sleep(OUTPUT_INTERVAL).await;
+        }
     }
 }
 
 async fn accept(mut arrivals: mpsc::Receiver<Arrival>, interceptor: Interceptor, is_sealed: bool) {
     let (mut open, reporter) = (JoinSet::new(), &interceptor.reporter);
     while let Some(arrival) = arrivals.recv().await {
-        if open.len() >= CONNECTIONS_MAX {
+        if open.len() >= CONNECTIONS_MAX && open.try_join_next().is_none() {
+            reporter
+                .warn(format!(
+                    "a connection waits, because the program keeps {CONNECTIONS_MAX} others open"
+                ))
+                .await;
             open.join_next().await;
         }
         match arrival {

@@ -15,6 +15,8 @@ use tokio::sync::Semaphore;
 
 /// A site is removed when it has had no turn for this many minutes, which also frees that of a replaced deployment.
 const IDLE_MINUTES_MAX: u32 = 10;
+/// The most versions of one program that stay ready.
+const VERSIONS_MAX: usize = 3;
 /// The memory that the host reserves for a turn until it has measured one.
 const FIRST_ESTIMATE_BYTES: u64 = 128 << 20;
 
@@ -50,6 +52,18 @@ impl Site {
             return Ok(known.site.clone());
         }
         let site = Arc::new(Self::new(built, key.1.clone()).map_err(|why| why.to_string())?);
+        // With `--watch`, each edit brings another version.
+        let is_version = |known: &&Known| {
+            (&known.key.1.name, &known.key.1.original) == (&key.1.name, &key.1.original)
+        };
+        let versions = sites
+            .iter()
+            .enumerate()
+            .rev()
+            .filter(|(_, known)| is_version(known));
+        if let Some(oldest) = versions.map(|(place, _)| place).nth(VERSIONS_MAX - 1) {
+            sites.remove(oldest);
+        }
         sites.push(Known {
             key,
             site: site.clone(),

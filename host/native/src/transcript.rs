@@ -1,7 +1,9 @@
 //! What a program and its driver have said to each other, in the types of `process.wit`.
 
 use manes_format::value::Value;
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
 /// The kind of the last request, which brings the result of the turn.
 pub(crate) const END: &str = "end";
@@ -16,6 +18,10 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
+    pub(crate) fn is_result(&self) -> bool {
+        self.fields.starts_with(r#"{"result":"#)
+    }
+
     /// The argument of `exchange`.
     pub(crate) fn all(args: &[Value]) -> impl Iterator<Item = Self> {
         items(args.first()).filter_map(|answer| {
@@ -35,7 +41,7 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    pub(crate) fn new(kind: &str, json: &serde_json::Value) -> Self {
+    pub(crate) fn new(kind: &str, json: &Json) -> Self {
         Self {
             kind: kind.to_owned(),
             json: json.to_string(),
@@ -126,6 +132,38 @@ impl Transcript {
             self.last_id = self.last_id.max(id);
             self.messages.push(message.clone());
         }
+    }
+
+    /// True if the program has got the result of this request, and has not given it up.
+    pub(crate) fn was_awaited(&self, id: u64) -> bool {
+        let cancels = |message: &Value| {
+            number(message, "id") == Some(id)
+                && message.field("kind").and_then(Value::as_str) == Some(CANCEL)
+        };
+        self.answers
+            .iter()
+            .any(|answer| answer.id == id && answer.is_result())
+            && !self.messages.iter().any(cancels)
+    }
+
+    /// The times of the first line and of the last answer, since 1970.
+    pub(crate) fn span(&self) -> (Duration, Duration) {
+        let time = |json: &str| {
+            json.parse::<Json>()
+                .ok()?
+                .get("time")?
+                .as_u64()
+                .map(Duration::from_millis)
+        };
+        let first = time(&self.first_line).unwrap_or_default();
+        (
+            first,
+            self.answers
+                .iter()
+                .rev()
+                .find_map(|answer| time(&answer.fields))
+                .unwrap_or(first),
+        )
     }
 
     /// The requests by their numbers.

@@ -1,6 +1,6 @@
 //! One attempt of a native program. It answers the driver, and decides what follows if a process cannot catch up.
 
-use crate::catch_up::{Behind, ToolResults, catch_up, requests};
+use crate::catch_up::{Behind, Terms, ToolResults, catch_up, requests};
 use crate::difference;
 use crate::news::News;
 use crate::process::{Process, Start};
@@ -181,11 +181,13 @@ impl Turn {
             match news {
                 News::Note(note) => messages.push(self.transcript.add(UNASKED, note)),
                 News::Cancel(id) => {
-                    let cancel = |number| {
-                        self.transcript
-                            .add(number, Message::new(CANCEL, &Json::Null))
-                    };
-                    messages.extend(process.cancel(id).map(cancel));
+                    for number in process.given_up(id) {
+                        process.forget(number);
+                        messages.push(
+                            self.transcript
+                                .add(number, Message::new(CANCEL, &Json::Null)),
+                        );
+                    }
                 }
                 News::Request(request, reply) => {
                     let number = self.transcript.last_id + 1;
@@ -211,20 +213,30 @@ impl Turn {
         if let Some(lack) = self.setup.unnoticed_lack() {
             return Err(Behind::Sealed(lack));
         }
-        let journal = self.guest.journal.clone();
+        let (journal, terms) = (self.guest.journal.clone(), self.terms());
         let starting = async {
             let mut process = self.start().await.map_err(Behind::Failed)?;
-            let patience = Duration::from_millis(self.limits.deadline_ms);
-            let results = if journal.is_replaying() {
-                ToolResults::Compared
-            } else {
-                ToolResults::Recorded
-            };
-            self.pending = catch_up(&mut process, &self.transcript, patience, results).await?;
+            self.pending = catch_up(&mut process, &self.transcript, terms).await?;
             self.process = Some(process);
             Ok(())
         };
         journal.without_deadline(starting).await
+    }
+
+    fn terms(&self) -> Terms {
+        let (journal, (began, answered)) = (&self.guest.journal, self.transcript.span());
+        let (now, results) = match journal.is_replaying() {
+            true => (answered, ToolResults::Compared),
+            false => (
+                Duration::from_nanos(journal.system().clock.now_ns()),
+                ToolResults::Recorded,
+            ),
+        };
+        Terms {
+            patience: Duration::from_millis(self.limits.deadline_ms),
+            age: now.saturating_sub(began),
+            results,
+        }
     }
 
     async fn start(&mut self) -> Result<Process, AbortReason> {
@@ -232,7 +244,7 @@ impl Turn {
         if self.setup.acts_once() {
             if !std::mem::take(&mut self.may_act) {
                 let what = format!(
-                    "the program was not started again, because it may already have changed something through `connect` or in a writable folder of {}",
+                    "the program has to start again after a crash, a failure or a wait for tasks, but it may already have changed something through `connect` or in a writable folder. If that is always harmless, add `repeats = true` to {}",
                     section(&self.setup.agent)
                 );
                 return Err(AbortReason::Departed {
@@ -287,7 +299,7 @@ impl Turn {
             section: section(&setup.agent),
             is_sealed: setup.purpose.is_sealed(),
             memory_mib: setup.section.memory_mib,
-            call_kib: self.limits.call_kib,
+            limits: self.limits.clone(),
         })
     }
 

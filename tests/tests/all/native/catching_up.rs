@@ -3,11 +3,13 @@
 use super::{Project, assert_has, results, stray_process};
 use crate::cli::cmd::until;
 use crate::models::mock::{Mock, Reply};
+use crate::waiting::Counter;
 use serde_json::json;
 
 in_both_languages!(
     a_program_continues_after_approvals_and_a_deployment,
     a_program_continues_after_its_host_was_killed,
+    a_timeout_neither_vanishes_nor_repeats_a_write,
     a_departure_is_found_before_the_question_and_before_the_write,
     an_unrecorded_effect_is_repeated_only_if_a_person_says_so,
 );
@@ -104,6 +106,52 @@ fn a_program_continues_after_its_host_was_killed(source: &'static str) {
     project.replays("");
 }
 
+fn a_timeout_neither_vanishes_nor_repeats_a_write(source: &'static str) {
+    let Some(mut project) = Project::new(source) else {
+        return;
+    };
+    let arrived = Counter::default();
+    project.server = Mock::new(move |request| {
+        match request.line.split(['/', ' ']).nth(2) {
+            Some("late") => arrived.reach(1),
+            _ => arrived.add().reach(1),
+        }
+        Reply::json(200, "\"ok\"")
+    });
+    project.configure(ASK, "");
+    let [late, other, pay] = ["late", "other", "pay"].map(|path| project.url(path));
+    let script = format!("curl -s -m 3 {late} || echo timeout; curl -s {other}");
+    project
+        .send("run", json!([["sh", script], ["ask"], ["refund", 1]]))
+        .exits(6);
+    assert_eq!(results(&project.answer("yes").ok())[0], "timeout\n\"ok\"");
+
+    // When it catches up, the payment comes early, and its answer has to wait for an earlier one.
+    project.configure(
+        ASK,
+        "directories = [{ host = \"data\", access = \"read\" }]",
+    );
+    let hurried = format!("curl -s -m 1 -d 1 {pay} || curl -s -m 1 -d 2 {pay}");
+    let script = format!(
+        "if test -e data/early; then {hurried}; curl -s {other}; else curl -s {other}; curl -s -d 1 {pay}; fi"
+    );
+    project
+        .send("run", json!([["sh", script], ["refund", 1]]))
+        .exits(6);
+    project.write("data/early", "");
+    project.answer("yes").exits(6);
+    assert!(project.question()["question"].is_null());
+    assert_eq!(
+        project
+            .server
+            .requests()
+            .iter()
+            .filter(|request| request.line.starts_with("POST"))
+            .count(),
+        1
+    );
+}
+
 fn a_departure_is_found_before_the_question_and_before_the_write(source: &'static str) {
     let Some(project) = Project::new(source) else {
         return;
@@ -122,7 +170,9 @@ fn a_departure_is_found_before_the_question_and_before_the_write(source: &'stati
     // With a rule, the result of the tool is in the record.
     project.configure("tools = [\"own/refund ask\", \"own/shell\"]", "");
     project.send("run", unsteady).exits(6);
-    let all = results(&project.answer("yes").ok());
+    let ended = project.answer("yes").ok();
+    assert_has(&ended.stderr, "goes on with the recorded");
+    let all = results(&ended);
     assert_has(&project.model.requests()[1].text, all[0].as_str().unwrap());
     project
         .manes("replay --program")

@@ -73,7 +73,9 @@ fn a_program_reaches_only_what_it_was_granted(source: &'static str) {
             && !contains(temporary.path(), "BEGIN PRIVATE KEY")
     );
 
-    assert_eq!(project.run("", json!([["env", "DB"]]))[0], "[secret]");
+    let shown = project.send("run", json!([["env", "DB"]])).ok();
+    assert_eq!(results(&shown)[0], "[secret]");
+    assert_has(shown.stderr, "has replaced a credential");
     let leak = format!("curl -u me:$DB {}", project.url(""));
     assert_has(
         project.send("run", json!([["sh", leak]])).exits(3).stderr,
@@ -194,6 +196,7 @@ fn a_failure_harms_only_its_own_turn(source: &'static str) {
     until("the question to the model", || {
         project.model.requests().pop()
     });
+    project.run("", json!([["sh", "seq 2000000 >/proc/$PPID/fd/2"]]));
     let eat = "for n in 1 2 3; do (head -c 60M /dev/zero; sleep 60) | tail -n 1 & done; wait";
     for (step, reason) in [
         (json!(["crash"]), "has ended without a result"),
