@@ -73,6 +73,7 @@ def _enter_project(plan: dict[str, Any], top: str) -> None:
     activation.root = f"{project}/"
     activation.own_files = _Below(f"{top}/", tuple(os.path.join(top, each, "") for each in plan["needs"]))
     turn.own_state.update(plan["own_state"])
+    turn.required_ids = plan["required_ids"]
     if own := plan["own"]:
         own["edits"] = {project + path: edits for path, edits in own["edits"].items()}
         for function in own["functions"]:

@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from pathlib import Path
 
@@ -64,6 +64,7 @@ def _text(sources: Sources, files: list[Path], own: object) -> str:
         "texts": texts,
         "binaries": binaries,
         "own_state": _own_state(sources),
+        "required_ids": required_ids(file.read_bytes() for file in sources.outlines),
         "withheld": sorted(
             zlib.crc32(os.fsencode(inside(each))) for each in _withheld(sources, files)
         ),
@@ -84,6 +85,12 @@ def _own_state(sources: Sources) -> list[str]:
     words = {name for each in sources.imports for name in each.names}
     words.update(*(outline.attributes for outline in sources.outlines.values()))
     return ["thread"] if words & {"ThreadSaver", "ThreadSession"} else []
+
+
+def required_ids(sources: Iterable[bytes]) -> list[str]:
+    """Returns the ids of LangGraph's server that the program takes from its config without a fallback."""
+    found = (re.findall(rb"""\]\[["'](assistant_id|graph_id)["']\]""", text) for text in sources)
+    return sorted({name.decode() for names in found for name in names})
 
 
 def _withheld(sources: Sources, files: list[Path]) -> set[Path]:

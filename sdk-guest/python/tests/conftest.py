@@ -19,7 +19,7 @@ def run(tmp_path, monkeypatch):
         file.write_text(text)
         sys.modules.pop("program", None)
         monkeypatch.syspath_prepend(tmp_path)
-        monkeypatch.setattr(activation, "own_files", {str(file): file.read_text()})
+        monkeypatch.setattr(activation, "own_files", [str(file)])
         monkeypatch.setattr(activation, "is_script", False)
         monkeypatch.setattr(activation, "has_history", False)
         monkeypatch.setattr(activation, "has_kept", False)

@@ -6,6 +6,7 @@ import json
 import pytest
 from manes import Denied, Reject, testing, tools
 from manes._program import exchange, graphs
+from manes_program.bundle import required_ids
 
 pytest.importorskip("langgraph")
 
@@ -293,13 +294,14 @@ def test_a_client_gets_the_state_and_only_the_messages_of_its_turn(serve):
     assert "answer is empty" in testing.log()[-1].message
 
 
-def test_a_graph_gets_the_id_of_its_assistant_unless_it_has_its_own(ask):
+def test_a_graph_gets_the_id_of_its_assistant_unless_it_has_its_own(ask, monkeypatch):
     def seen(use, more=""):
         program = f"f = of(lambda s, r, c: {{'configurable': c}}['configurable']{use}).compile(){more}"
+        monkeypatch.setattr(graphs.turn, "required_ids", required_ids([program.encode()]))
         return ask(program)
 
     assert seen("['assistant_id']") == graphs.activation.event.topic
-    assert seen("['assistant_id']", ".with_config(assistant_id='own')") == "own"
+    assert seen("['assistant_id']", ".with_config(configurable={'assistant_id': 'own'})") == "own"
     assert seen(".get('assistant_id', 'own')") == "own"
 
 

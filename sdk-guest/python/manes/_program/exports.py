@@ -53,6 +53,7 @@ def _mount(program: dict[str, Any]) -> None:
         files.add(path, base64.b64decode(text))
     activation.own_files = program["texts"]
     turn.own_state.update(program["own_state"])
+    turn.required_ids = program["required_ids"]
     withheld.paths.update(program["withheld"])
     withheld.variables.update(program["dotenv"])
     if plan := program.get("own"):

@@ -11,6 +11,8 @@ from manes._program import activation, settings, unfinished, values
 
 #: What the program keeps in the memory by itself, and so does not borrow: "thread" and "store".
 own_state: set[str] = set()
+#: The ids of LangGraph's server without which the program would fail.
+required_ids: list[str] = []
 
 _FIELD = re.compile(r"\{(text|user|thread)\}")
 

@@ -110,6 +110,7 @@ def _describe(sources: Sources, installed: Installed, selection: Selection) -> d
         "editable": sorted({os.path.relpath(top.parent, sources.project) for top in installed.own.values()}),
         "names": sorted(sources.names),
         "own_state": bundle._own_state(sources),
+        "required_ids": bundle.required_ids(file.read_bytes() for file in sources.outlines),
         "granted": sorted(selection.name(each) for each in selection.granted if each.is_relative_to(selection.top)),
         "withheld": digests(selection.left_out),
         "incomplete": digests({path.parent: why for path, why in visible.items() if path not in selection.reserved}),

@@ -4,7 +4,6 @@ import asyncio
 import dataclasses
 import dis
 import functools
-import re
 import sys
 from types import SimpleNamespace
 from typing import Any
@@ -36,14 +35,9 @@ def config_of(event: Event, graph: object = None) -> dict[str, Any]:
     thread = {"thread_id": event.thread or event.flow}
     chosen = {**(settings.get("config") or {}), **request.configurable()}
     own = (getattr(graph, "config", None) or {}).get("configurable", {})
-    ids = {name: event.topic for name in ("assistant_id", "graph_id") if name not in own and _is_lent(name)}
+    # A graph that can do without such an id may have stored items under a fallback of its own.
+    ids = {name: event.topic for name in turn.required_ids if name not in own}
     return {"configurable": {**ids, **chosen, **user, **thread}}
-
-
-def _is_lent(name: str) -> bool:
-    """A graph in the sandbox that can do without this id may have stored items under a fallback."""
-    texts = activation.own_files.values() if isinstance(activation.own_files, dict) else ()
-    return activation.is_native or any(re.search(rf"\]\[['\"]{name}['\"]\]", text) for text in texts)
 
 
 async def invoke(graph: Any, event: Event) -> Any:
