@@ -6,6 +6,7 @@ import { load, store } from '../frameworks/stored.js';
 import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { keptPrefix } from '../lending.js';
+import { program } from '../source.js';
 import { stdout } from '../stdio.js';
 import { continueVariables } from './variables.js';
 
@@ -14,13 +15,16 @@ const unanswerable = (prompt) =>
   `no event can answer "${prompt.trim()}", because the script would have to repeat its requests or writes to get there; ` +
   'let `function` name a function that takes all answers at once, or start afresh in a new thread';
 
-/** @type {(one: string, other: string) => boolean} A chat may count its turns in its prompt. */
-const isAlike = (one, other) => one.replace(/\d+/g, '') === other.replace(/\d+/g, '');
+/** A chat can word its one question differently in each round, and then works although the texts differ. */
+const mayLoop = () =>
+  /\bwhile \(|\bfor \([^;)]*;|\bfor await \(|^( *)(?:async )?(?:function|const|let|var) (\w+).*\n(?:\1 .*\n)*?\1 .*\b\2\(/m.test(
+    program.code,
+  );
 
 export class Keyboard {
   #text;
   #prefix = keptPrefix('variables')?.replace(/\/$/, '-answers/');
-  /** @type {Array<[prompt: string, answer?: string]>} A question without an answer cannot be reached again. */
+  /** @type {Array<[prompt: string, answer: string, size?: number]>} A script of this size cannot reach the question again. */
   #earlier = (this.#prefix && load(this.#prefix)) || [];
   /** @type {string[]} */
   #asked = [];
@@ -30,7 +34,7 @@ export class Keyboard {
   /** @param {string} text */
   constructor(text) {
     this.#text = text;
-    const open = this.#earlier.find((question) => question.length === 1);
+    const open = this.#earlier.find(([, , size]) => size === program.code.length);
     if (open) throw new Reject(unanswerable(open[0]));
     // After a script that has ended by itself, the next event starts a new one.
     atEnd(
@@ -80,13 +84,14 @@ export class Keyboard {
       warnOnce(
         'the script asks for more input, and ends there; name a thread to answer it with the next event',
       );
-    } else if (number < this.#earlier.length || (this.#hasActed() && isAlike(answered, prompt))) {
+    } else if (number < this.#earlier.length || (this.#hasActed() && mayLoop())) {
       warnOnce(
-        `the next event cannot answer "${prompt.trim()}", so it answers "${answered.trim()}" again`,
+        `the next event cannot answer "${prompt.trim()}", so it answers "${answered.trim()}" again; ` +
+          'if that is wrong, let `function` name a function that takes all answers at once',
       );
     } else if (this.#hasActed()) {
       warnOnce(unanswerable(prompt));
-      store(this.#prefix, [[prompt]]);
+      store(this.#prefix, [[prompt, '', program.code.length]]);
     } else {
       if (number === 1)
         warnOnce(`the text has answered the first question of the script: ${answered.trim()}`);

@@ -11,7 +11,8 @@ from manes import _started
 from manes._program import activation, losses
 
 #: The answer is held back meanwhile. These are the most seconds in all, and while all tasks only sleep.
-_LIMIT_S, _SLEEP_S = 60.0, 2.0
+#: They count for the deadline, whose default is 30 seconds.
+_LIMIT_S, _SLEEP_S = 10.0, 2.0
 #: The shortest and the longest time between two looks at the tasks. Each look adds records.
 _STEPS_S = 0.01, 1.0
 _IDLE = (asyncio.Queue.get.__code__, asyncio.Event.wait.__code__, asyncio.Condition.wait.__code__)
