@@ -27,6 +27,7 @@ GROUPS = {
         "test(/^(programs|own|upgrade|tools)::/)",
         "sdk-guest/(python|js|providers)|host/(build|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
     ),
+    "native": ("test(/^native::/)", "sdk-guest/js/|host/(native|process)/|guests/agents/driver/"),
     "cli": ("test(/^(cli|docs)::/)", "host/(cli|manifest|build)/|docs/tutorial|tests/.*/docs/"),
     "csv": ("test(/^csv::/)", "guests/|sdk-guest/rust/|examples/csv"),
     "bad_week": ("test(/^bad_week::/)", "host/(runtime|llm|native)/|tests/week/"),
