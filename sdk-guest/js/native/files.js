@@ -18,6 +18,7 @@ const { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, wri
 function stampsIn(root, granted, shown = '') {
   const [stamps, folders, { dev }] = [new Map(), [''], lstatSync(root)];
   for (const folder of folders) {
+    if (granted.includes(folder)) continue;
     for (const name of readdirSync(join(root, folder))) {
       const path = join(folder, name);
       if (CACHES.includes(name) || granted.includes(path)) continue;
@@ -61,7 +62,10 @@ export function continueFiles(granted) {
   const [given, prefix] = [stamps(), keptPrefix('files')];
   /** @type {Array<[path: string, base64?: string, isExecutable?: boolean, time?: number]>} */
   const stored = (prefix && load(prefix)) || [];
-  const own = stored.filter(([path]) => !foreign.some((folder) => path.startsWith(`${folder}/`)));
+  const own = stored.filter(
+    ([path]) =>
+      !foreign.some((folder) => (folder ? path.startsWith(`${folder}/`) : !path.startsWith(HOME))),
+  );
   for (const [path] of own) if (existsSync(fileAt(path))) rmSync(fileAt(path), { recursive: true });
   for (const [path, base64, isExecutable, time = turn.time] of own) {
     if (base64 === undefined) continue;

@@ -1,7 +1,7 @@
 // Serves one turn of a native program. `build/native/binding.js` bundles this module with the layer for programs.
 
 import './recorded.js';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { received } from '../component/events.js';
 import { Reject } from '../errors.js';
@@ -57,9 +57,12 @@ function prepareNode(built) {
   if (isScript()) process.argv[1] = `${process.cwd()}/${program.source}`;
   checkVersions(built);
   setVariables();
-  for (const folder of built.folders) mkdirSync(folder, { recursive: true });
-  continueFiles(built.granted);
-  adaptLibraries(built.granted);
+  // A folder that is missing belongs to outside code. Only the real project, and no copy, has `.manes`.
+  const granted = built.granted.filter((folder) => existsSync(folder || '.manes'));
+  if (!granted.includes(''))
+    for (const folder of built.folders) mkdirSync(folder, { recursive: true });
+  continueFiles(granted);
+  adaptLibraries(granted);
   hookClients();
   hookFetch();
   hookProcesses();
