@@ -14,7 +14,7 @@ def native(tmp_path):
     return Native(tmp_path)
 
 
-def test_the_copy_has_the_project_without_its_secrets(native):
+def test_the_copy_has_the_project_without_its_secrets(native, capfd):
     wanted = {
         "skills/a/SKILL.md": "a",
         "tokens.py": "token = computed_value",
@@ -24,16 +24,18 @@ def test_the_copy_has_the_project_without_its_secrets(native):
     }
     hidden = dict.fromkeys([".env", "a/.env.local", ".manes/a", ".netrc", "credentials.json", "vault/a", "old.db"], "a")
     hidden |= {"notes.md": KEY, "unused.py": repr(KEY), "db.yaml": "password: hunter2hunter2", "mounted/a": "a"}
-    native.write(wanted | hidden | {".gitignore": "*.db", "../elsewhere": "a"})
+    hidden |= {"data/ada.json": "a", "local.py": "a = 1"}
+    native.write(wanted | hidden | {".gitignore": "*.db\ndata\nlocal.py", "../elsewhere": "a"})
     for name, target in (("a.txt", ".env"), ("b.txt", "../elsewhere"), ("c.txt", "vault/a"), ("skills/loop", "..")):
         (native.project / name).symlink_to(target)
     subprocess.run(["git", "init", "-q"], cwd=native.project, check=True)
     native.build(
-        "open('ran', 'w')\ndef f(): return '.claude', 'shop.db', '.env', '.netrc'",
+        "open('ran', 'w')\ndef f(): return '.claude', 'shop.db', 'data', '.env', '.netrc'",
         MANES_PRIVATE_PATHS=f"{native.project}/vault",
         MANES_OUTSIDE_FOLDERS=f"{native.project}/mounted",
     )
     assert set(native.program["files"]) == {"agent.py", *wanted}
+    assert "shop.db is stored in the ledger although Git ignores it" in capfd.readouterr().out
     assert not (native.project / "ran").exists()
     inputs = (native.folder / "a.inputs").read_text().splitlines()
     assert {f"{native.project}/{name}" for name in ("skills", "shop.db", "db.yaml")} <= set(inputs)

@@ -40,14 +40,23 @@ class Selection:
         self.left_out: dict[Path, str] = {}
         #: The files and folders whose changes need a new build.
         self.inputs = [*self.files, *bundle._ignore_files(sources.source)]
-        self._choose([file for file in self._walk(top) if file not in sources.outlines])
+        found = [file for file in self._walk(top) if file not in sources.outlines]
+        self._ignored = bundle._ignored(
+            sources, [file.resolve() for file in [*found, *self.files] if file.resolve().is_relative_to(top)]
+        )
+        self._choose(found)
 
     def name(self, path: Path) -> str:
         """Returns a path in the copy."""
         return path.relative_to(self.top).as_posix()
 
     def report(self) -> None:
-        """Prints what is left out although the program names it."""
+        """Prints what is left out although the program names it, and what is packed although Git ignores it."""
+        for file in self.files:
+            if file.resolve() in self._ignored:
+                print(
+                    f"{self.name(file)} is stored in the ledger although Git ignores it, because the program names it"
+                )
         for path, why in [each for each in self.left_out.items() if each[0].name in self._words][:10]:
             if path not in self.reserved:
                 print(f"{self.name(path)} is left out, as {why}")
@@ -78,15 +87,21 @@ class Selection:
         is_aside = path.name.startswith(".") or is_log or os.path.exists(path / "CACHEDIR.TAG")
         return _UNNAMED if is_aside and path.name not in self._words else None
 
-    def _is_named(self, file: Path, last: int = 0) -> bool:
-        """Returns whether a file is code, or a text of the program has a part of its path, or one of the last."""
-        return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/")[-last:])
+    def _is_named(self, file: Path) -> bool:
+        """Returns whether a file is code, or a text of the program has a part of its path."""
+        return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/"))
+
+    def _is_imported(self, file: Path) -> bool:
+        """Returns whether a file is an extension of the program. Its other modules are already chosen."""
+        imports = (each for outline in self._sources.outlines.values() for each in outline.imports)
+        return file.suffix == ".so" and any(
+            file.name.partition(".")[0] in (each.module.rpartition(".")[2], *each.names) for each in imports
+        )
 
     def _choose(self, found: list[Path]) -> None:
-        ignored = bundle._ignored(self._sources, [file.resolve() for file in found])
         room = [NAMED_BYTES_MAX, OTHER_BYTES_MAX]
         for is_unnamed, size, file in sorted((not self._is_named(each), each.stat().st_size, each) for each in found):
-            if file.resolve() in ignored and not self._is_named(file, last=2):
+            if file.resolve() in self._ignored and file.name not in self._words and not self._is_imported(file):
                 self.left_out[file] = _UNNAMED
             elif size > room[is_unnamed] or len(self.files) >= FILES_MAX:
                 self.left_out[file] = _LARGE
