@@ -34,7 +34,8 @@ def install(plan: dict[str, Any]) -> None:
     withheld.install()
     wrap_method(subprocess.Popen, "_execute_child", _execute)
     wrap(os, "system", _system)
-    wrap(os, "fork", _fork)
+    wrap(os, "fork", _for_process)
+    after_import("multiprocessing.synchronize", lambda module: wrap_method(module.SemLock, "__init__", _for_process))
     after_import("sqlite3", _adapt_sqlite)
     if _reasons:
         for module, name in ((io, "open"), (os, "open"), (os, "stat")):
@@ -126,9 +127,9 @@ def _system(real: Any, command: object) -> Any:
     return status
 
 
-def _fork(real: Any) -> Any:
+def _for_process(real: Any, /, *given: Any, **named: Any) -> Any:
     try:
-        return real()
+        return real(*given, **named)
     except OSError as error:
         _warn_of_process(error)
         raise

@@ -28,6 +28,7 @@ def install() -> None:
     after_import("certifi", _trust_the_host)
     wrap(socket, "getaddrinfo", _look_up)
     wrap(socket, "gethostbyname", _look_up)
+    wrap_method(socket.socket, "__init__", _create)
     wrap_method(socket.socket, "connect", _connect)
     wrap_method(socket.socket, "connect_ex", _connect)
     wrap_method(asyncio.SelectorEventLoop, "sock_connect", _connect_async)
@@ -73,8 +74,9 @@ def _note(host: object, port: object, has_failed: bool) -> None:
         refused.pop(key, None)
     elif activation.event and host != socket.gethostname() and not direct.is_granted(host, port):
         address = (f"[{host}]" if ":" in host else host) + f":{port or 'PORT'}"
+        shown = "a server" if host == "HOST" else address
         refused[key] = (
-            f"the program could not connect to {address}{activation.place()}; grant requests with `http`, "
+            f"the program could not connect to {shown}{activation.place()}; grant requests with `http`, "
             f'and other connections with `connect = ["{address}"]` in `[agent.NAME.native]`'
         )
 
@@ -98,6 +100,17 @@ def _look_up(real: Any, host: object, *given: Any, **named: Any) -> Any:
         return real(host, *given, **named)
     except OSError:
         _note(host, given[0] if given else named.get("port"), has_failed=True)
+        raise
+
+
+def _create(real: Any, /, *given: Any, **named: Any) -> None:
+    """Without bubblewrap, a program may get no socket at all."""
+    try:
+        real(*given, **named)
+    except PermissionError:
+        # Libraries test for IPv6 in this way.
+        if given[1:] != (socket.AF_INET6,):
+            _note("HOST", None, has_failed=True)
         raise
 
 

@@ -1,9 +1,11 @@
 """Forks a process for each turn, in namespaces of its own."""
 
+import contextlib
 import ctypes
 import gc
 import json
 import os
+import resource
 import signal
 import socket
 import traceback
@@ -14,6 +16,8 @@ from manes_native import heritage
 #: The flags of ``unshare`` for users, mounts, processes, the network and IPC.
 _NAMESPACES = 0x10000000 | 0x00020000 | 0x20000000 | 0x40000000 | 0x08000000
 _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS, _CAPABILITY_VERSION = 24, 38, 0x20080522
+#: The most processes and threads of a turn.
+_PROCESSES_MAX = 4096
 
 _libc = ctypes.CDLL(None, use_errno=True)
 #: True in a turn that has namespaces of its own.
@@ -28,7 +32,7 @@ def serve(runner: str) -> list[int]:
     control.setblocking(True)
     with open(os.devnull) as nothing:
         os.dup2(nothing.fileno(), 0)
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    signal.signal(signal.SIGCHLD, _reap)
     gc.freeze()
     # Some libraries start a thread after each fork, and `unshare` refuses a process with threads.
     with heritage.postponing_threads():
@@ -41,6 +45,13 @@ def serve(runner: str) -> list[int]:
     has_forked = True
     heritage.hand_over()
     return sockets
+
+
+def _reap(*_: object) -> None:
+    """Unlike an ignored signal, this adds the processor time of the turns to that of the parent's children."""
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
 
 
 def _fork_for_packets(control: socket.socket) -> list[int]:
@@ -70,6 +81,8 @@ def _confine(runner: list[str], of_runner: int, first: int, second: int, output:
         with open(f"/proc/self/{name}", "wb", buffering=0) as file:
             file.write(text.encode())
     folder = _start_runner(runner, of_runner)
+    limit = min({_PROCESSES_MAX, resource.getrlimit(resource.RLIMIT_NPROC)[1]} - {resource.RLIM_INFINITY})
+    resource.setrlimit(resource.RLIMIT_NPROC, (limit, limit))
     _drop_capabilities()
     os.chdir(folder)
     if child := os.fork():

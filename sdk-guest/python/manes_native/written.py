@@ -14,8 +14,16 @@ from pathlib import Path
 from manes._program import activation, environment
 from manes._program.kept.written import Written
 
-#: Nobody misses the content of these folders.
-_CACHES = ("__pycache__", ".cache", ".mypy_cache", ".npm", ".pytest_cache", ".ruff_cache")
+#: Nobody misses these. CrewAI writes the last one for its own command line.
+_CACHES = (
+    "__pycache__",
+    ".cache",
+    ".mypy_cache",
+    ".npm",
+    ".pytest_cache",
+    ".ruff_cache",
+    "latest_kickoff_task_outputs.db",
+)
 _HOME = environment.DEFAULTS["HOME"]
 
 State = dict[str, tuple[int, ...]]
