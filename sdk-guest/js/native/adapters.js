@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { ADAPTERS } from '../build/program/adapters.js';
 import { libSqlStore } from '../build/program/patches/mastra.js';
 import { hookedConnectors } from './clients.js';
+import { noticeUnruled } from './unruled.js';
 import { wrap } from './wrap.js';
 
 const { readFileSync } = fs;
@@ -37,6 +38,7 @@ const PATTERNS = Object.entries({ ...ADAPTERS, ...NATIVE }).map(([module, adapt]
 
 /** @type {<Source>(source: Source, path: string) => Source | string} */
 function adapted(source, path) {
+  noticeUnruled(path);
   const found = PATTERNS.find(({ pattern }) => pattern.test(path));
   return found ? found.adapt(String(source), path) : source;
 }
@@ -61,7 +63,7 @@ export function adaptLibraries(granted) {
       /** @type {(url: string, context: object, next: Function) => object} */
       load(url, context, next) {
         const found = next(url, context);
-        if (found.format !== 'module' || !url.startsWith('file:')) return found;
+        if (!found.format?.startsWith('module') || !url.startsWith('file:')) return found;
         return { ...found, source: adapted(found.source, fileURLToPath(url)) };
       },
     });

@@ -26,6 +26,7 @@ import { hookServers, webServers } from './servers.js';
 import { watchSockets } from './sockets.js';
 import { prepareStackTrace } from './stack.js';
 import { hookTerminal } from './terminal.js';
+import { watchWorkers } from './unruled.js';
 import { EVENT, fromWire } from './wire.js';
 import { watchWithheld } from './withheld.js';
 
@@ -71,6 +72,7 @@ function prepareNode(built) {
   watchSockets();
   watchTimers();
   watchWithheld();
+  watchWorkers();
   syncBuiltinESMExports();
 }
 

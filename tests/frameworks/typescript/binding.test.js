@@ -197,3 +197,23 @@ test('a script ends as it does in Node', async () => {
   assert.match(await resultOf('throw'), /^failed: Error: late \(agent.ts:6\)/);
   assert.match(await resultOf('hang'), /nothing can resolve/);
 });
+
+test('a file that runs without the rules warns', async () => {
+  const files = ['imported.mjs', 'required.cjs', 'worker.mjs', 'forked.mjs'];
+  write(Object.fromEntries(files.map((file) => [file, ''])));
+  program(
+    `import { fork } from 'node:child_process';
+    import { once } from 'node:events';
+    import { Worker } from 'node:worker_threads';
+    export const refund = () => 1;
+    export async function answer(text: string) {
+      const [imported, required, worker, forked] = text.split(',').map((file) => './' + file);
+      await import(imported), require(required);
+      await Promise.all([once(new Worker(worker), 'exit'), once(fork(forked), 'exit')]);
+    }`,
+    { grants: 'tools = ["own/refund"]\n[agent.sample.native]' },
+  );
+  output('build');
+  const { warnings } = await turn({ text: files.join() });
+  assert.deepEqual(warnings.match(/(?<=do not apply in )[^,]+/g), files);
+});

@@ -17,10 +17,14 @@ export const BUNDLE = join(__dirname, 'code.js');
 /** @type {Record<string, object>} The modules of the SDK that the program imports, by their paths. */
 export const sdk = {};
 
+/** Node's own method, without the hook that would take `importAt` for the loading of a file. */
+const compile = /** @type {any} */ (Module.prototype)._compile;
+
 /** @type {(filename: string) => (...given: unknown[]) => Promise<unknown>} Returns `import` as that file has it. */
 function importAt(filename) {
   const module = /** @type {any} */ (new Module(filename));
-  module._compile(
+  compile.call(
+    module,
     'module.exports = (name, options) => import(name, options)',
     filename,
     'commonjs',
