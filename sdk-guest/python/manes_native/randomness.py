@@ -19,6 +19,8 @@ from manes_native.wrapping import wrap
 _BETWEEN = {__name__, fresh.__name__, "random", "secrets", "tempfile", "uuid"}
 #: True if the program has chosen the sequence of the module ``random``.
 _is_chosen = False
+#: The generators without a chosen seed that libraries have taken from numpy before the event.
+_of_numpy: list[Any] = []
 
 
 def install() -> None:
@@ -31,6 +33,7 @@ def install() -> None:
     replace(vars(tempfile)["_RandomNameSequence"], rng=property(lambda _: _generator()))
     for name in ("fastuuid", "uuid_utils", "uuid_utils.compat"):
         after_import(name, _adapt_ids)
+    after_import("numpy.random", lambda numpy: wrap(numpy, "default_rng", _default_rng))
 
 
 def renew() -> None:
@@ -38,6 +41,15 @@ def renew() -> None:
     fresh.renew()
     if numpy := sys.modules.get("numpy.random"):
         numpy.seed(list(_derive("numpy", 32)))
+    for bits in _of_numpy:
+        bits.state = type(bits)(list(_derive("numpy", 32))).state
+
+
+def _default_rng(real: Any, seed: object = None) -> Any:
+    generator = real(seed)
+    if seed is None and not channel.opening:
+        _of_numpy.append(generator.bit_generator)
+    return generator
 
 
 def _adapt_ids(module: Any) -> None:

@@ -10,11 +10,12 @@ from typing import Any, NoReturn
 from manes._component import events
 from manes._failure import Retry
 from manes._program import activation, databases, entry, failures, keyboard, keys, turn, withheld
-from manes._program.hooks import replace
+from manes._program.hooks import after_import, replace
 from manes._program.kept import written as kept_files
 from manes._program.own import setup
 
 from manes_native import background, channel, clock, interfaces, missing, network, randomness, written
+from manes_native.wrapping import wrap
 
 
 @dataclass(frozen=True)
@@ -79,6 +80,7 @@ def _enter_project(plan: dict[str, Any], top: str) -> None:
         for function in own["functions"]:
             function["callers"] = [project + place for place in function["callers"]]
         setup.install(own, {path: decode_source(Path(path).read_bytes()) for path in own["edits"]})
+        after_import("multiprocessing.spawn", lambda spawn: wrap(spawn, "get_preparation_data", _prepare_child))
     first, *others = map(os.path.abspath, plan["roots"])
     # An editable installation points to the original files.
     sys.path[:] = dict.fromkeys([first, *map(os.path.abspath, plan["editable"]), *sys.path, *others])
@@ -87,6 +89,15 @@ def _enter_project(plan: dict[str, Any], top: str) -> None:
     if hidden := (sys.modules.keys() & plan["names"]) - {"__main__"}:
         for name in [name for name in sys.modules if name.partition(".")[0] in hidden]:
             del sys.modules[name]
+
+
+def _prepare_child(real: Any, name: str) -> Any:
+    """A child from ``spawn`` or ``forkserver`` imports the program's files without the edits."""
+    activation.warn_once(
+        f"`own/` rules and `outside` do not apply in a process that multiprocessing starts{activation.place()}; "
+        "if it calls such a tool, use a thread instead"
+    )
+    return real(name)
 
 
 def _set_variables(plan: dict[str, Any]) -> None:

@@ -99,6 +99,18 @@ def test_a_rule_holds_on_any_path_to_its_module(native):
     assert native.turn(setting={"only_load": True}).text == {"Ok": []}
 
 
+@pytest.mark.parametrize("method", ["spawn", "forkserver"])
+def test_a_process_without_the_rules_warns(native, method):
+    text = """
+        import multiprocessing
+        def refund(order): return order
+        def f(text):
+            with multiprocessing.get_context(text).Pool(1) as pool: return pool.apply(refund, ["a"])
+    """
+    native.build(text, MANES_OWN_RULES='["refund"]')
+    assert "do not apply in a process that multiprocessing starts (agent.py:5)" in native.turn(method).warnings
+
+
 def test_files_are_kept_or_named(native):
     native.write({"old.txt": "a"})
     native.build("""
@@ -194,9 +206,26 @@ def test_libraries_see_the_variables_that_the_program_sets_first(native):
     assert json.loads(native.turn().text) == ["written", "computed"]
 
 
-def test_each_fork_gets_its_own_threads_files_and_random_values(native):
+@pytest.fixture
+def namespaces():
     if subprocess.run("unshare -Urn true", shell=True, check=False).returncode:
         pytest.skip("this machine has no user namespaces")
+
+
+def test_each_fork_renews_the_generators_of_numpy(native, namespaces):
+    native.write({native.site / "numpy.pth": f"{pytest.importorskip('numpy').__path__[0]}/.."})
+    native.install("library", "from numpy import random as r\ngenerators = r, r.default_rng(), r.default_rng(1)")
+    native.build("""
+        from library import generators, r
+        def f(text): return [each.random() for each in (*generators, r.default_rng())]
+    """)
+    with native.forking():
+        one, other, again = (json.loads(native.turn(seed=seed).text) for seed in "aba")
+    assert one == again
+    assert [each in other for each in one] == [False, False, True, False]
+
+
+def test_each_fork_gets_its_own_threads_files_and_random_values(native, namespaces):
     library = """
         import asyncio, os, random, threading
         generator, loop, process = random.Random(), asyncio.new_event_loop(), os.getpid()
