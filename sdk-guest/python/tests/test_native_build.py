@@ -24,7 +24,7 @@ def test_the_copy_has_the_project_without_its_secrets(native, capfd):
     }
     hidden = dict.fromkeys([".env", "a/.env.local", ".manes/a", ".netrc", "credentials.json", "vault/a", "old.db"], "a")
     hidden |= {"notes.md": KEY, "unused.py": repr(KEY), "db.yaml": "password: hunter2hunter2", "mounted/a": "a"}
-    hidden |= {"data/ada.json": "a", "local.py": "a = 1"}
+    hidden |= {"data/ada.json": "a", "local.py": "a = 1", "data/ada/shop.db": "a", "prod.env": "a", "a.tfstate": "a"}
     native.write(wanted | hidden | {".gitignore": "*.db\ndata\nlocal.py", "../elsewhere": "a"})
     for name, target in (("a.txt", ".env"), ("b.txt", "../elsewhere"), ("c.txt", "vault/a"), ("skills/loop", "..")):
         (native.project / name).symlink_to(target)

@@ -19,7 +19,9 @@ _CODE = (".py", ".pyi", ".js", ".mjs", ".ts", ".tsx", ".so")
 _PROSE = (".md", ".mdx", ".rst", ".html", ".j2", ".jinja", ".jinja2")
 #: The beginnings of pictures and machine code, in which a search for settings is slow and useless.
 _OPAQUE = (b"\x89PNG", b"\xff\xd8\xff", b"GIF8", b"\x7fELF")
-_OF_LOGINS = re.compile(r"(^|/)\.(aws|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh)(/|$)|\.(jks|p12|pfx)$")
+_OF_LOGINS = re.compile(
+    r"(^|/)\.(aws|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh)(/|$)|\.(env|jks|key|p12|pfx|tfstate)$"
+)
 #: The rest of a value, and the values that only say where a key belongs.
 _REST = re.compile(rb"[\w+/-]*")
 _NO_KEY = re.compile(rb"[:=] *[\"']?([A-Z_]+_(KEY|TOKEN|SECRET|PASSWORD)|held-by-the-host)$|:(\$\{?\w+\}?|\{\w+\})@")
@@ -91,6 +93,13 @@ class Selection:
         """Returns whether a file is code, or a text of the program has a part of its path."""
         return file.suffix in (".py", ".so") or not self._words.isdisjoint(self.name(file).split("/"))
 
+    def _is_spelled_out(self, file: Path) -> bool:
+        """Returns whether no part of a path is computed. A path such as ``users/{id}/notes.json`` has a user's data."""
+        return all(
+            part.name in self._words or any(module.is_relative_to(part) for module in self._sources.outlines)
+            for part in (file, *file.parents)
+        )
+
     def _is_imported(self, file: Path) -> bool:
         """Returns whether a file is an extension of the program. Its other modules are already chosen."""
         imports = (each for outline in self._sources.outlines.values() for each in outline.imports)
@@ -101,7 +110,7 @@ class Selection:
     def _choose(self, found: list[Path]) -> None:
         room = [NAMED_BYTES_MAX, OTHER_BYTES_MAX]
         for is_unnamed, size, file in sorted((not self._is_named(each), each.stat().st_size, each) for each in found):
-            if file.resolve() in self._ignored and file.name not in self._words and not self._is_imported(file):
+            if file.resolve() in self._ignored and not self._is_spelled_out(file) and not self._is_imported(file):
                 self.left_out[file] = _UNNAMED
             elif size > room[is_unnamed] or len(self.files) >= FILES_MAX:
                 self.left_out[file] = _LARGE
