@@ -16,10 +16,17 @@ const unanswerable = (prompt) =>
   'let `function` name a function that takes all answers at once, or start afresh in a new thread';
 
 /** A chat can word its one question differently in each round, and then works although the texts differ. */
-const mayLoop = () =>
-  /\bwhile \(|\bfor \([^;)]*;|\bfor await \(|^( *)(?:async )?(?:function|const|let|var) (\w+).*\n(?:\1 .*\n)*?\1 .*\b\2\(/m.test(
-    program.code,
+function mayLoop() {
+  const { code } = program;
+  // A function can only call itself, directly or through others, if a call comes before the end of a definition.
+  const definitions = code.matchAll(/^( *)(?:async )?(?:function|const|let|var) (\w+)(?=(.*\n(?:\1 .*\n)*))/gm);
+  return (
+    /\bwhile \(|\bfor \([^;)]*;|\bfor await \(/.test(code) ||
+    [...definitions].some(({ 2: name, 3: body, index }) =>
+      new RegExp(`(?<![.\\w])${name}\\(`).test(code.slice(0, index) + body),
+    )
   );
+}
 
 export class Keyboard {
   #text;
