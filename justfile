@@ -154,7 +154,7 @@ setup-languages: dev
     # The first build compiles the libraries of C and C++, which takes longer than a test may take.
     for language in c cpp; do tests/languages/first-build.sh $language; done
     python3 -m venv target/languages/venv
-    target/languages/venv/bin/pip install --quiet componentize-py==0.25.1 pytest==9.0.2 wasmtime==51.0.0 boto3==1.45.11 botocore==1.45.11
+    target/languages/venv/bin/pip install --quiet componentize-py==0.25.1 numpy==2.4.6 pytest==9.0.2 wasmtime==51.0.0 boto3==1.45.11 botocore==1.45.11
     target/languages/venv/bin/componentize-py -d wit/agent.wit -w agent componentize -p tests/languages/python app -o target/languages/python.wasm
 
 # Generate the reference pages, check all links, and build the manual with mdBook in target/docs.

@@ -29,10 +29,8 @@ pub(crate) enum News {
 /// The way back to the sender of a request.
 #[derive(Debug)]
 pub(crate) enum Reply {
-    Line {
-        id: u64,
-        is_sync: bool,
-    },
+    /// The binding waits for a line with this id.
+    Line(u64),
     /// A client waits on a connection.
     Intercepted(oneshot::Sender<String>),
 }
@@ -115,11 +113,7 @@ impl Reporter {
     pub(crate) async fn line(&self, line: &[u8]) -> Option<()> {
         let mut fields: Map<String, Json> = serde_json::from_slice(line).ok()?;
         if let Some(Json::String(function)) = fields.remove("call") {
-            let is_sync = fields.get("sync") == Some(&Json::Bool(true));
-            let reply = Reply::Line {
-                id: fields.get("id")?.as_u64()?,
-                is_sync,
-            };
+            let reply = Reply::Line(fields.get("id")?.as_u64()?);
             self.request(&function, fields.remove("args")?, reply).await;
             return Some(());
         }
@@ -127,17 +121,7 @@ impl Reporter {
         match kind.as_str() {
             "cancel" => self.send(News::Cancel(Some(json.as_u64()?))).await,
             "log" | "stdout" | "stderr" => self.note(&kind, json).await,
-            END => {
-                self.request(
-                    END,
-                    json,
-                    Reply::Line {
-                        id: 0,
-                        is_sync: false,
-                    },
-                )
-                .await
-            }
+            END => self.request(END, json, Reply::Line(0)).await,
             _ => return None,
         }
         Some(())

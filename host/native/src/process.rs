@@ -54,7 +54,7 @@ pub(crate) struct Process {
     pub(crate) news: mpsc::Receiver<News>,
     /// Who waits for each request, by its number in the record.
     replies: HashMap<u64, Reply>,
-    lines: [mpsc::UnboundedSender<String>; 2],
+    lines: mpsc::UnboundedSender<String>,
     watch: Arc<Mutex<Option<Watch>>>,
     _tasks: JoinSet<()>,
 }
@@ -99,13 +99,10 @@ impl Process {
             starting,
             busy_at: now,
         })));
-        let [(requests, first), (_, second)] = cell.channels.map(|socket| socket.into_split());
+        let (requests, answers) = cell.channel.into_split();
+        let (lines, unsent) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
-        let lines = [first, second].map(|socket| {
-            let (sender, lines) = mpsc::unbounded_channel();
-            tasks.spawn(write_lines(socket, lines));
-            sender
-        });
+        tasks.spawn(write_lines(answers, unsent));
         tasks.spawn(read_lines(requests, reporter.clone()));
         tasks.spawn(read_output(
             cell.output,
@@ -121,13 +118,12 @@ impl Process {
             watch,
             _tasks: tasks,
         };
-        process.write(false, start.first_line);
+        process.write(start.first_line);
         Ok(process)
     }
 
-    fn write(&self, is_sync: bool, line: String) {
-        let [first, second] = &self.lines;
-        let _may_have_ended = if is_sync { second } else { first }.send(line + "\n");
+    fn write(&self, line: String) {
+        let _may_have_ended = self.lines.send(line + "\n");
     }
 
     /// Notes the number that a request has in the record.
@@ -139,11 +135,8 @@ impl Process {
     }
 
     pub(crate) fn answer(&mut self, Answer { id: number, fields }: &Answer) {
-        if let Some(Reply::Line { id, is_sync }) = self.replies.get(number) {
-            self.write(
-                *is_sync,
-                fields.replacen('{', &format!("{{\"id\":{id},"), 1),
-            );
+        if let Some(Reply::Line(id)) = self.replies.get(number) {
+            self.write(fields.replacen('{', &format!("{{\"id\":{id},"), 1));
         } else if let Some(Reply::Intercepted(client)) = self.replies.remove(number) {
             let _may_have_left = client.send(fields.clone());
         }
@@ -152,7 +145,7 @@ impl Process {
     /// The numbers of the requests that a [`News::Cancel`] stands for.
     pub(crate) fn given_up(&self, given: Option<u64>) -> Vec<u64> {
         let is_meant = |reply: &Reply| match reply {
-            Reply::Line { id, .. } => Some(*id) == given,
+            Reply::Line(id) => Some(*id) == given,
             Reply::Intercepted(client) => client.is_closed(),
         };
         self.replies

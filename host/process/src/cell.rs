@@ -63,8 +63,8 @@ pub struct Layout {
 
 /// A running cell.
 pub struct Cell {
-    /// The sockets that the command finds in `MANES_CHANNEL`.
-    pub channels: [UnixStream; 2],
+    /// The socket that the command finds in `MANES_CHANNEL`.
+    pub channel: UnixStream,
     /// Its standard output and standard error.
     pub output: pipe::Receiver,
     pub arrivals: mpsc::Receiver<Arrival>,

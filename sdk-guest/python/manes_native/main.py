@@ -45,15 +45,14 @@ def main(folder: Path) -> None:
     notes = _differences(plan)
     if runner:
         gc.collect()
-        first, second = parent.serve(runner)
+        descriptor = parent.serve(runner)
     else:
         gc.freeze()
-        first, second = map(int, os.environ["MANES_CHANNEL"].split(","))
-    os.set_inheritable(second, False)
+        descriptor = int(os.environ["MANES_CHANNEL"])
     # Most turns end before a collection would be of any use.
     gc.set_threshold(20_000)
     gc.enable()
-    turn.serve(plan, first, notes)
+    turn.serve(plan, descriptor, notes)
 
 
 def _adapt_layer() -> None:

@@ -24,8 +24,8 @@ _libc = ctypes.CDLL(None, use_errno=True)
 has_forked = False
 
 
-def serve(runner: str) -> list[int]:
-    """Returns only in the process of a turn, with the descriptors of its two sockets."""
+def serve(runner: str) -> int:
+    """Returns only in the process of a turn, with the descriptor of its socket."""
     global has_forked
     heritage.collect()
     control = socket.socket(fileno=os.dup(0))
@@ -38,13 +38,13 @@ def serve(runner: str) -> list[int]:
     with heritage.postponing_threads():
         descriptors = _fork_for_packets(control)
         try:
-            sockets = _confine(json.loads(runner), *descriptors)
+            channel = _confine(json.loads(runner), *descriptors)
         except BaseException:
             traceback.print_exc()
             os._exit(1)
     has_forked = True
     heritage.hand_over()
-    return sockets
+    return channel
 
 
 def _reap(*_: object) -> None:
@@ -55,7 +55,7 @@ def _reap(*_: object) -> None:
 
 
 def _fork_for_packets(control: socket.socket) -> list[int]:
-    while descriptors := socket.recv_fds(control, 4096, 4)[1]:
+    while descriptors := socket.recv_fds(control, 4096, 3)[1]:
         try:
             if os.fork() == 0:
                 control.close()
@@ -67,13 +67,13 @@ def _fork_for_packets(control: socket.socket) -> list[int]:
     os._exit(0)
 
 
-def _confine(runner: list[str], of_runner: int, first: int, second: int, output: int) -> list[int]:
+def _confine(runner: list[str], of_runner: int, channel: int, output: int) -> int:
     os.setsid()
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     os.dup2(output, 1)
     os.dup2(output, 2)
     os.close(output)
-    for each in (of_runner, first, second):
+    for each in (of_runner, channel):
         os.set_inheritable(each, False)
     maps = {"setgroups": "deny", "uid_map": f"0 {os.geteuid()} 1", "gid_map": f"0 {os.getegid()} 1"}
     _check(_libc.unshare(_NAMESPACES), "create namespaces")
@@ -87,7 +87,7 @@ def _confine(runner: list[str], of_runner: int, first: int, second: int, output:
     os.chdir(folder)
     if child := os.fork():
         _wait(child)
-    return [first, second]
+    return channel
 
 
 def _start_runner(runner: list[str], its_socket: int) -> bytes:
@@ -111,7 +111,7 @@ def _drop_capabilities() -> None:
 
 
 def _wait(child: int) -> NoReturn:
-    """This process holds the turn's sockets, so the host sees their end only after this message."""
+    """This process holds the turn's socket, so the host sees its end only after this message."""
     if (code := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])) < 0:
         os.write(2, f"the program was ended by signal {-code} ({signal.strsignal(-code)})\n".encode())
     elif code:

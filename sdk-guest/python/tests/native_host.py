@@ -79,12 +79,12 @@ class Native:
     def turn(self, text="hello", setting=None, together=1, order=list, **opening):
         """The host holds requests for HTTP until it has ``together`` of them, and answers them in this order."""
         with contextlib.ExitStack() as stack:
-            ours, theirs = zip(*(socket.socketpair() for _ in range(3)), strict=True)
+            ours, theirs = zip(*(socket.socketpair() for _ in range(2)), strict=True)
             numbers = [each.fileno() for each in theirs]
             if self.parent:
                 socket.send_fds(self.parent, [b"."], [*numbers, 2])
             else:
-                channel = {"MANES_CHANNEL": f"{numbers[1]},{numbers[2]}"}
+                channel = {"MANES_CHANNEL": str(numbers[1])}
                 stack.enter_context(self.start(channel, pass_fds=numbers[1:], stdin=subprocess.DEVNULL))
             for own, other in zip(ours, theirs, strict=True):
                 other.close()

@@ -36,8 +36,8 @@ export async function turn({ text = 'hi', settings = {}, seed = '01', answer, pr
   const words = command.slice(1).map((word) => word.replace('{code}', join(root, 'code')));
   const child = spawn(process.execPath, words, {
     cwd: join(root, 'app'),
-    env: { PATH: process.env.PATH, MANES_CHANNEL: '3,4' },
-    stdio: ['ignore', 'inherit', 'inherit', 'pipe', 'pipe'],
+    env: { PATH: process.env.PATH, MANES_CHANNEL: '3' },
+    stdio: ['ignore', 'inherit', 'inherit', 'pipe'],
   });
   const channel = child.stdio[3];
   const send = (line) => channel.write(`${JSON.stringify(line)}\n`);

@@ -78,7 +78,7 @@ pub struct Cells {
 /// The descriptors that the host hands to a new cell.
 struct Ends {
     control: OwnedFd,
-    channels: [OwnedFd; 2],
+    channel: OwnedFd,
     output: OwnedFd,
 }
 
@@ -167,16 +167,15 @@ impl Cells {
         plan: Plan,
         spawn: impl FnOnce(Ends) -> Result<T, Failure>,
     ) -> Result<Cell, Failure> {
-        let ((mut control, theirs), first, second) =
-            (socket_pair()?, socket_pair()?, socket_pair()?);
+        let ((mut control, theirs), channel) = (socket_pair()?, socket_pair()?);
         let (output, written) = std::io::pipe()?;
         let output = pipe::Receiver::from_owned_fd(output.into())?;
         let ends = Ends {
             control: theirs,
-            channels: [first.1, second.1],
+            channel: channel.1,
             output: written.into(),
         };
-        plan::send(&control, &ends.channels.each_ref().map(OwnedFd::as_fd))?;
+        plan::send(&control, &[ends.channel.as_fd()])?;
         let process = spawn(ends)?;
         let answered = async {
             control.write_all(&plan.line()?).await?;
@@ -202,7 +201,7 @@ impl Cells {
             _held: Box::new((process, gateway)),
         });
         Ok(Cell {
-            channels: [first.0, second.0],
+            channel: channel.0,
             output,
             arrivals,
             life,

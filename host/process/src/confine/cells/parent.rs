@@ -44,8 +44,7 @@ impl Parent {
         bubblewrap: &Bubblewrap,
         ends: &Ends,
     ) -> Result<(), Failure> {
-        let [first, second] = &ends.channels;
-        let packet = [&ends.control, first, second, &ends.output].map(OwnedFd::as_fd);
+        let packet = [&ends.control, &ends.channel, &ends.output].map(OwnedFd::as_fd);
         let mut sockets = self.sockets.lock().unwrap_or_else(PoisonError::into_inner);
         let has_ended = |error: &std::io::Error| {
             matches!(error.raw_os_error(), Some(libc::EPIPE | libc::ECONNRESET))

@@ -1,6 +1,6 @@
 //! What the host and a runner tell each other.
 //!
-//! The host sends the sockets for the command, and then a [`Plan`] in one line. The runner answers with the folders by which the host
+//! The host sends the socket for the command, and then a [`Plan`] in one line. The runner answers with the folders by which the host
 //! measures the cell, followed by the sockets of its network.
 
 use crate::cell::Layout;

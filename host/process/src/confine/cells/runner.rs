@@ -35,7 +35,10 @@ pub fn run_cell() -> ExitCode {
 
 fn run() -> Result<(), Failure> {
     kernel::withhold_inherited()?;
-    let (sockets, mut line) = (plan::receive(io::stdin())?, String::new());
+    let socket = plan::receive(io::stdin())?
+        .pop()
+        .ok_or("the host has sent no socket")?;
+    let mut line = String::new();
     io::stdin().read_line(&mut line)?;
     let plan: Plan = serde_json::from_str(&line)?;
     let mut handed = Vec::new();
@@ -51,13 +54,13 @@ fn run() -> Result<(), Failure> {
     kernel::drop_capabilities()?;
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     if plan.role == Role::Forked {
-        drop(sockets);
+        drop(socket);
         kernel::ignore_children();
         answer(handed)?;
         writeln!(io::stdout(), "{}", plan.files.copy.display())?;
         exit_with_host();
     }
-    let child = start(&plan, sockets)?;
+    let child = start(&plan, socket)?;
     if plan.role == Role::Alone {
         handed.push(place(&format!("/proc/{child}"))?);
     }
@@ -97,7 +100,7 @@ fn exit_with_host() -> ! {
     std::process::exit(0)
 }
 
-fn start(plan: &Plan, mut sockets: Vec<OwnedFd>) -> Result<Pid, Failure> {
+fn start(plan: &Plan, socket: OwnedFd) -> Result<Pid, Failure> {
     let (program, arguments) = plan.command.split_first().ok_or("the command is empty")?;
     let mut command = Command::new(program);
     command
@@ -106,19 +109,16 @@ fn start(plan: &Plan, mut sockets: Vec<OwnedFd>) -> Result<Pid, Failure> {
         .env("PWD", &plan.files.copy)
         .current_dir(&plan.files.copy);
     if plan.role == Role::Parent {
-        command.stdin(sockets.pop().ok_or("the parent has no socket")?);
+        command.stdin(socket);
         command.env(
             "MANES_RUNNER",
             serde_json::to_string(&[EXECUTABLE, RUNNER])?,
         );
     } else {
-        sockets
-            .iter()
-            .try_for_each(|socket| fcntl_setfd(socket, FdFlags::empty()))?;
-        let numbers = Vec::from_iter(sockets.iter().map(|socket| socket.as_raw_fd().to_string()));
+        fcntl_setfd(&socket, FdFlags::empty())?;
         command
             .stdin(Stdio::null())
-            .env("MANES_CHANNEL", numbers.join(","));
+            .env("MANES_CHANNEL", socket.as_raw_fd().to_string());
     }
     lower(Resource::Data, plan.memory_bytes + RESERVED_BYTES)?;
     lower(Resource::Core, 0)?;
