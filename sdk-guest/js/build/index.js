@@ -16,6 +16,7 @@ import { join, relative, resolve } from 'node:path';
 import { exportedInterfaces } from './bindings.js';
 import { bundle } from './bundle.js';
 import { prepare } from './project.js';
+import { acceptingBlankConfig } from './tsconfig.js';
 import { usedWorld } from './world.js';
 
 const [source, kind, out, toolchain, folder] = process.argv.slice(2);
@@ -27,7 +28,7 @@ async function build() {
   const entry = resolve(folder, 'entry.js');
   const main = relative(resolve(folder), resolve(source));
   await writeFile(entry, entryText(main, exportedInterfaces(world)));
-  const { code, imports } = await bundle(tools('esbuild'), entry);
+  const { code, imports } = await bundle(acceptingBlankConfig(tools('esbuild')), entry);
   await writeFile(join(folder, 'bundle.js'), code);
 
   const witPath = join(folder, 'used.wit');

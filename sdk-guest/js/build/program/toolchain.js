@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { acceptingBlankConfig } from '../tsconfig.js';
 
 /** @typedef {ReturnType<typeof openToolchain>} Toolchain */
 
@@ -28,7 +29,7 @@ export function openToolchain(folder, isServer = false) {
   return {
     folder,
     isServer,
-    esbuild: require('esbuild'),
+    esbuild: acceptingBlankConfig(require('esbuild')),
     /** @type {(code: string, options: object) => any} */
     parse: (code, options) => require('@babel/parser').parse(code, options),
     /** @type {(options: object) => Promise<{ component: Buffer }>} */
