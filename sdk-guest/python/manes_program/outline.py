@@ -106,7 +106,7 @@ class Outline(ast.NodeVisitor):
     def visit_If(self, node: ast.If) -> None:
         test = ast.unparse(node.test)
         if test in self._never:
-            node.body = [ast.Pass()]
+            node.body = [ast.copy_location(ast.Pass(), node.body[0])]
         self._within(node, Need.CERTAIN if test == "__name__ == '__main__'" else Need.POSSIBLE)
 
     def visit_Try(self, node: ast.Try) -> None:

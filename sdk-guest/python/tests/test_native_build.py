@@ -83,3 +83,17 @@ def test_a_granted_folder_causes_no_warning(native):
     native.build("import os\ndef f(text): os.system('echo b > data/b')", MANES_OUTSIDE_FOLDERS=f"{native.project}/data")
     (native.folder / "app/data").mkdir()
     assert native.turn().warnings == ""
+
+
+def test_hidden_files_that_git_tracks_are_copied(native):
+    tracked = {".flake8": "a", ".github/a.yml": "a", ".netrc": "a", ".dev.vars": "a", ".tool": KEY}
+    native.write(tracked | {".github/local": "a", ".local": "a"})
+    for command in (["init", "-q"], ["add", *tracked]):
+        subprocess.run(["git", *command], cwd=native.project, check=True)
+    native.build("def f(): pass")
+    assert set(native.program["files"]) == {"agent.py", ".flake8", ".github/a.yml"}
+
+
+def test_settings_are_found_beside_a_main_guard(native):
+    native.build("import os\nos.environ['A'] = 'b'\nimport json\ndef f(): pass\nif __name__ == '__main__': f()")
+    assert json.loads(native.program["code"]["plan.json"]["text"])["variables"] == [["A", "b", False]]

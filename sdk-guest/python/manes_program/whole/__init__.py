@@ -42,7 +42,7 @@ def build(project: Path, source: Path, function: str, out: Path) -> None:
     imports = _imports(sources, installed, selection)
     needs, interpreter = _needs(installed), f"Python {sys.version.split()[0]}"
     for_binding = _describe(sources, installed, selection) | {
-        "imports": imports,
+        **_preloading(sources, imports),
         "needs": [process._relative(Path.cwd() / each, selection.top) for each in needs],
         "own": own.for_guest(),
         "versions": [interpreter, *(each.info.stem for each in installed.packages.values())],
@@ -85,6 +85,15 @@ def _imports(sources: Sources, installed: Installed, selection: Selection) -> li
     return targets
 
 
+def _preloading(sources: Sources, imports: list[str]) -> dict[str, object]:
+    """Loading libraries early only saves time, so a failed analysis must not end the build."""
+    try:
+        return {"imports": imports, "variables": list(variables.before_imports(sources))}
+    except Exception as error:
+        print(f"warning: each turn loads its libraries anew, because the search for their settings failed: {error}")
+        return {"imports": [], "variables": []}
+
+
 def _needs(installed: Installed) -> list[str]:
     folders = [installed.site.parents[2]] if installed.site else []
     # The link to the interpreter can lead through another name of its folder.
@@ -115,7 +124,6 @@ def _describe(sources: Sources, installed: Installed, selection: Selection) -> d
         "withheld": digests(selection.left_out),
         "incomplete": digests({path.parent: why for path, why in visible.items() if path not in selection.reserved}),
         "dotenv": os.environ.get("MANES_DOTENV_NAMES", "").split(),
-        "variables": list(variables.before_imports(sources)),
     }
 
 

@@ -2,6 +2,8 @@
 
 import os
 import re
+import shutil
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -20,7 +22,8 @@ _PROSE = (".md", ".mdx", ".rst", ".html", ".j2", ".jinja", ".jinja2")
 #: The beginnings of pictures and machine code, in which a search for settings is slow and useless.
 _OPAQUE = (b"\x89PNG", b"\xff\xd8\xff", b"GIF8", b"\x7fELF")
 _OF_LOGINS = re.compile(
-    r"(^|/)\.(aws|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh)(/|$)|\.(env|jks|key|p12|pfx|tfstate)$"
+    r"(^|/)\.(aws|docker|gnupg|kube|netrc|npmrc|pgpass|pypirc|ssh)(/|$)"
+    r"|(^|/)\.(dev\.vars|htpasswd|yarnrc|\w+_history)|\.(env|jks|key|p12|pfx|tfstate)$"
 )
 #: The rest of a value, and the values that only say where a key belongs.
 _REST = re.compile(rb"[\w+/-]*")
@@ -37,6 +40,7 @@ class Selection:
         self.granted = {Path(each).resolve() for each in os.environ.get("MANES_OUTSIDE_FOLDERS", "").splitlines()}
         self.reserved = (private.of_the_host() | self.granted) - above
         self._words = {word for text in sources.texts if "\n" not in text for word in text.split("/")}
+        self._tracked = _tracked(top)
         self.files = sorted(sources.outlines)
         #: The reason for each file or whole folder that the program may miss.
         self.left_out: dict[Path, str] = {}
@@ -86,7 +90,12 @@ class Selection:
         if _OF_LOGINS.search(self.name(real)) or any(map(_FOREIGN.fullmatch, self.name(real).split("/"))):
             return _SECRET
         is_log = _LOG.search(path.name) and path.is_file()
-        is_aside = path.name.startswith(".") or is_log or os.path.exists(path / "CACHEDIR.TAG")
+        is_hidden = path not in self._tracked and any(
+            part.startswith(".") and part not in self._words for part in self.name(path).split("/")
+        )
+        if is_hidden:
+            return _UNNAMED
+        is_aside = is_log or os.path.exists(path / "CACHEDIR.TAG")
         return _UNNAMED if is_aside and path.name not in self._words else None
 
     def _is_named(self, file: Path) -> bool:
@@ -121,6 +130,15 @@ class Selection:
                 else:
                     self.files.append(file)
                     room[is_unnamed] -= size
+
+
+def _tracked(top: Path) -> set[Path]:
+    """Returns the files that Git tracks, and their folders."""
+    if not shutil.which("git"):
+        return set()
+    names = subprocess.run(["git", "ls-files", "-z"], cwd=top, capture_output=True, check=False).stdout
+    files = (Path(os.fsdecode(name)) for name in names.split(b"\0"))
+    return {top / each for file in files for each in (file, *file.parents)}
 
 
 def _is_foreign(path: Path) -> bool:
