@@ -23,6 +23,9 @@ const writerTo = (output) =>
     },
   });
 
+/** A command that adds piped input to its arguments must not get the text twice. */
+const piped = () => (stdin.isArgument ? null : stdin.take());
+
 class Questions extends Interface {
   input = process.stdin;
   output = process.stdout;
@@ -36,7 +39,7 @@ export function hookTerminal() {
   const input = new Readable({
     read() {
       // If `function` names the agent of a chat, the chat itself waits for its user forever.
-      if (stdout.isResult) this.push(stdin.read());
+      if (stdout.isResult) this.push(piped());
     },
   });
   const streams = { stdin: input, stdout: writerTo(stdout), stderr: writerTo(stderr) };
@@ -60,7 +63,7 @@ export function hookTerminal() {
   }
   wrap(fs, 'readFileSync', (real, [path, options]) => {
     if (path !== 0 && path !== '/dev/stdin') return real(path, options);
-    const bytes = Buffer.from(stdin.read() ?? '');
+    const bytes = Buffer.from(piped() ?? '');
     const encoding = typeof options === 'string' ? options : options?.encoding;
     return encoding ? bytes.toString(encoding) : bytes;
   });

@@ -18,6 +18,7 @@ export function beginScript(event) {
   const text = Buffer.from(data).toString();
   const { args } = settings();
   stdin.data = data;
+  stdin.isArgument = typeof data === 'string' && String(args).includes('{text}');
   if (settings().keep?.includes('variables')) stdin.keyboard = new Keyboard(text);
   stdout.isResult = true;
   // The file of a function must not take itself for the main module.

@@ -3,6 +3,7 @@
 
 import { EventEmitter } from 'node:events';
 import { log } from '../index.js';
+import { warnOnce } from './activation.js';
 import { isBuilding } from './snapshot.js';
 
 class Output extends EventEmitter {
@@ -56,6 +57,8 @@ class Input extends EventEmitter {
   /** @type {string | Uint8Array} The data that nothing has read. */
   data = '';
   wasRead = false;
+  /** Whether `args` carry the same text. */
+  isArgument = false;
   /** @type {{ answer: (prompt: string) => string | undefined } | undefined} It takes the place of the lines. */
   keyboard;
   fd = 0;
@@ -76,6 +79,16 @@ class Input extends EventEmitter {
   }
 
   read() {
+    if (this.isArgument && this.data.length > 0) {
+      warnOnce(
+        'the script got the text twice, in `args` and on its standard input; if it uses both, remove `{text}` from `args`',
+      );
+    }
+    return this.take();
+  }
+
+  /** Removes the data, and returns it. */
+  take() {
     if (this.data.length === 0) return null;
     const bytes = Buffer.from(this.data);
     this.data = '';

@@ -59,4 +59,4 @@ def install() -> None:
         buffer = io.BufferedWriter(_Printed(kind, descriptor))
         stream = io.TextIOWrapper(buffer, "utf-8", "backslashreplace", line_buffering=True)
         replace(sys, **{kind: stream, f"__{kind}__": stream})
-    replace(scripts, standard_streams=lambda given: (_OfScript(0, given), _OfScript(1)))
+    replace(scripts, pipes_arguments=False, standard_streams=lambda given: (_OfScript(0, given), _OfScript(1)))

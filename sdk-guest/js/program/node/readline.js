@@ -15,7 +15,7 @@ function nextLine(prompt = '') {
     return stdin.keyboard.answer(prompt);
   }
   lines ??= stdin
-    .read()
+    .take()
     ?.toString()
     .replace(/\r?\n$/, '')
     .split(/\r?\n/);

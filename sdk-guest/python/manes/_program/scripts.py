@@ -15,6 +15,8 @@ from manes._program.threads import scheduler
 
 #: Characters from the end of the output that explain a failure.
 _TAIL = 600
+#: Whether a text that ``args`` carry is also piped in. The native mode turns this off.
+pipes_arguments = True
 
 
 class _Buffer(io.BytesIO):
@@ -29,13 +31,24 @@ def standard_streams(given: bytes) -> tuple[io.BytesIO, io.BytesIO]:
     return _Buffer(given), _Buffer()
 
 
+def _connect(data: str | bytes, is_argument: bool) -> tuple[io.BytesIO, io.BytesIO]:
+    typed = data if isinstance(data, str) and is_argument and not pipes_arguments else ""
+    piped = data.encode() if isinstance(data, str) else data
+    given, printed = standard_streams(b"" if typed else piped)
+    sys.stdin = io.TextIOWrapper(given, "utf-8")
+    if typed:
+        # Reading a single line is a question.
+        replace(sys.stdin, readline=io.StringIO(typed).readline)
+    return given, printed
+
+
 def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread) -> str:
     """Calls ``main`` as the program ``name``, and returns what it has printed."""
     activation.is_script = True
     text, arguments = turn.text(event), settings.get("args")
     is_binary = isinstance(values.data(event), bytes)
-    given, printed = standard_streams(values.data(event) if is_binary else text.encode())
-    sys.stdin = io.TextIOWrapper(given, "utf-8")
+    is_argument = "{text}" in " ".join(arguments or ())
+    given, printed = _connect(values.data(event) if is_binary else text, is_argument)
     output = io.TextIOWrapper(printed, "utf-8", write_through=True)
 
     def forget_output() -> None:
@@ -65,7 +78,12 @@ def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread
             raise Reject(f"SystemExit: {end.code}{said}") from end
     if keyboard:
         keyboard.close()
-    is_read = not keyboard or keyboard.questions or given.tell() or "{text}" in " ".join(arguments)
+    is_read = not keyboard or keyboard.questions or given.tell() or is_argument
+    if is_argument and not is_binary and given.tell():
+        activation.warn_once(
+            "the script got the text twice, in `args` and on its standard input; "
+            "if it uses both, remove `{text}` from `args`"
+        )
     if not result().strip():
         activation.warn_once(
             "the script has printed nothing, so the answer is empty; if the file only defines a "
