@@ -25,6 +25,7 @@ from manes_native import (
     network,
     parent,
     preloading,
+    questions,
     randomness,
     strands,
     streams,
@@ -69,7 +70,7 @@ def _adapt_layer() -> None:
 
 def _adapt_libraries(plan: dict[str, Any]) -> None:
     environment.fill()
-    for module in (streams, clock, randomness, network, for_huggingface, for_vercel):
+    for module in (streams, questions, clock, randomness, network, for_huggingface, for_vercel):
         module.install()
     missing.install(plan)
     after_import("anyio._backends._asyncio", strands.adapt_anyio)

@@ -5,7 +5,7 @@ import traceback
 from collections.abc import Container, Iterator
 
 from manes._failure import Reject, Retry, Unavailable
-from manes._program import activation
+from manes._program import activation, settings
 from manes._program.exchange import ERROR_HEADER
 
 _HINTS: dict[type[BaseException], str] = {
@@ -52,6 +52,8 @@ def _hint(error: BaseException) -> str:
         )
     if isinstance(error, AttributeError) and error.obj is None and error.name in _OF_STORES:
         return 'if this is the store of a graph, grant `memory = ["user/store/*", "agent/store/*"]`'
+    if type(error) is EOFError and settings.get("args") is not None:
+        return "an event answers only a question for a text, such as `input`"
     # An error of the SDK has its own advice.
     return "" if "`directories" in str(error) else _HINTS.get(type(error), "")
 
