@@ -227,3 +227,14 @@ def test_a_trial_fails_if_the_program_could_not_start(run, tmp_path, text, funct
     with pytest.raises((Exception, SystemExit)) as raised:
         run(text, "", function, {"only_load": True})
     assert message in str(failures.judge(raised.value, [str(tmp_path / "program.py")]))
+
+
+def test_a_text_that_arrives_twice_gets_a_warning(run):
+    assert run("import sys\nprint(sys.argv[1], sys.stdin.read())", "a", "__main__", {"args": ["{text}"]}).data == "a a"
+    assert "twice" in testing.log()[-1].message
+
+
+def test_an_agent_of_an_older_pydantic_ai_is_an_entry():
+    from manes._program import agents
+
+    assert agents.is_agent(type("Agent", (), {"__module__": "pydantic_ai.agent"})())

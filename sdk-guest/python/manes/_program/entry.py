@@ -202,8 +202,11 @@ async def _use(entry: Any, name: str, event: Event, thread: kept.Thread) -> Any:
 
 
 def _unknown(entry: object, name: str) -> Reject:
+    package = type(entry).__module__.partition(".")[0]
+    version = getattr(sys.modules.get(package), "__version__", None)
+    origin = f" of {package} {version}" if version else ""
     return Reject(
-        f"`{name}` has the type {type(entry).__name__}; `function` must name a function, a graph, "
+        f"`{name}` has the type {type(entry).__name__}{origin}; `function` must name a function, a graph, "
         "an agent of a known framework (docs/programs.md), or a web app with `route`"
     )
 

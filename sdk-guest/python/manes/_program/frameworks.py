@@ -122,7 +122,7 @@ FRAMEWORKS = (
         title="an agent of pydantic-ai",
         makers="Agent",
         runner="for_pydantic_ai",
-        bases="pydantic_ai.AbstractAgent",
+        bases="pydantic_ai.AbstractAgent pydantic_ai.Agent",
         late_imports={
             "manes.frameworks.pydantic_ai": "pydantic_ai",
             "pydantic_ai.models.anthropic": "anthropic",

@@ -17,7 +17,7 @@ async def run(agent: Any, turn: Turn) -> Any:
             history.insert(0, messages.ModelRequest(parts))
     result = await agent.run(turn.text, message_history=history)
     turn.keep(adapter.dump_python(result.all_messages(), mode="json"))
-    return result.output
+    return result.output if hasattr(result, "output") else result.data
 
 
 async def _system_prompt(agent: Any, text: str) -> Any:
