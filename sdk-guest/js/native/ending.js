@@ -1,5 +1,6 @@
 // The ways in which a turn ends: with an answer, an exception or `process.exit`, or because nothing is left to do.
 
+import { stripVTControlCharacters } from 'node:util';
 import { sent } from '../component/events.js';
 import { isFailure, Reject } from '../errors.js';
 import { log } from '../index.js';
@@ -70,7 +71,10 @@ export class Ending {
       log.warn(
         'the program has called process.exit before it had an answer, so the result is empty',
       );
-    this.#draft ??= draftOf(`${this.event.topic}.done`, this.prints ? stdout.take() : undefined);
+    this.#draft ??= draftOf(
+      `${this.event.topic}.done`,
+      this.prints ? stripVTControlCharacters(stdout.take()) : undefined,
+    );
     this.#succeed();
   }
 

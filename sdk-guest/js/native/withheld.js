@@ -1,6 +1,7 @@
 // Warns if the program looks for a file that the build has left out.
 
 import fs from 'node:fs';
+import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { warnOnce } from '../program/activation.js';
@@ -9,9 +10,22 @@ import { wrap } from './wrap.js';
 
 const LOOKS = ['access', 'copyFile', 'cp', 'exists', 'lstat', 'open', 'readFile', 'stat'];
 const LISTS = ['opendir', 'readdir'];
+const SETTINGS = /(config|settings).*\.json$|(\/config|\/\.\w+rc|\.(cfg|conf|env|ini|toml|ya?ml))$/;
 const { existsSync } = fs;
 /** @type {string[][] | undefined} */
 let withheld;
+
+/** @param {string} path */
+function checkHome(path) {
+  const name = path.slice(homedir().length);
+  if (!path.startsWith(`${homedir()}/`) || !SETTINGS.test(name) || existsSync(path)) return;
+  // Libraries look for many optional files.
+  if (new Error().stack?.includes('/node_modules/')) return;
+  warnOnce(
+    `the program did not find ~${name}, as its home folder is not yours; ` +
+      'if it needs these settings, point it to a file in the project or in a granted folder',
+  );
+}
 
 /** @type {(target: unknown, lists: boolean, isDeep: boolean) => void} */
 function check(target, lists, isDeep) {
@@ -19,6 +33,7 @@ function check(target, lists, isDeep) {
     target instanceof URL && target.protocol === 'file:' ? fileURLToPath(target) : target;
   if (typeof given !== 'string' || given.includes('/node_modules/')) return;
   const path = resolve(given);
+  checkHome(path);
   withheld ??= Object.entries(program.withheld).map((entry) => [placesOf(entry[0])[0], ...entry]);
   for (const [file, name, reason] of withheld) {
     const isBelow = isDeep ? file.startsWith(`${path}/`) : dirname(file) === path;

@@ -17,6 +17,7 @@ from manes._program.hooks import after_import, replace
 from manes_native import parent
 from manes_native.wrapping import wrap, wrap_method
 
+_SETTINGS = re.compile(r"(config|settings).*\.json$|(/config|/\.\w+rc|\.(cfg|conf|env|ini|toml|ya?ml))$")
 #: Why a file or a whole folder was left out, by the digest of its path in the copy.
 _reasons: dict[str, str] = {}
 #: The same for the folders that lack some of their entries.
@@ -37,10 +38,10 @@ def install(plan: dict[str, Any]) -> None:
     wrap(os, "fork", _for_process)
     after_import("multiprocessing.synchronize", lambda module: wrap_method(module.SemLock, "__init__", _for_process))
     after_import("sqlite3", _adapt_sqlite)
+    for module, name in ((io, "open"), (os, "open"), (os, "stat")):
+        wrap(module, name, _find)
+    replace(builtins, open=io.open)
     if _reasons:
-        for module, name in ((io, "open"), (os, "open"), (os, "stat")):
-            wrap(module, name, _find)
-        replace(builtins, open=io.open)
         wrap(os, "listdir", _list)
         wrap(os, "scandir", _list)
 
@@ -67,11 +68,27 @@ def _check(path: object) -> None:
         part = os.path.dirname(part)
 
 
+def _check_home(path: str) -> None:
+    home = os.path.expanduser("~")
+    if not (path.startswith(f"{home}/") and _SETTINGS.search(name := path.removeprefix(home))):
+        return
+    # Libraries look for many optional files.
+    frame = sys._getframe(2)
+    while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] in sys.stdlib_module_names:
+        frame = frame.f_back
+    if frame.f_code.co_filename in activation.own_files:
+        activation.warn_once(
+            f"the program did not find ~{name}{activation.place()}, as its home folder is not yours; "
+            "if it needs these settings, point it to a file in the project or in a granted folder"
+        )
+
+
 def _find(real: Any, /, *given: Any, **named: Any) -> Any:
     try:
         return real(*given, **named)
     except FileNotFoundError as error:
         _check(error.filename)
+        _check_home(str(error.filename))
         raise
 
 

@@ -3,6 +3,7 @@
 import codecs
 import io
 import os
+import re
 import sys
 import tempfile
 from typing import Any
@@ -11,6 +12,9 @@ from manes._program import scripts
 from manes._program.hooks import replace
 
 from manes_native import channel
+
+#: Colours, movements of the cursor, titles and links.
+_FOR_TERMINAL = re.compile(rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)")
 
 
 class _Printed(io.RawIOBase):
@@ -47,7 +51,7 @@ class _OfScript(io.FileIO):
         super().__init__(descriptor, "r+", closefd=False)
 
     def getvalue(self) -> bytes:
-        return os.pread(self.fileno(), os.fstat(self.fileno()).st_size, 0)
+        return _FOR_TERMINAL.sub(b"", os.pread(self.fileno(), os.fstat(self.fileno()).st_size, 0))
 
     def close(self) -> None:
         """As above."""

@@ -31,10 +31,10 @@ POINTLESS = {
 #: Libraries that work in the sandbox, beside the frameworks.
 _HELD = (
     "aiohttp annotated_types anthropic anyio autogen_core autogen_ext.models boto3 botocore capabilities certifi click "
-    "colorama dateutil dotenv fastapi flask google.genai httpx jinja2 jsonschema langchain langchain_anthropic "
-    "langchain_core langchain_mcp_adapters langchain_openai langgraph_sdk langsmith manes mcp openai orjson pydantic "
-    "pydantic_core pydantic_settings regex requests rich starlette tenacity tiktoken tqdm typer typing_extensions "
-    "urllib3 uvicorn yaml"
+    "colorama dateutil dotenv fastapi flask google.genai httpx itsdangerous jinja2 jsonschema langchain "
+    "langchain_anthropic langchain_core langchain_mcp_adapters langchain_openai langgraph_sdk langsmith manes "
+    "markupsafe mcp openai orjson pydantic pydantic_core pydantic_settings regex requests rich starlette tenacity "
+    "tiktoken tqdm typer typing_extensions urllib3 uvicorn werkzeug yaml"
 ).split()
 _HELD_STARTS = tuple(f"{name}." for name in [*_HELD, *(each.module for each in FRAMEWORKS)])
 #: The parts of these libraries that load others, or that run code.

@@ -329,3 +329,27 @@ def test_ids_from_machine_code_repeat_and_increase(native):
     pytest.importorskip("uuid_utils")
     native.build("from uuid_utils.compat import uuid7\ndef f(text): return [uuid7() for _ in range(9)]")
     assert json.loads(native.turn().text) == sorted(set(json.loads(native.turn().text)))
+
+
+def test_a_command_gets_its_text_once_and_prints_no_colours(native):
+    text = r"import sys; print('\x1b[1;31m' + sys.argv[1], [sys.stdin.read(), sys.stdin.readline(), input()])"
+    native.build(text, "__main__")
+    assert native.turn("a", {"args": ["{text}"]}).text == "a ['', 'a', 'a']"
+    assert native.turn("a", {"args": ["b"]}).text == "b ['a', '', 'a']"
+
+
+def test_a_preloaded_click_asks_like_input(native):
+    native.write({native.site / "click/__init__.py": "", native.site / "click-1.dist-info/RECORD": "click/termui.py,,"})
+    native.write({native.site / "click/termui.py": "visible_prompt_func = input"})
+    native.build("import click.termui\nwhile True: print(click.termui.visible_prompt_func(' '))", "__main__")
+    assert native.turn("a\nb", {"args": []}).text == "a\nb"
+
+
+def test_missing_settings_in_the_home_folder_warn(native):
+    native.build("""
+        import pathlib
+        def f(text): return [(pathlib.Path.home() / name).exists() for name in (".a/config.json", "notes.txt")]
+    """)
+    warnings = native.turn().warnings
+    assert "did not find ~/.a/config.json (agent.py:3)" in warnings
+    assert "notes" not in warnings

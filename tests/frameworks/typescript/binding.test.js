@@ -217,3 +217,9 @@ test('a file that runs without the rules warns', async () => {
   const { warnings } = await turn({ text: files.join() });
   assert.deepEqual(warnings.match(/(?<=do not apply in )[^,]+/g), files);
 });
+
+test('a script builds with a blank tsconfig.json, and its result has no colours', async () => {
+  write({ 'tsconfig.json': '// nothing' });
+  build(String.raw`console.log('\x1b[31m' + process.argv[2]);`, { name: '__main__' });
+  assert.equal((await turn({ text: 'hi' })).result, 'hi');
+});
