@@ -52,7 +52,7 @@ fn main() -> ExitCode {
         }
     };
     let ended = runtime.block_on(async {
-        let ended = dispatch(cli).await;
+        let ended = Box::pin(dispatch(cli)).await;
         context::close_services().await;
         ended
     });

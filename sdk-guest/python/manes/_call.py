@@ -12,7 +12,7 @@ HAS_HOST = sys.platform == "wasi" or "manes_native.interfaces" in sys.modules
 if HAS_HOST:
     import importlib
 
-    from componentize_py_types import Err
+    from componentize_py_types import Err as Err
 
     def interface(name: str) -> Any:
         """Returns the module with the functions and types of an imported interface."""

@@ -21,7 +21,7 @@ def refund(amount):
 
 
 def shell(command):
-    return subprocess.run(command, shell=True, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout.decode().strip()
+    return subprocess.getoutput(command).strip()
 
 
 def post(url, data):

@@ -24,7 +24,7 @@ impl BaseInstance {
         let line = self.streams.budget(&line)?;
         // Text of the guest is escaped, so that a log line cannot control a terminal.
         let agent = &self.environment.name;
-        let line = crate::content::native::with_name(&line, agent);
+        let line = crate::content::native::with_name(line, agent);
         let text = line.escape_debug();
         match level {
             "error" => tracing::error!(target: "guest", %agent, "{text}"),
