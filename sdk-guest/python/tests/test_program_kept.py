@@ -1,9 +1,14 @@
 """`keep`: what a program has changed comes back in the next event of its thread."""
 
 import ast
+import datetime
+import fractions
+import ipaddress
 import json
+import re
 import sys
 import textwrap
+import zoneinfo
 
 import pytest
 from manes import testing
@@ -340,3 +345,14 @@ def test_the_memory_cannot_make_the_program_call_something():
 )
 def test_manes_new_keeps_what_a_program_changes(text, function, keep):
     assert state.to_keep([ast.parse(text)], function) == keep
+
+
+class Zone(datetime.tzinfo):
+    def utcoffset(self, _):
+        return datetime.timedelta(hours=2)
+
+
+def test_time_zones_and_other_small_values_are_kept():
+    times = [datetime.datetime(2030, 7, 1, tzinfo=each) for each in (Zone(), zoneinfo.ZoneInfo("Europe/Paris"))]
+    values = [*times, fractions.Fraction(1, 3), ipaddress.ip_address("::1"), re.compile("a", re.I), range(3), 1j]
+    assert Decoder({}).decode(json.loads(json.dumps(Encoder({}).encode(values * 2)))) == values * 2

@@ -1,6 +1,6 @@
 """Objects of a program as JSON.
 
-Unlike a pickle, such a text cannot name a function to call. Other agents may write to the same memory.
+Unlike a pickle, such a text cannot name an arbitrary function to call. Other agents may write to the same memory.
 """
 
 import base64
@@ -30,6 +30,12 @@ _CALLED = (
     *(collections.Counter, collections.OrderedDict, collections.defaultdict, collections.deque),
     *(datetime.date, datetime.datetime, datetime.time, datetime.timedelta, datetime.timezone),
     *(decimal.Decimal, pathlib.PosixPath, pathlib.PurePosixPath, types.SimpleNamespace),
+    *(bytearray, range, slice, pathlib.PureWindowsPath),
+)
+#: What else only makes a value, from modules that few programs load.
+_MAKERS = re.compile(
+    r"fractions:Fraction|ipaddress:IPv[46](Address|Interface|Network)|pytz:(_p|_UTC|FixedOffset)"
+    r"|re:_compile|time:struct_time|zoneinfo:ZoneInfo\._unpickle"
 )
 
 
@@ -87,11 +93,15 @@ class Encoder:
         is_code = isinstance(value, type | types.FunctionType | types.MethodType)
         if is_code or kind.__module__.partition(".")[0] in MACHINERY:
             raise TypeError(f"it holds an object of the type {kind.__name__}")
-        reduced: list[Any] = [*value.__reduce_ex__(4), None, None, None]
+        reduce = copyreg.dispatch_table[kind] if kind is re.Pattern else lambda each: each.__reduce_ex__(4)
+        reduced: list[Any] = [*reduce(value), None, None, None]
         make, arguments, state, items, pairs = reduced[:5]
+        maker = f"{getattr(make, '__module__', None) or kind.__module__}:{getattr(make, '__qualname__', '')}"
         if make is _NEW:
             found = {"new": _name(kind), "with": list(map(self._encode, arguments[1:]))}
-        elif make in _CALLED:
+        elif _MAKERS.fullmatch(maker):
+            found = {"call": maker, "with": list(map(self._encode, arguments))}
+        elif make in _CALLED or (make is kind and isinstance(value, datetime.tzinfo)):
             found = {"call": _name(make), "with": list(map(self._encode, arguments))}
         else:
             raise TypeError(f"it holds an object of the type {kind.__name__}")
@@ -180,19 +190,24 @@ def _name(kind: type) -> str:
     return name
 
 
-def _class(name: str) -> type:
+def _find(name: str) -> Any:
     module, _, inner = name.partition(":")
     try:
-        found = functools.reduce(getattr, inner.split("."), importlib.import_module(module))
+        return functools.reduce(getattr, inner.split("."), importlib.import_module(module))
     except (AttributeError, ImportError):
-        found = None
-    if not isinstance(found, type):
-        raise LookupError(f"the class {inner}")
+        raise LookupError(f"the class {inner}") from None
+
+
+def _class(name: str) -> type:
+    if not isinstance(found := _find(name), type):
+        raise LookupError(f"the class {name.partition(':')[2]}")
     return found
 
 
-def _called(name: str) -> type:
+def _called(name: str) -> Any:
+    if _MAKERS.fullmatch(name):
+        return _find(name)
     kind = _class(name)
-    if kind not in _CALLED and not issubclass(kind, enum.Enum):
+    if kind not in _CALLED and not issubclass(kind, enum.Enum | datetime.tzinfo):
         raise LookupError(f"the class {name}")
     return kind
