@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 from manes_program.entries.code import variables
-from manes_program.entries.commands import ASKING
+from manes_program.entries.commands import asks_for_text
 from manes_program.entries.routes import APPS
 from manes_program.syntax import Function, keyword, last_name, literal, nodes_in, statements
 
@@ -25,7 +25,7 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
     value = variables(trees[0].body).get(function)
     is_command = function == "__main__" or (isinstance(entry, Function) and not entry.args.args)
     if is_command:
-        has_state = any(ast.unparse(call.func).endswith(ASKING) for call in calls)
+        has_state = any(map(asks_for_text, trees)) or any(last_name(call).endswith("input") for call in calls)
     else:
         is_lent = not entry and last_name(value) not in APPS
         has_state = any(_shared(trees, is_lent or function.endswith("()")))

@@ -389,3 +389,32 @@ def test_the_reasons_for_the_native_mode(write, text, reason):
 def test_a_survey_sees_the_variables_in_a_table(write):
     files = {"a.py": "import b\nfor name in ['SHOP_MODEL']: os.getenv(name)", "b.py": "state = 'NOT_FOUND'"}
     assert commands.describe(write(files), "a.py", "__main__")["variables"] == ["SHOP_MODEL"]
+
+
+@pytest.mark.parametrize(
+    ("imported", "question"),
+    [
+        ("from prompt_toolkit import PromptSession", "session.prompt('>')"),
+        ("from click import prompt", "prompt('>')"),
+        ("from rich.prompt import Prompt", "Prompt.ask('>')"),
+        ("import questionary", "questionary.text('>').ask()"),
+    ],
+)
+def test_a_chat_wins_over_a_function_that_only_prints(write, imported, question):
+    function = "def chat(message):\n    print(message)\n    return {'success': True}"
+    project = write({"a.py": f"import openai\n{imported}\n{function}{GUARD}while True: chat({question})"})
+    assert best(project) == [{"function": "__main__", "args": []}]
+    assert commands.describe(project, "a.py", "__main__")["keep"] == ["variables"]
+
+
+def test_a_chat_graph_gets_the_ids_that_its_nodes_require(write):
+    text = """
+class State(MessagesState): user_id: str
+def node(state): return state["user_id"]
+graph = StateGraph(State).compile()
+def go(text):
+    inputs = {"user_id": "ada", "messages": [("user", text)]}
+    return graph.invoke(inputs)
+"""
+    given = {"messages": [{"role": "user", "content": "{text}"}], "user_id": "{user}"}
+    assert best(write({"a.py": GRAPH + text})) == [{"function": "graph", "input": given}]

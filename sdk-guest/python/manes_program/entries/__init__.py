@@ -130,6 +130,12 @@ def _in_file(file: File, code: Code, scripts: list[Entry], parts: set[str]) -> l
     elif scripts and sum(entry.rank is Rank.OBJECT for entry in offered) > 1:
         # The script lets several agents work together.
         offered = [replace(each, rank=Rank.UNLIKELY) if each.rank is Rank.OBJECT else each for each in offered]
+    if any(each.rank in _FRONTS for each in scripts):
+        # Only a command's result has what is printed.
+        mute = {each.name for each in tree.body if isinstance(each, Function) and functions.only_prints(each)}
+        offered = [
+            replace(each, rank=max(each.rank, Rank.FUNCTION)) if each.function in mute else each for each in offered
+        ]
     if scripts and objects.reads_terminal(Code([file])):
         offered = [replace(each, rank=Rank.UNLIKELY) for each in offered]
     return [*offered, *scripts]

@@ -17,6 +17,7 @@ from manes_program.syntax import (
     last_name,
     literal,
     names_in,
+    nodes_in,
 )
 
 #: Calls with which the top level of a file does the work, instead of preparing it.
@@ -24,9 +25,16 @@ _WORKING = re.compile(
     r"a?invoke|a?stream|create|generate_content|input|kickoff|main|parse_args|print_response|run|run_sync"
 )
 _PAGES = ("chainlit", "gradio", "streamlit")
-_MENUS = ("InquirerPy", "curses", "inquirer", "questionary", "textual")
+_MENUS = ("InquirerPy", "curses", "inquirer", "textual")
+_CHOICES = ("checkbox", "rawselect", "select")
 _COMMANDS = ("app", "cli", "main", "run")
-ASKING = ("input", "Prompt.ask", "click.prompt", "typer.prompt")
+#: The functions and methods with which each library asks for a text.
+_QUESTIONS = {
+    "click": ("prompt",),
+    "prompt_toolkit": ("prompt", "prompt_async"),
+    "questionary": ("autocomplete", "path", "text"),
+    "typer": ("prompt",),
+}
 _ASIDE = ("replay", "test", "train")
 
 
@@ -64,14 +72,32 @@ def _input(file: File) -> tuple[list[str], bool]:
     for each in [file] if has_functions else [file, *called]:
         if args := _arguments(each):
             return args, True
-    asks = any(_asks(each) for each in file.loaded)
-    return [], asks and not any(name.startswith(_MENUS) for each in file.loaded for name in each.libraries)
+    return [], any(map(_asks, file.loaded)) and not any(map(_has_menu, file.loaded))
+
+
+def _has_menu(file: File) -> bool:
+    if any(name.startswith(_MENUS) for name in file.libraries):
+        return True
+    may_choose = any(name.startswith("questionary") for name in file.libraries)
+    return may_choose and any(last_name(call) in _CHOICES for call in file.calls)
+
+
+def asks_for_text(tree: ast.Module) -> bool:
+    """Returns whether a file asks a question on the terminal, by itself or through a library."""
+    nodes = nodes_in(tree)
+    modules = [each.module or "" for each in nodes if isinstance(each, ast.ImportFrom)]
+    modules += [alias.name for each in nodes if isinstance(each, ast.Import) for alias in each.names]
+    names = {"input", *(name for each in modules for name in _QUESTIONS.get(each.partition(".")[0], ()))}
+    return any(
+        last_name(each) in names or (last_name(each) == "ask" and ast.unparse(each.func).endswith("Prompt.ask"))
+        for each in nodes
+        if isinstance(each, ast.Call)
+    )
 
 
 @functools.cache
 def _asks(file: File) -> bool:
-    names = (ast.unparse(call.func) for call in file.calls if last_name(call) in ("ask", "input", "prompt"))
-    return any(name.endswith(ASKING) for name in names) or any(
+    return asks_for_text(file.tree) or any(
         isinstance(each, ast.Attribute) and each.attr == "stdin" and last_name(each.value) == "sys"
         for each in file.nodes
     )

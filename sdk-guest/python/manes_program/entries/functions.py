@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from manes_program.entries.classes import is_machinery
 from manes_program.entries.code import Code, Entry, Rank, completed, template, unlikeness
-from manes_program.syntax import Function, is_main_guard, keyword, last_name, literal, names_in, required
+from manes_program.syntax import Function, calls_in, is_main_guard, keyword, last_name, literal, names_in, required
 
 _USUAL_NAMES = ("answer", "handle", "handler", "main", "run", "ask", "chat", "respond")
 #: Parameters for which the data of an event is no use.
@@ -53,6 +53,18 @@ def find(tree: ast.Module, code: Code, parts: set[str]) -> Iterator[Entry]:
         elif needed and all(map(is_main_guard, users)) and node.name not in passed:
             rank = Rank.CALLED_FUNCTION if users else Rank.FUNCTION
             yield Entry(node.name, "a function", rank, input=given)
+
+
+def only_prints(function: Function) -> bool:
+    """Returns whether a function prints, and returns at most a status."""
+    results = (each.value for each in ast.walk(function) if isinstance(each, ast.Return | ast.Yield | ast.YieldFrom))
+    return "print" in map(last_name, calls_in(function)) and all(map(_is_status, results))
+
+
+def _is_status(result: ast.expr | None) -> bool:
+    if isinstance(result, ast.Dict):
+        return all(literal(key) in ("error", "ok", "status", "success") for key in result.keys)
+    return result is None or (isinstance(result, ast.Constant) and not isinstance(result.value, str))
 
 
 def answers(function: Function) -> bool:

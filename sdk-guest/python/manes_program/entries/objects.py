@@ -8,7 +8,7 @@ from typing import Any
 
 from manes._program.frameworks import FRAMEWORKS, GRAPH
 
-from manes_program.entries.code import Code, Entry, Fields, Rank, template, unlikeness, variables
+from manes_program.entries.code import ID_FIELDS, Code, Entry, Fields, Rank, template, unlikeness, variables
 from manes_program.syntax import (
     Function,
     assigned,
@@ -224,7 +224,18 @@ def _first_state(fields: Fields, code: Code) -> dict[str, Any] | None:
                     fixed = {name: one for name, one in values.items() if one in ("", [], {}) or isinstance(one, int)}
                     if given := template({name: fields[name] for name in values if name not in fixed}):
                         return given | fixed
+                elif is_graph and state.keys() <= fields.keys() and (others := _beside_messages(state, code)):
+                    return {"messages": [{"role": "user", "content": "{text}"}], **others}
     return None
+
+
+def _beside_messages(state: dict[str, ast.expr], code: Code) -> dict[str, str]:
+    """Returns the ids and texts that the nodes of a chat require. Other fields would be reset by each turn."""
+    lookups = (each for each in code.walk() if isinstance(each, ast.Subscript) and isinstance(each.ctx, ast.Load))
+    read = [literal(each.slice) for each in lookups]
+    in_messages = names_in(state["messages"])
+    texts = {name: "{text}" for name, value in state.items() if not unlikeness(name) and names_in(value) & in_messages}
+    return {name: value for name, value in (ID_FIELDS | texts).items() if name in state and name in read}
 
 
 def _items(state: ast.expr | None) -> dict[str, ast.expr]:
