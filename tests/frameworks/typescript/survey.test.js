@@ -294,3 +294,10 @@ test('only what the sandbox may not hold is a reason for the native mode', () =>
     ['express', 'node:https', 'node:child_process', 'Intl', 'cheerio'],
   );
 });
+
+test('a program with SQLite or a shell keeps its files', () => {
+  for (const name of ['node:sqlite', 'child_process']) {
+    const files = { 'index.ts': `import used from '${name}';\nconsole.log(used);` };
+    assert.deepEqual(look(files, 'survey', 'index.ts', '__main__').keep, ['files']);
+  }
+});

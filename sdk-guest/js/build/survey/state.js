@@ -7,7 +7,10 @@ import { around, dotted, isCall, isFunction, isMember, keyOf } from './syntax.js
 /** @typedef {import('./syntax.js').Node} Node */
 
 /** Packages that keep data in a file of the project. */
-const IN_FILES = /^(keyv-file|lowdb|node-json-db|node-persist)\b/;
+const IN_FILES =
+  /^(@electric-sql\/pglite|@libsql\/client|keyv-file|libsql|lowdb|node-json-db|node-persist)\b|^[^.].*\bsqlite3?$|^sqlite3?$/;
+/** A later command expects the files that an earlier one has written. */
+const SHELLS = /^((node:)?child_process|cross-spawn|execa|shelljs|zx)$/;
 const OF_CONVERSATION = /(chat|conversation|history|memory|message|session|turn)s?$/i;
 const CHANGING = /^(add|delete|push|set|splice|unshift)$/;
 
@@ -38,7 +41,7 @@ export function keptBy(modules, names, entry) {
   const readsBack = [/^(write|append)File/, /^readFile/, /^existsSync$/].every((pattern) =>
     names.some((name) => pattern.test(name)),
   );
-  const hasFiles = readsBack || paths.some((path) => IN_FILES.test(path));
+  const hasFiles = readsBack || paths.some((path) => IN_FILES.test(path) || SHELLS.test(path));
   const hasVariables =
     entry === '__main__' && !appServedBy(modules[0]) ? isChat : modules.some(hasState);
   return [...(hasVariables ? ['variables'] : []), ...(hasFiles ? ['files'] : [])];
