@@ -23,6 +23,13 @@ export function setVariables() {
   });
 }
 
+/** Node says once in each process that a feature is experimental, which would be in each turn. */
+export function silenceExperiments() {
+  wrap(process, 'emitWarning', (real, given) =>
+    (given[1]?.type ?? given[1]) === 'ExperimentalWarning' ? undefined : real(...given),
+  );
+}
+
 /** @param {string} folder That of a package. */
 function versionIn(folder) {
   try {

@@ -17,7 +17,7 @@ import { watchTimers } from './background.js';
 import { turn } from './channel.js';
 import { hookClients } from './clients.js';
 import { Ending } from './ending.js';
-import { checkVersions, setVariables } from './environment.js';
+import { checkVersions, setVariables, silenceExperiments } from './environment.js';
 import { hookFetch } from './fetch.js';
 import { continueFiles } from './files.js';
 import { BUNDLE, evaluate, isScript, program, sdk } from './layer/source.js';
@@ -58,6 +58,7 @@ function prepareNode(built) {
   if (isScript()) process.argv[1] = `${process.cwd()}/${program.source}`;
   checkVersions(built);
   setVariables();
+  silenceExperiments();
   // A folder that is missing belongs to outside code. Only the real project, and no copy, has `.manes`.
   const granted = built.granted.filter((folder) => existsSync(folder || '.manes'));
   if (!granted.includes(''))

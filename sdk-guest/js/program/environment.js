@@ -23,6 +23,8 @@ const takenForUnset = new Set();
 /** Tracing is off, so nobody misses these. */
 const OF_TRACING = /^(LANGCHAIN|LANGSMITH)_/;
 
+const CREDENTIAL = /SECRET|CREDENTIAL|PASSW|(KEYS?|TOKEN)(_|\d|$)|(^|_)(AUTH|DSN|PASS|PAT|PWD)$/i;
+
 let isRead = false;
 
 /** @param {string | symbol} [name] The variable that the caller wants, unless it wants all. */
@@ -58,10 +60,11 @@ function read(name) {
     !WITHOUT_EFFECT.test(name) &&
     !OF_TRACING.test(name)
   ) {
-    warnOnce(
-      `the program reads ${name}, but does not see .env; add it to \`env\` in the agent's section with ` +
-        '`env_file = ".env"`, or make it a secret if it is a credential',
-    );
+    const remedy = CREDENTIAL.test(name)
+      ? `if it needs this credential, grant it a \`[secret.NAME]\` with \`env = "${name}"\``
+      : "add it to `env` in the agent's section with " +
+        '`env_file = ".env"`, or make it a secret if it is a credential';
+    warnOnce(`the program reads ${name}, but does not see .env; ${remedy}`);
   }
   return value;
 }

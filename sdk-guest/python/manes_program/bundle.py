@@ -142,7 +142,8 @@ def _named(sources: Sources) -> Iterator[Path]:
         ends |= {"agents.yaml", "tasks.yaml"}
     for file in _files(sources):
         is_in_named = file.parent != sources.project and file.parent.name in path_ends
-        if (file.name in ends or is_in_named) and file.suffix not in ("", ".py"):
+        # Programs name a lock file only to skip it or to create it.
+        if (file.name in ends or is_in_named) and file.suffix not in ("", ".lock", ".py"):
             yield file
 
 

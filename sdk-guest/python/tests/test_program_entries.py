@@ -418,3 +418,8 @@ def go(text):
 """
     given = {"messages": [{"role": "user", "content": "{text}"}], "user_id": "{user}"}
     assert best(write({"a.py": GRAPH + text})) == [{"function": "graph", "input": given}]
+
+
+def test_a_lock_file_is_no_reason_for_the_native_mode(write):
+    project = write({"a.py": "skipped = ['uv.lock']", "uv.lock": ""})
+    assert commands.describe(project, "a.py", "__main__")["native_reasons"] == []

@@ -332,3 +332,9 @@ def test_a_profile_of_aws_gets_placeholders_and_never_granted_credentials(tmp_pa
             print("refused")
     """
     assert printed(script) == ["held-by-the-host", "refused"]
+
+
+def test_a_missing_credential_is_not_to_be_recorded():
+    script = "withheld.variables.add('SHOP_API_KEY'); os.getenv('SHOP_API_KEY'); print(_host.lines[0].message)"
+    [line] = printed(textwrap.dedent(SCRATCH) + script)
+    assert "[secret.NAME]" in line and "env = [" not in line

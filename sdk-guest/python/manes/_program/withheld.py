@@ -4,6 +4,7 @@ Programs often fall back to a default then, and give a wrong answer without any 
 """
 
 import os
+import re
 import zlib
 from typing import Any
 
@@ -14,6 +15,8 @@ from manes._program.hooks import after_import, replace
 paths: set[int] = set()
 #: The names in ``.env``.
 variables: set[str] = set()
+
+_CREDENTIAL = re.compile(r"SECRET|CREDENTIAL|PASSW|(KEYS?|TOKEN)(_|\d|$)|(^|_)(AUTH|DSN|PASS|PAT|PWD)$", re.I)
 
 
 def digest(path: str) -> int:
@@ -66,9 +69,13 @@ def install() -> None:
 
 def _warn_of_variable(name: object) -> None:
     if name in variables:
+        remedy = (
+            f'if it needs this credential, grant it a `[secret.NAME]` with `env = "{name}"`'
+            if _CREDENTIAL.search(str(name))
+            else f'add `env = ["{name}"]` and `env_file = ".env"`, or a secret for a credential'
+        )
         activation.warn_once(
-            f"the program reads {name}{activation.place()}, which .env sets and the manifest does not "
-            f'grant; add `env = ["{name}"]` and `env_file = ".env"`, or a secret for a credential'
+            f"the program reads {name}{activation.place()}, which .env sets and the manifest does not grant; {remedy}"
         )
 
 
