@@ -1,5 +1,6 @@
 """What a graph borrows. These tests are skipped without LangGraph."""
 
+import functools
 import itertools
 import json
 
@@ -360,3 +361,15 @@ def test_a_graph_without_messages_returns_only_the_keys_that_the_client_may_see(
     assert serve(graph, show=["re*"])[0] == '{"reply":"Hi","rest":1}'
     with pytest.raises(Reject, match="show_state"):
         serve(graph, show=[])
+
+
+def test_a_missing_field_of_the_state_names_input(ask, monkeypatch):
+    warnings = []
+    monkeypatch.setattr(graphs.activation, "warn_once", functools.cache(warnings.append))
+    program = """
+class State(MessagesState): user_id: str
+f = StateGraph(State).add_node("n", lambda state: state["user_id"]).add_edge("__start__", "n")
+"""
+    with pytest.raises(KeyError):
+        ask(program)
+    assert any("`input = { user_id" in each for each in warnings)

@@ -57,7 +57,11 @@ async def invoke(graph: Any, event: Event) -> Any:
     if request.ATTRIBUTE in event.extensions:
         run = functools.partial(_run, graph, **options)
         return await served.serve(graph, run, given, config, event)
-    state = await _run(graph, given, **options)
+    try:
+        state = await _run(graph, given, **options)
+    except KeyError as error:
+        _advise_input(error, graph, given)
+        raise
     while await interrupts.may_continue(graph, config):
         state = await _run(graph, None, **options)
     if not is_chat or not state or not state.get("messages") or "__interrupt__" in state:
@@ -66,6 +70,16 @@ async def invoke(graph: Any, event: Event) -> Any:
     if last.type == "human":
         activation.warn_once("the graph has added no message, so the answer is the user's own text")
     return values.text_of(last)
+
+
+def _advise_input(error: KeyError, graph: Any, given: Any) -> None:
+    match error.args, given:
+        case [str(field)], dict() if field in graph.channels and field not in given:
+            chat = ', messages = [{ role = "user", content = "{text}" }]' if "messages" in given else ""
+            activation.warn_once(
+                f"the graph was started without its field {field}; "
+                f'pass it in the manifest, as in `input = {{ {field} = "VALUE"{chat} }}`'
+            )
 
 
 async def _run(graph: Any, given: Any, **options: Any) -> Any:
