@@ -12,6 +12,7 @@ from manes._program import scripts
 from manes._program.hooks import replace
 
 from manes_native import channel
+from manes_native.wrapping import wrap
 
 #: Colours, movements of the cursor, titles and links.
 _FOR_TERMINAL = re.compile(rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)")
@@ -64,3 +65,12 @@ def install() -> None:
         stream = io.TextIOWrapper(buffer, "utf-8", "backslashreplace", line_buffering=True)
         replace(sys, **{kind: stream, f"__{kind}__": stream})
     replace(scripts, pipes_arguments=False, standard_streams=lambda given: (_OfScript(0, given), _OfScript(1)))
+    wrap(os, "get_terminal_size", _terminal_size)
+
+
+def _terminal_size(real: Any, /, *given: Any) -> Any:
+    """A chat for the terminal relies on having one."""
+    try:
+        return real(*given)
+    except OSError:
+        return os.terminal_size((80, 24))

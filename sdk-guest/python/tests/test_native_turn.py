@@ -353,3 +353,8 @@ def test_missing_settings_in_the_home_folder_warn(native):
     warnings = native.turn().warnings
     assert "did not find ~/.a/config.json (agent.py:3)" in warnings
     assert "notes" not in warnings
+
+
+def test_a_script_learns_the_size_of_a_terminal(native):
+    native.build("import os; print(os.get_terminal_size().columns)", "__main__")
+    assert native.turn().text == "80"

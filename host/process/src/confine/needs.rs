@@ -127,7 +127,9 @@ fn with_libraries(file: &Path) -> Vec<PathBuf> {
             .map(Path::to_owned),
     );
     if let Some(bin) = file.parent().filter(|folder| folder.ends_with("bin")) {
-        paths.extend(["lib", "lib64", "pyvenv.cfg"].map(|name| bin.with_file_name(name)));
+        paths.extend(
+            ["lib", "lib64", "pyvenv.cfg", "share/zoneinfo"].map(|name| bin.with_file_name(name)),
+        );
     }
     if file.extension().is_some_and(|ending| {
         ["cjs", "js", "mjs", "ts"]
