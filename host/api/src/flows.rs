@@ -66,7 +66,7 @@ pub struct FlowSummary {
     #[serde(default)]
     pub version: Option<u64>,
     /// True if one of its programs ran natively, outside of the sandbox.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default)]
     pub native: bool,
 }
 
@@ -216,7 +216,7 @@ pub struct ActivationView {
     /// Index of the start record.
     pub record: u64,
     /// The interpreter and the confinement, if its program ran natively.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub native: Option<String>,
 }
 

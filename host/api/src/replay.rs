@@ -66,7 +66,7 @@ pub struct ReplayReport {
     #[serde(default)]
     pub backtrace: Vec<String>,
     /// What was checked, if the agent is a native program.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default)]
     pub native: Option<NativeReplay>,
 }
 
