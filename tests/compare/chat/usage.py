@@ -41,8 +41,8 @@ def task_clock() -> int:
     """Opens the counter of `perf stat`. The times in /proc lack every process for which no parent has waited."""
     software, clock, size, close_on_exec = 1, 1, 64, 8
     # Only root may omit `exclude_kernel`. This clock counts the time in the kernel regardless.
-    disabled, inherit, exclude_kernel, enable_on_exec = 1, 1 << 1, 1 << 5, 1 << 12
-    attributes = struct.pack("IIQ24xQ16x", software, size, clock, disabled | inherit | exclude_kernel | enable_on_exec)
+    inherit, exclude_kernel = 1 << 1, 1 << 5
+    attributes = struct.pack("IIQ24xQ16x", software, size, clock, inherit | exclude_kernel)
     counter = LIBC.syscall(PERF_EVENT_OPEN[platform.machine()], attributes, 0, -1, -1, close_on_exec)
     if counter < 0:
         sys.exit(f"perf_event_open: {os.strerror(ctypes.get_errno())}; kernel.perf_event_paranoid must be at most 2")
@@ -55,9 +55,11 @@ class Usage:
     def __init__(self) -> None:
         LIBC.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
         self.earlier, self.counter = children(os.getpid()), task_clock()
+        self.own_s = time.process_time()
 
     def processor_s(self) -> float:
-        return int.from_bytes(os.read(self.counter, 8), sys.byteorder) / 1e9
+        """The counter also covers this process, because one that waits for `exec` can miss a later child."""
+        return int.from_bytes(os.read(self.counter, 8), sys.byteorder) / 1e9 - (time.process_time() - self.own_s)
 
     def machine_s(self) -> float:
         """The busy time of the machine, without this process and the earlier ones. It needs an idle machine.
