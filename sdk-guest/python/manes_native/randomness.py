@@ -39,6 +39,8 @@ def install() -> None:
 def renew() -> None:
     """Seeds the generators that libraries have created before the event."""
     fresh.renew()
+    # The first search for this folder draws a name, and would otherwise fall to whichever task is quickest.
+    tempfile.gettempdir()
     if numpy := sys.modules.get("numpy.random"):
         numpy.seed(list(_derive("numpy", 32)))
     for bits in _of_numpy:

@@ -358,3 +358,13 @@ def test_missing_settings_in_the_home_folder_warn(native):
 def test_a_script_learns_the_size_of_a_terminal(native):
     native.build("import os; print(os.get_terminal_size().columns)", "__main__")
     assert native.turn().text == "80"
+
+
+def test_a_temporary_name_does_not_depend_on_who_looks_for_the_folder_first(native):
+    native.build("""
+        import tempfile
+        def f(text):
+            if text == "early": tempfile.gettempdir()
+            return (lambda: tempfile.mkdtemp())()
+    """)
+    assert native.turn("early").text == native.turn("late").text
