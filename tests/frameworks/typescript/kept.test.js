@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { failure, manes, program } from './project.js';
+import { manes, program } from './project.js';
 
 const grants = 'memory = ["thread/*"]\nkeep = ["variables", "files"]';
 
@@ -151,7 +151,7 @@ test('a session keeps its fulfilled promises, but a setup runs again', () => {
   assert.match(warnings.join(), /^[^,]*`agent.ts:ready`, [^,]*$/);
 });
 
-test('the answer to a question after a write does not go to an earlier question', () => {
+test('a question after a write warns with a way on, and the thread continues', () => {
   program(
     `import { writeFileSync } from 'node:fs';
     import { createInterface } from 'node:readline/promises';
@@ -160,9 +160,9 @@ test('the answer to a question after a write does not go to an earlier question'
     await terminal.question('Period? ');`,
     { name: '__main__', grants },
   );
-  const cause = /no event can answer "Period\?".*takes all answers/;
+  const cause = /cannot answer "Period\?".*takes all answers/;
   assert.match(turn('tea', 'j').warnings.join(), cause);
-  assert.match(failure('run', 'ask', '1900', '--thread', 'j'), cause);
+  assert.match(turn('coffee', 'j').warnings.join(), cause);
 });
 
 test('a new object of closures is kept, unless its factory also acts', () => {
