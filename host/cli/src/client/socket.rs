@@ -70,8 +70,9 @@ pub(super) async fn exchange(
     let (mut host, connection) = http1::handshake(TokioIo::new(stream))
         .await
         .map_err(failed)?;
+    // This comes first, because a request that is queued while its connection ends may get neither an answer nor an error.
+    let answer = host.send_request(request.map(Full::new));
     // An error of the connection is also the error of the request or of the answer's body.
     tokio::spawn(connection);
-    let answer = host.send_request(request.map(Full::new)).await;
-    Ok(answer.map_err(failed)?.map(Body::new))
+    Ok(answer.await.map_err(failed)?.map(Body::new))
 }

@@ -89,11 +89,9 @@ async fn through(
     let (mut sender, driver) = hyper::client::conn::http1::handshake(TokioIo::new(stream?))
         .await
         .map_err(io::Error::other)?;
+    let response = sender.send_request(request);
     let _driving = wasmtime_wasi::runtime::spawn(driver.with_upgrades());
-    let response = sender
-        .send_request(request)
-        .await
-        .map_err(io::Error::other)?;
+    let response = response.await.map_err(io::Error::other)?;
     if !response.status().is_success() {
         let why = format!("the proxy refuses {target} with HTTP {}", response.status());
         tracing::warn!("{why}");

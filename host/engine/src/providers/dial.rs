@@ -353,13 +353,6 @@ async fn send(
     let stream = tokio::time::timeout(connect, open(&network, request.uri(), lookup)).await;
     let (stream, proxy) = stream.map_err(|_| Error::ConnectionTimeout)??;
     let (mut sender, driver) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    // The task is aborted when its handle is dropped. wasi:http drops it together with the
-    // response.
-    let driver = wasmtime_wasi::runtime::spawn(async move {
-        let ended = driver.await;
-        drop(connection);
-        ended
-    });
     // A path that has only a query is completed to `/?query`, as the policy reads it.
     let path = request
         .uri()
@@ -382,8 +375,17 @@ async fn send(
         let lower = host.as_bytes().to_ascii_lowercase();
         *host = HeaderValue::from_bytes(&lower).map_err(|_| Error::HttpRequestUriInvalid)?;
     }
+    // This comes first, because a request that is queued while its connection ends may get neither an answer nor an error.
+    let response = sender.send_request(request);
+    // The task is aborted when its handle is dropped. wasi:http drops it together with the
+    // response.
+    let driver = wasmtime_wasi::runtime::spawn(async move {
+        let ended = driver.await;
+        drop(connection);
+        ended
+    });
     let first_byte = options.first_byte_timeout.unwrap_or(FIRST_BYTE_TIMEOUT);
-    let response = tokio::time::timeout(first_byte, sender.send_request(request)).await;
+    let response = tokio::time::timeout(first_byte, response).await;
     let response = response.map_err(|_| Error::ConnectionReadTimeout)??;
     let wait: Connection = Box::new(async move { driver.await.map_err(Error::from) });
     Ok((
