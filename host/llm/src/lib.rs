@@ -53,6 +53,7 @@ mod setup;
 mod types;
 
 pub use embedder::EmbedderFactory;
+pub use relay::apply_verdicts;
 pub use setup::ModelFactory;
 
 /// Settings for property tests that give the same cases in each run.

@@ -6,7 +6,7 @@ mod pool;
 mod process;
 mod source;
 
-use manes_engine::content::own::{self, CONTINUE, DESCRIBE, RESULT, SERVER, Wanted};
+use manes_engine::content::own::{self, ANSWER, CONTINUE, DESCRIBE, RESULT, SERVER, Wanted};
 use manes_engine::provider::NativeCapability;
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
 use manes_engine::sandbox::component::CompiledComponent;
@@ -87,7 +87,7 @@ pub fn server(agent: Agent<'_>, machine: Option<Machine<'_>>) -> Result<NativeCa
         .clone()
         .filter(|name| !is_decided(name))
         .chain(outside_reads)
-        .chain([format!("*{RESULT}")]);
+        .chain([format!("*{RESULT}"), ANSWER.to_owned()]);
     let effects = reading_tools(reads).with_idempotent(inside.chain(section.repeats.clone()));
 
     let gate = pool.as_ref().map(|pool| pool.gate.clone());

@@ -5,7 +5,7 @@
 
 use crate::pool::Pool;
 use crate::process::Process;
-use manes_engine::content::own::{BuiltTools, CONTINUE, DESCRIBE, RESULT};
+use manes_engine::content::own::{ANSWER, BuiltTools, CONTINUE, DESCRIBE, RESULT};
 use manes_engine::providers::tool_source::{
     Tool, ToolAnswer, ToolCall, ToolError, ToolOutput, ToolSource,
 };
@@ -78,6 +78,10 @@ impl OwnTools {
         call: ToolCall<'_>,
         paused: &mut Option<OpenCall>,
     ) -> Result<Json, ToolError> {
+        if call.tool == ANSWER {
+            return manes_llm::apply_verdicts(call.arguments)
+                .map_err(|error| ToolError::Invalid(error.to_string()));
+        }
         let arguments: Map<String, Json> = serde_json::from_str(call.arguments)
             .map_err(|_| ToolError::Invalid("the arguments are no object".to_owned()))?;
         let id = arguments.get("call").and_then(Json::as_str);

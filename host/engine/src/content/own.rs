@@ -19,6 +19,8 @@ pub const RESULT: &str = ":result";
 pub const CONTINUE: &str = ":continue";
 /// The step that describes an object of the process.
 pub const DESCRIBE: &str = ":describe";
+/// The step that lists the calls in a model's answer, and applies their verdicts to it. It belongs to no tool.
+pub const ANSWER: &str = ":answer";
 /// Stands between the text of a program and its [`BuiltTools`].
 pub const SEPARATOR: &str = "\0manes:own\0";
 
@@ -36,10 +38,14 @@ fn unprefixed(tool: &str) -> Option<&str> {
 #[must_use]
 pub fn is_step(tool: &str) -> bool {
     unprefixed(tool).is_some_and(|name| {
-        [RESULT, CONTINUE, DESCRIBE]
-            .iter()
-            .any(|step| name.ends_with(step))
+        is_pure_step(name) || [CONTINUE, DESCRIBE].iter().any(|step| name.ends_with(step))
     })
+}
+
+/// True for a step that the host answers from its arguments alone. `name` lacks the server.
+#[must_use]
+pub fn is_pure_step(name: &str) -> bool {
+    name.ends_with(RESULT) || name == ANSWER
 }
 
 /// The rules for the server, each with its name without the server.

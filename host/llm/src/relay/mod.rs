@@ -15,6 +15,7 @@
 //! | `answer` | the answer of one call, and the times at which the guest gets pieces of it |
 //! | `document` | the whole answer in the guest's format |
 //! | `events` | that document as server-sent events |
+//! | `verdicts` | removes or changes calls in that document, for the rules on a program's own tools |
 
 mod answer;
 mod conversation;
@@ -27,10 +28,12 @@ mod gemini;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 
 pub(crate) use answer::RelayedAnswer;
 pub(crate) use embeddings::EmbeddingRequest;
 pub(crate) use fitted::fit;
+pub use verdicts::apply_verdicts;
 
 use crate::dialect::Format;
 use crate::formats::{WireRequest, bedrock, count, list, text};

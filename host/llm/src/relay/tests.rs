@@ -1,7 +1,7 @@
 //! Readers of the ledger have to understand each request and each answer as the relay does.
 
 use super::*;
-use crate::types::{Reply, Stop, ToolCall, Turn};
+use crate::types::{Message, Reply, Stop, ToolCall, Turn};
 use manes_engine::recorded::bodies::CallBody;
 use manes_engine::recorded::model_call::ModelCall;
 use manes_format::cbor::Item;
@@ -104,5 +104,73 @@ fn a_recorded_call_reads_the_same_in_every_format() {
                 "{answer}"
             );
         }
+    }
+}
+
+#[test]
+fn a_refused_call_reaches_only_the_model_in_every_format() {
+    let read = |format: &str, body: &Json| {
+        let arguments =
+            json!({ "model": "", "format": format, "betas": "", "body": body.to_string() });
+        match RelayArguments::deserialize(arguments).unwrap().into_work() {
+            Ok(Work::Answer(request, Some(relayed))) => (request, relayed),
+            other => panic!("{body}: {other:?}"),
+        }
+    };
+    let reply = |calls: &[(&str, &str)]| Reply {
+        turn: Turn {
+            text: "One moment.".into(),
+            calls: Vec::from_iter(calls.iter().map(|(name, amount)| ToolCall {
+                id: format!("of_{name}"),
+                name: (*name).into(),
+                arguments: format!("{{\"n\":{amount}}}"),
+            })),
+            ..Turn::default()
+        },
+        stop: Stop::Calls,
+        model: "m".into(),
+        usage: Default::default(),
+    };
+    let large = "123456789012345678901234567890";
+    for (format, mut body, _) in requests() {
+        let written = |calls: &[(&str, &str)], stream: bool| {
+            let (_, relayed) = read(format, &with(&body, json!({ "stream": stream })));
+            RelayedAnswer::new(&relayed, false, ("id".into(), 0), None).body(&reply(calls))
+        };
+        let answer = written(&[("look", large), ("pay", "90"), ("erase", "1")], false);
+        let ask = |stream: bool, verdicts: Json| {
+            let format = body["$format"].as_str().unwrap_or(format);
+            let question = json!({ "format": format, "answer": answer, "stream": stream, "usage": false, "verdicts": verdicts });
+            apply_verdicts(&question.to_string()).unwrap()
+        };
+        let found = ask(false, json!({}));
+        assert_eq!(found["answer"], answer);
+        assert_eq!(found["calls"][0]["arguments"], format!("{{\"n\":{large}}}"));
+        let [look, pay, erase] = [0, 1, 2].map(|call| found["calls"][call]["place"].to_string());
+        let no = json!({ "refusal": "no" });
+        assert!(ask(true, json!({ look: no, &pay: no, &erase: no }))["answer"].is_null());
+
+        let verdicts = json!({ pay: { "arguments": { "n": 50 } }, erase: no });
+        for stream in [false, true] {
+            let timeless = |body: &str| body.split("latencyMs").next().unwrap().to_owned();
+            assert_eq!(
+                timeless(text(&ask(stream, verdicts.clone()), "/answer")),
+                timeless(&written(&[("look", large), ("pay", "50")], stream))
+            );
+        }
+        let refused: Json = serde_json::from_str(text(&ask(false, verdicts), "/refused")).unwrap();
+        let field = ["contents", "input"]
+            .into_iter()
+            .find(|field| body.get(field).is_some());
+        body[field.unwrap_or("messages")] = refused;
+        let [Message::Assistant(turn), Message::Tool(result)] = &read(format, &body).0.messages[..]
+        else {
+            panic!("{body}")
+        };
+        assert_eq!(turn.calls, reply(&[("erase", "1")]).turn.calls);
+        assert!(
+            result.id == "of_erase" && result.text.contains("no"),
+            "{body}"
+        );
     }
 }

@@ -169,7 +169,7 @@ impl Caller<'_> {
                 .is_some_and(|tools| tools.is_outside(name))
         };
         match own::tool(tool, self.config) {
-            Some(name) if name.ends_with(own::RESULT) => Kind::Host,
+            Some(name) if own::is_pure_step(name) => Kind::Host,
             Some(_) if own::is_step(tool) => Kind::Sealed,
             Some(name) if !is_outside(name) => Kind::Own,
             // A snippet continues from its transcript, and each of its requests is a call of the agent.

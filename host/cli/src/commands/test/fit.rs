@@ -123,7 +123,7 @@ fn is_own_tool(stub: &Stub) -> bool {
 /// True for a snippet, and for the report of a tool in the sandbox. Whatever they do outside is another call.
 pub(super) fn is_inner_step(tool: &str) -> bool {
     match tool.split_once('/') {
-        Some((own::SERVER, name)) => name.ends_with(own::RESULT),
+        Some((own::SERVER, name)) => own::is_pure_step(name),
         Some((snippet::SERVER, name)) => {
             tool == snippet::CONTINUE || snippet::LANGUAGES.contains(&name)
         }

@@ -1,0 +1,248 @@
+//! Applies the verdicts of rules and people to the calls in an answer, before the program sees them.
+//!
+//! This serves the tools whose code an SDK cannot wrap, because the program dispatches them by itself. The SDK asks once for the
+//! calls, has each one judged as `own/NAME`, and asks again if any was refused or changed.
+
+use super::document::{MESSAGE, PARTS};
+use super::events::Events;
+use super::{GuestFormat, at, items, set, take, with};
+use crate::formats::text;
+use manes_engine::content::json_text::{protected, restored};
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
+use std::collections::BTreeMap;
+
+const OLDER_CALL: &str = "/choices/0/message/function_call";
+
+#[derive(Debug, Deserialize)]
+struct Question {
+    format: GuestFormat,
+    /// The body of an answer that was not streamed.
+    answer: String,
+    /// True if the program expects server-sent events.
+    stream: bool,
+    /// True if these events end with the usage, which Chat Completions leaves to the request.
+    usage: bool,
+    /// The keys are the places of the calls. A call without a verdict stays as it is.
+    verdicts: BTreeMap<usize, Verdict>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Verdict {
+    /// The text that the model gets as the result.
+    Refusal(String),
+    Arguments(Json),
+}
+
+/// Where a format has the items of an answer, and where such an item has the parts of a call.
+struct Layout {
+    items: &'static str,
+    id: &'static str,
+    name: &'static str,
+    arguments: &'static str,
+}
+
+impl Layout {
+    fn of(format: GuestFormat, answer: &Json) -> Self {
+        let [items, id, name, arguments] = match format {
+            GuestFormat::Chat if at(answer, OLDER_CALL).is_object() => {
+                [OLDER_CALL, "/id", "/name", "/arguments"]
+            }
+            GuestFormat::Chat => [
+                "/choices/0/message/tool_calls",
+                "/id",
+                "/function/name",
+                "/function/arguments",
+            ],
+            GuestFormat::Responses => ["/output", "/call_id", "/name", "/arguments"],
+            GuestFormat::Messages => ["/content", "/id", "/name", "/input"],
+            GuestFormat::Gemini => [
+                PARTS,
+                "/functionCall/id",
+                "/functionCall/name",
+                "/functionCall/args",
+            ],
+            GuestFormat::Converse => [
+                "/output/message/content",
+                "/toolUse/toolUseId",
+                "/toolUse/name",
+                "/toolUse/input",
+            ],
+        };
+        Self {
+            items,
+            id,
+            name,
+            arguments,
+        }
+    }
+
+    /// The other items with a name show the work of the provider's own tools.
+    fn is_call(&self, item: &Json) -> bool {
+        at(item, self.name).is_string()
+            && ["", "function", "function_call", "tool_use"].contains(&text(item, "/type"))
+    }
+
+    fn describe(&self, place: usize, call: &Json) -> Json {
+        let arguments = match at(call, self.arguments) {
+            Json::String(written) if !written.trim().is_empty() => written.clone(),
+            Json::String(_) | Json::Null => "{}".to_owned(),
+            given => exact(given),
+        };
+        json!({ "place": place, "id": at(call, self.id), "name": at(call, self.name), "arguments": arguments })
+    }
+
+    fn change(&self, call: &mut Json, arguments: &Json) {
+        let arguments = match at(call, self.arguments) {
+            Json::String(_) => exact(arguments).into(),
+            _ => arguments.clone(),
+        };
+        set(call, self.arguments, arguments);
+    }
+
+    /// A copy of the answer with only some of its calls.
+    fn select(&self, answer: &Json, is_kept: impl Fn(usize) -> bool) -> Json {
+        let all = items(at(answer, self.items));
+        let kept = all
+            .iter()
+            .enumerate()
+            .filter(|(place, item)| !self.is_call(item) || is_kept(*place));
+        let mut kept: Vec<Json> = kept.map(|(_, item)| item.clone()).collect();
+        // Gemini signs only the first call of an answer, and demands that signature back.
+        let first = all.iter().find(|item| self.is_call(item));
+        if let Some((first, heir)) = first.zip(kept.iter_mut().find(|item| self.is_call(item))) {
+            for path in ["/thoughtSignature", "/extra_content"] {
+                if let (Some(signature), None) = (first.pointer(path), heir.pointer(path)) {
+                    set(heir, path, signature.clone());
+                }
+            }
+        }
+        let mut copy = answer.clone();
+        if at(answer, self.items).is_array() {
+            set(&mut copy, self.items, kept.into());
+        }
+        copy
+    }
+
+    /// The messages of a conversation for an answer with only refused calls: that answer, and the reasons as its results.
+    fn messages(
+        &self,
+        format: GuestFormat,
+        answer: &Json,
+        reasons: &BTreeMap<usize, &str>,
+    ) -> Vec<Json> {
+        let content = at(answer, self.items);
+        let calls = items(content).iter().filter(|item| self.is_call(item));
+        let results = calls.clone().zip(reasons.values());
+        let results = results.map(|(call, reason)| self.result(format, call, reason));
+        let turns = |role: &str, field: &str| {
+            vec![
+                json!({ "role": role, field: content }),
+                json!({ "role": "user", field: results.clone().collect::<Json>() }),
+            ]
+        };
+        match format {
+            GuestFormat::Chat => {
+                // Some servers refuse these fields of their own answers.
+                let mut message = at(answer, MESSAGE).clone();
+                for path in ["/annotations", "/refusal"] {
+                    take(&mut message, path);
+                }
+                std::iter::once(message).chain(results).collect()
+            }
+            GuestFormat::Responses => {
+                // An item with an id would need the reasoning before it.
+                let calls = calls.cloned().map(|mut call| {
+                    take(&mut call, "/id");
+                    call
+                });
+                calls.chain(results).collect()
+            }
+            GuestFormat::Messages | GuestFormat::Converse => turns("assistant", "content"),
+            GuestFormat::Gemini => turns("model", "parts"),
+        }
+    }
+
+    fn result(&self, format: GuestFormat, call: &Json, reason: &str) -> Json {
+        let (id, name) = (at(call, self.id), at(call, self.name));
+        match format {
+            GuestFormat::Chat if self.items == OLDER_CALL => {
+                json!({ "role": "function", "name": name, "content": reason })
+            }
+            GuestFormat::Chat => json!({ "role": "tool", "tool_call_id": id, "content": reason }),
+            GuestFormat::Responses => {
+                json!({ "type": "function_call_output", "call_id": id, "output": reason })
+            }
+            GuestFormat::Messages => {
+                json!({ "type": "tool_result", "tool_use_id": id, "content": reason })
+            }
+            GuestFormat::Converse => {
+                json!({ "toolResult": { "toolUseId": id, "content": [{ "text": reason }] } })
+            }
+            GuestFormat::Gemini => {
+                let mut response = with(
+                    at(call, "/functionCall"),
+                    json!({ "response": { "error": reason } }),
+                );
+                take(&mut response, "/args");
+                json!({ "functionResponse": response })
+            }
+        }
+    }
+}
+
+fn exact(json: &Json) -> String {
+    restored(&json.to_string()).into_owned()
+}
+
+/// Answers the step `own/:answer`, whose arguments are the JSON `question`.
+///
+/// The result lists the model's `calls`. Its `answer` is the body for the program, or null if every call was refused, so that the
+/// model has to answer again. `refused` is the JSON of the messages that tell the model about its refused calls.
+///
+/// # Errors
+/// The question or the answer in it is malformed.
+pub fn apply_verdicts(question: &str) -> serde_json::Result<Json> {
+    let Question {
+        format,
+        answer,
+        stream,
+        usage,
+        verdicts,
+    } = serde_json::from_str(&protected(question))?;
+    let mut answer: Json = serde_json::from_str(&protected(&answer))?;
+    let layout = Layout::of(format, &answer);
+    let all = match answer.pointer_mut(layout.items) {
+        Some(Json::Array(all)) => all.as_mut_slice(),
+        one => one.map(std::slice::from_mut).unwrap_or_default(),
+    };
+    let (mut calls, mut reasons) = (Vec::new(), BTreeMap::new());
+    for (place, call) in all
+        .iter_mut()
+        .enumerate()
+        .filter(|(_, item)| layout.is_call(item))
+    {
+        calls.push(layout.describe(place, call));
+        match verdicts.get(&place) {
+            Some(Verdict::Refusal(reason)) => reasons.extend([(place, reason.as_str())]),
+            Some(Verdict::Arguments(arguments)) => layout.change(call, arguments),
+            None => {}
+        }
+    }
+    let mut refused = Vec::new();
+    if !reasons.is_empty() {
+        let withheld = layout.select(&answer, |place| reasons.contains_key(&place));
+        refused = layout.messages(format, &withheld, &reasons);
+        answer = layout.select(&answer, |place| !reasons.contains_key(&place));
+    }
+    let body = (reasons.is_empty() || reasons.len() < calls.len()).then(|| {
+        if !stream {
+            return exact(&answer);
+        }
+        let mut events = Events::default();
+        events.add(format, &answer, true, usage);
+        events.written
+    });
+    Ok(json!({ "calls": calls, "answer": body, "refused": exact(&refused.into()) }))
+}
