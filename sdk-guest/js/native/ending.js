@@ -8,7 +8,7 @@ import { activation, warnOnce } from '../program/activation.js';
 import { lastSteps } from '../program/ending.js';
 import { described, failureOf } from '../program/failure.js';
 import { hasStored } from '../program/frameworks/stored.js';
-import { warnOfIdleRules } from '../program/own/tools.js';
+import { warnOfIdleRules } from '../program/own/names.js';
 import { draftOf } from '../program/result.js';
 import { reviewScript } from '../program/script.js';
 import { settings } from '../program/settings.js';

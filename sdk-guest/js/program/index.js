@@ -15,7 +15,7 @@ import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
 import * as own from './own/index.js';
-import { warnOfIdleRules } from './own/tools.js';
+import { warnOfIdleRules } from './own/names.js';
 import { unhandled } from './promise.js';
 import { reportRejections } from './rejections.js';
 import { draftOf } from './result.js';

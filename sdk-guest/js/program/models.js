@@ -6,6 +6,7 @@ import { relay } from './host.js';
 import { rememberAnswer } from './items.js';
 import { hasGrantedKey, withholdPlaceholder } from './keys.js';
 import { abandon, unwatch, watch } from './loop.js';
+import * as dispatched from './own/dispatched.js';
 import * as routes from './routes.js';
 import { bytesOf } from './web/blob.js';
 import { Response } from './web/messages.js';
@@ -35,7 +36,7 @@ export function answerOfModel(request, content, ask = askModel) {
   let onEmbeddings;
   if (route && !(routes.mayBePlain(route) && hasGrantedKey(request))) {
     const model = routes.modelOf(route);
-    if (model !== undefined) return ask(route, model, request);
+    if (model !== undefined) return askUnderRules(route, model, request, ask);
     warnOnce((onEmbeddings = routes.adviceOnEmbeddings(route)));
   }
   const onKeys = withholdPlaceholder(request, content);
@@ -44,6 +45,38 @@ export function answerOfModel(request, content, ask = askModel) {
   // A framework would show the error only to the model.
   warnOnce(message);
   return refusal({ code: 'denied', message }, headers);
+}
+
+/**
+ * Asks until an answer has no call that the rules refuse, or has others beside it. It blocks if `ask` does.
+ *
+ * @param {routes.Route} route
+ * @param {string} model
+ * @param {Request} request
+ * @param {typeof askModel} ask
+ * @returns {Promise<Response> | Response}
+ */
+function askUnderRules(route, model, request, ask) {
+  const completed = dispatched.completed(route);
+  if (dispatched.offered(route).length === 0) return ask(completed, model, request);
+  let heard = '';
+
+  /** @param {Response} response */
+  function judge(response) {
+    if (response.status !== 200) return response;
+    try {
+      const text = dispatched.judged(route, heard);
+      if (text === null) return askUnderRules(route, model, request, ask);
+      if (route.format === 'responses') rememberAnswer(text, route.isStreamed);
+      return answer(route.encode(text), route.type);
+    } catch (error) {
+      if (error instanceof CallError) return refusal(error, request.headers);
+      throw error;
+    }
+  }
+
+  const asked = ask({ ...dispatched.whole(completed), encode: (text) => (heard = text) }, model, request);
+  return asked instanceof Promise ? asked.then(judge) : judge(asked);
 }
 
 /**

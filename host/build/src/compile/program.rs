@@ -92,10 +92,14 @@ pub(super) async fn build(
     if build.is_agent {
         let found =
             std::fs::read(output.with_extension("own")).context("the build listed no tools")?;
-        let Found { built, functions } = serde_json::from_slice(&found)?;
+        let Found {
+            built,
+            functions,
+            dispatched,
+        } = serde_json::from_slice(&found)?;
         let built = BuiltTools { wanted, ..built };
-        check_rules(&target.name, &built, &functions)?;
-        report_unruled(&target.name, &built)?;
+        check_rules(&target.name, &built, &functions, &dispatched)?;
+        report_unruled(&target.name, &built, &dispatched)?;
         text.extend(
             target
                 .own
@@ -115,7 +119,7 @@ pub(super) async fn build(
 }
 
 /// Names the program's tools that no rule covers, beside the progress of the SDK.
-fn report_unruled(agent: &str, built: &BuiltTools) -> std::io::Result<()> {
+fn report_unruled(agent: &str, built: &BuiltTools, dispatched: &[String]) -> std::io::Result<()> {
     let unruled = built.tools.iter().filter(|tool| {
         !built
             .wanted
@@ -123,19 +127,34 @@ fn report_unruled(agent: &str, built: &BuiltTools) -> std::io::Result<()> {
             .iter()
             .any(|rule| matches_text(rule, &tool.name))
     });
-    for (is_outside, meaning) in [
-        (false, "its model can call these tools freely"),
-        (true, "these functions outside are denied"),
-    ] {
-        let names: Vec<String> = unruled
+    let on_side = |is_outside| {
+        let tools = unruled
             .clone()
-            .filter(|tool| tool.outside == is_outside)
-            .map(|tool| format!("own/{}", tool.name))
-            .collect();
+            .filter(move |tool| tool.outside == is_outside);
+        Vec::from_iter(tools.map(|tool| &tool.name))
+    };
+    let unnamed = dispatched.iter().filter(|name| {
+        !built.wanted.rules.contains(*name) && built.tools.iter().all(|tool| tool.name != **name)
+    });
+    for (names, meaning) in [
+        (
+            on_side(false),
+            "without a rule in `tools`, its model can call these tools freely",
+        ),
+        (
+            on_side(true),
+            "without a rule in `tools`, these functions outside are denied",
+        ),
+        (
+            unnamed.collect(),
+            "the program dispatches these tools by itself, so only a rule with the exact name covers one",
+        ),
+    ] {
+        let names = Vec::from_iter(names.iter().map(|name| format!("own/{name}")));
         if !names.is_empty() {
             writeln!(
                 std::io::stderr(),
-                "{agent}: without a rule in `tools`, {meaning}: {}",
+                "{agent}: {meaning}: {}",
                 names.join(", ")
             )?;
         }
@@ -151,13 +170,21 @@ struct Found {
     /// The names of all functions, each of which a rule can make a tool.
     #[serde(default)]
     functions: Vec<String>,
+    /// The names in the schemas of tools, and those names of rules that the sources contain as a text.
+    #[serde(default)]
+    dispatched: Vec<String>,
 }
 
 /// Refuses a misspelt name in a rule, which would leave its tool unlimited. Any other name may belong to a library.
-fn check_rules(agent: &str, built: &BuiltTools, functions: &[String]) -> Result<()> {
+fn check_rules(
+    agent: &str,
+    built: &BuiltTools,
+    functions: &[String],
+    dispatched: &[String],
+) -> Result<()> {
     let (rules, tools) = (
         &built.wanted.rules,
-        built.tools.iter().map(|tool| &tool.name),
+        built.tools.iter().map(|tool| &tool.name).chain(dispatched),
     );
     for rule in rules
         .iter()
@@ -170,7 +197,7 @@ fn check_rules(agent: &str, built: &BuiltTools, functions: &[String]) -> Result<
         match suggest(rule, unruled.map(String::as_str)).as_str() {
             "" => writeln!(
                 std::io::stderr(),
-                "{agent}: the sources define no own/{rule}, so its rule holds only if a library creates that tool"
+                "{agent}: the sources define no own/{rule}, so its rule holds only if a library creates that tool, or if the program offers it to its model"
             )?,
             hint => bail!("the program defines no tool {rule}{hint}"),
         }

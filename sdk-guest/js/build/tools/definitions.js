@@ -1,7 +1,7 @@
 // Finds the tools that the sources of a program show.
 
 import { constantOf, fieldOf, originOf, returnedBy, valueOf } from '../survey/names.js';
-import { dotted, isCall, isFunction, keyOf, within } from '../survey/syntax.js';
+import { dotted, isCall, isFunction, keyOf, textOf, within } from '../survey/syntax.js';
 import { holderOf } from './functions.js';
 
 /** @typedef {import('../survey/syntax.js').Node} Node */
@@ -79,4 +79,12 @@ export function definitionsIn(modules) {
       return name ? [[node, { ...definition, name, key: keys.get(node) }]] : [];
     }),
   );
+}
+
+/** @type {(node: Node, rules: string[]) => string | undefined} Returns the name in the schema of a tool, or a text that a rule names. */
+export function dispatchedName(node, rules) {
+  if (node.type !== 'ObjectExpression') return rules.find((rule) => rule === textOf(node));
+  const isSchema = ['input_schema', 'inputSchema', 'parameters'].some((key) => fieldOf(node, key));
+  const name = isSchema && !definitionOf(node.parent) && fieldOf(node, 'name');
+  return name ? constantOf(name) : undefined;
 }

@@ -4,7 +4,7 @@ import { covers } from '../../outside/shapes.js';
 import { loadedBy, readModules } from '../survey/modules.js';
 import { adviceFor } from './advice.js';
 import { modulesInside } from './border.js';
-import { definitionsIn } from './definitions.js';
+import { definitionsIn, dispatchedName } from './definitions.js';
 import { bindingsOf, functionName, holderOf, placeOf } from './functions.js';
 import { divide, moduleNamed } from './outside.js';
 import { buildProcess } from './process.js';
@@ -14,7 +14,7 @@ import { buildProcess } from './process.js';
 
 /**
  * @typedef {object} OwnTools
- * @property {{ tools: object[], process: object | null, functions?: string[] }} forHost
+ * @property {{ tools: object[], process: object | null, functions?: string[], dispatched?: string[] }} forHost
  * @property {import('../../program/source.js').Program['own']} forGuest
  * @property {Map<string, string>} standIns The code in place of the outside modules, by their paths.
  * @property {string[]} modules The files of the outside code.
@@ -67,15 +67,23 @@ async function examine(tools, source, rules, names) {
         `the rule own/${alias} would cover nothing; the tool at ${placeOf(node)} is own/${name}`,
       );
   }
+  // A dynamic process gets the calls of all unknown names, because it may have a toolkit.
+  const judgesAnswers = !division?.plan.dynamic;
+  const unwrapped = rules.filter(
+    (rule) => !rule.includes('*') && ![...moved, ...functions].some(({ name }) => name === rule),
+  );
+  const dispatched = inside.flatMap(({ nodes }) => nodes).flatMap((node) => dispatchedName(node, idle) ?? []);
   return {
     forHost: {
       tools: [...listed(moved, true), ...listed([...staying, ...functions], false)],
       process,
       functions: inside.flatMap(({ nodes }) => nodes).flatMap((node) => functionName(node) ?? []),
+      dispatched: judgesAnswers ? [...new Set(dispatched)] : [],
     },
     forGuest: {
       rules,
       functions: functions.map(({ name }) => name),
+      unwrapped: judgesAnswers ? unwrapped : [],
       outside: division?.plan.signatures.map(({ name }) => name) ?? [],
       advice: adviceFor(main, named),
     },

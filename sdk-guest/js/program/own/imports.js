@@ -5,7 +5,8 @@ import { byName } from '../../outside/parameters.js';
 import { decoded, encoded, isRecord, mapValues } from '../../outside/values.js';
 import { absence, placeholder } from '../absent.js';
 import { exchange, resultOf } from './exchange.js';
-import { govern, seenNames } from './tools.js';
+import { seenNames } from './names.js';
+import { govern } from './tools.js';
 
 /** @typedef {{ name: string, parameters: import('../../outside/parameters.js').Parameter[], isAsync?: boolean }} Signature */
 

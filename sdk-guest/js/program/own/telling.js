@@ -49,7 +49,7 @@ export function telling(tool, run, takesText) {
 }
 
 /** @type {(result: any, note: string) => unknown} An object keeps its shape, because code may read it too. */
-function withNote(result, note) {
+export function withNote(result, note) {
   if (result?.lc_direct_tool_output) {
     const message = [result, result.update?.messages].flat().find((one) => one?.tool_call_id);
     if (message) message.content = withNote(message.content, note);

@@ -2,18 +2,16 @@
 
 import { covers, finalResult, frameworkOf, nameOf } from '../../outside/shapes.js';
 import { dataFields, isRecord, mapValues } from '../../outside/values.js';
-import { warnOnce } from '../activation.js';
 import { program } from '../source.js';
 import { exchange, resultOf } from './exchange.js';
 import { METHODS, named } from './methods.js';
+import { seenNames } from './names.js';
 import { telling } from './telling.js';
 
 /** @type {WeakSet<Function>} The methods that ask the host. A copy of a tool has the same one. */
 const asking = new WeakSet();
 /** @type {WeakSet<Function>} The methods that pass notes and refusals to the model. */
 const told = new WeakSet();
-/** @type {Set<string>} */
-export const seenNames = new Set();
 
 /** @type {<Value>(value: Value, key?: string) => Value} Changes a tool in place, so that the rule holds for each of its users. */
 export function noticeTool(value, key) {
@@ -90,14 +88,4 @@ function tell(tool, framework) {
     );
   };
   told.add(tool[key]);
-}
-
-export function warnOfIdleRules() {
-  const names = [...seenNames, ...program.own.functions];
-  for (const rule of program.own.rules) {
-    if (!names.some((name) => covers(rule, name)))
-      warnOnce(
-        `the rule own/${rule} has matched no tool or function of the program in this run; check its name`,
-      );
-  }
 }

@@ -11,6 +11,7 @@ from manes import _started
 from manes._call import call
 from manes._failure import Denied, Invalid, Malformed, OverBudget, Unavailable
 from manes._program import activation, bedrock, keys, routes
+from manes._program.own import dispatched
 from manes._relayed import Call
 
 #: The header with the case of the host's error, in an answer that stands for such an error.
@@ -86,6 +87,9 @@ def send(request: Request) -> Answer:
     """Sends a request, and waits for the first piece of the answer."""
     route = _route(request)
     try:
+        while route and dispatched.offered(route):
+            if text := dispatched.judged(route, _start(dispatched.whole(route)).read()):
+                return _of_model(route, None, text)
         if route:
             relayed = _start(route)
             return _of_model(route, relayed, relayed.read())
@@ -103,6 +107,9 @@ async def send_async(request: Request) -> Answer:
     """Like ``send``, but other tasks run in the meantime."""
     route = _route(request)
     try:
+        while route and dispatched.offered(route):
+            if text := dispatched.judged(route, await _start(dispatched.whole(route)).read_async()):
+                return _of_model(route, None, text)
         if route:
             relayed = _start(route)
             return _of_model(route, relayed, await relayed.read_async())
@@ -131,7 +138,7 @@ def _route(request: Request) -> routes.Route | None:
 def _start(route: routes.Route) -> Call:
     model = route.model or ""
     routes.note_use(route, model)
-    return Call(route.format, route.body, model, route.betas, route.is_streamed)
+    return Call(route.format, dispatched.completed(route), model, route.betas, route.is_streamed)
 
 
 def _own_answer(request: Request) -> Answer | None:
@@ -176,7 +183,7 @@ def _wait(call_id: int, seconds: float) -> None:
         _started.report(ended)
 
 
-def _of_model(route: routes.Route, relayed: Call, first: str) -> Answer:
+def _of_model(route: routes.Route, relayed: Call | None, first: str) -> Answer:
     headers = [("content-type", route.content_type)]
     if route.kind == "invoke" and not route.is_streamed:
         headers += bedrock.usage(first)

@@ -60,6 +60,8 @@ class Plan:
         self._abouts = [
             self._about(each, is_outside=True) for each in (division.stubs if division else [])
         ]
+        # A process with variables gets the calls of all unknown names, because it may have a toolkit.
+        self._judges_answers = not (division and division.variables)
         self._wrap()
 
     def _wrap(self) -> None:
@@ -82,6 +84,7 @@ class Plan:
             "rules": self._patterns,
             "has_process": bool(self._division),
             "known": sorted({each.name for each in [*self._inside, *self._outside]}),
+            "exact": [name for name in self._patterns if "*" not in name and self._judges_answers],
             "functions": self._abouts,
             "edits": {self._path(file): self.edits[file] for file in sorted(self.edits)},
         }
@@ -98,9 +101,14 @@ class Plan:
             if listed.setdefault(each.name, entry) != entry:
                 listed[each.name]["parameters"] = None
         packed = self._division and process.pack(self._division, installed, self._abouts)
-        nodes = (node for each in self._sources.outlines.values() for node in ast.walk(each.tree))
+        nodes = [node for each in self._sources.outlines.values() for node in ast.walk(each.tree)]
         names = {node.name for node in nodes if isinstance(node, Function)}
-        return {"tools": list(listed.values()), "process": packed, "functions": sorted(names)}
+        return {
+            "tools": list(listed.values()),
+            "process": packed,
+            "functions": sorted(names),
+            "dispatched": sorted(set(tools.dispatched(nodes, self._patterns))) if self._judges_answers else [],
+        }
 
     def _about(self, function: Candidate, is_outside: bool) -> dict[str, Any]:
         return {

@@ -117,6 +117,19 @@ def find(trees: Mapping[Path, ast.Module], patterns: list[str]) -> list[Candidat
     return found
 
 
+def dispatched(nodes: list[ast.AST], patterns: list[str]) -> Iterator[str]:
+    """Yields the names in the schemas of tools, and the texts that a rule names."""
+    for node in nodes:
+        match node:
+            case ast.Constant(str(text)) if text in patterns:
+                yield text
+            case ast.Dict(keys, values):
+                fields = {str(literal(key)): value for key, value in zip(keys, values, strict=True)}
+                if fields.keys() & {"input_schema", "inputSchema", "parameters"}:
+                    if isinstance(name := literal(fields.get("name")), str):
+                        yield name
+
+
 def _choose_name(each: Candidate, patterns: list[str]) -> None:
     own = each.node.name
     if len(each.titles) == 1:

@@ -14,6 +14,7 @@ macro_rules! in_both_languages {
 
 mod catching_up;
 mod confinement;
+mod dispatched;
 mod services;
 
 use crate::cli::cmd::{Cmd, Ran, until};

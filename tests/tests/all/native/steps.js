@@ -31,6 +31,22 @@ async function ask(results) {
   return choices.map(({ delta }) => delta.content ?? '').join('');
 }
 
+async function dispatch(url) {
+  const tools = [{ type: 'function', function: { name: 'pay_out', parameters: { type: 'object' } } }];
+  const messages = [{ role: 'user', content: 'Pay.' }];
+  for (;;) {
+    const lines = (await post('https://api.openai.com/v1/chat/completions', { model: 'm', stream: true, messages, tools })).split('\n');
+    const deltas = lines.filter((line) => line.startsWith('data: {')).map((line) => JSON.parse(line.slice(6)).choices[0].delta);
+    const calls = deltas.flatMap((delta) => delta.tool_calls ?? []);
+    if (calls.length === 0) return deltas.map((delta) => delta.content ?? '').join('');
+    messages.push({ role: 'assistant', tool_calls: calls });
+    for (const call of calls) {
+      const content = `paid ${await post(url, JSON.parse(call.function.arguments))} at ${await shell('date +%N')}`;
+      messages.push({ role: 'tool', tool_call_id: call.id, content });
+    }
+  }
+}
+
 async function tcp(address) {
   const [host, port] = address.split(':');
   const stream = connect(Number(port), host);
@@ -45,6 +61,7 @@ export async function main(data) {
   const steps = {
     ask: () => ask(results),
     crash: () => process.kill(process.pid, 'SIGKILL'),
+    dispatch,
     env: (name) => process.env[name],
     keep: (item) => seen.push(item) && [...seen],
     now: () => new Date().toISOString(),

@@ -37,6 +37,21 @@ def ask(results):
     return "".join(choice["delta"].get("content") or "" for chunk in chunks for choice in chunk["choices"])
 
 
+def dispatch(url):
+    tools = [{"type": "function", "function": {"name": "pay_out", "parameters": {"type": "object"}}}]
+    messages = [{"role": "user", "content": "Pay."}]
+    while True:
+        body = {"model": "m", "stream": True, "messages": messages, "tools": tools}
+        lines = post("https://api.openai.com/v1/chat/completions", body).splitlines()
+        deltas = [json.loads(line[6:])["choices"][0]["delta"] for line in lines if line.startswith("data: {")]
+        if not (calls := [call for delta in deltas for call in delta.get("tool_calls", [])]):
+            return "".join(delta.get("content", "") for delta in deltas)
+        messages.append({"role": "assistant", "tool_calls": calls})
+        for call in calls:
+            result = f"paid {post(url, json.loads(call['function']['arguments']))} at {shell('date +%N')}"
+            messages.append({"role": "tool", "tool_call_id": call["id"], "content": result})
+
+
 def parallel(url):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         tasks = [pool.submit(lambda n: post(url, [post(url, n), str(uuid.uuid4())]), n) for n in range(3)]
@@ -55,6 +70,7 @@ def main(data):
     steps = {
         "ask": lambda: ask(results),
         "crash": lambda: os.kill(os.getpid(), signal.SIGSEGV),
+        "dispatch": dispatch,
         "env": os.environ.get,
         "keep": lambda item: seen.append(item) or list(seen),
         "now": lambda: datetime.datetime.now().isoformat(),

@@ -8,6 +8,10 @@ from fnmatch import fnmatchcase
 names: list[str] = []
 #: The names of the tools that the sources show, or that this activation has created.
 seen: set[str] = set()
+#: The exact names. Unless such a name is seen, its calls are judged in the model's answers.
+exact: set[str] = set()
+#: Those of them that the program has offered to a model.
+offered: set[str] = set()
 
 
 def name_of(tool: str) -> str:

@@ -21,6 +21,7 @@ def install(plan: dict[str, Any], texts: Mapping[str, str]) -> None:
     _functions[:] = plan["functions"]
     rules.names[:] = plan["rules"]
     rules.seen.update(plan["known"])
+    rules.exact.update(plan["exact"])
     edits.install(sys.modules[__name__], texts, plan["edits"])
     hooks.after_import("langchain_core.tools", for_langchain.adapt)
     activation.at_end.append(_warn_of_idle_rules)
@@ -39,7 +40,7 @@ def function(key: int) -> Callable[[Any], Any]:
 
 def _warn_of_idle_rules() -> None:
     for rule in rules.names:
-        if not any(rules.cover([rule], name) for name in rules.seen):
+        if not any(rules.cover([rule], name) for name in rules.seen) and rule not in rules.offered:
             known = ", ".join(sorted(rules.seen)) or "none"
             activation.warn_once(
                 f"the rule for own/{rule} has matched no tool of the program; its tools are: {known}"

@@ -1,0 +1,20 @@
+// Tracks which rules have met a tool in this run.
+
+import { covers } from '../../outside/shapes.js';
+import { warnOnce } from '../activation.js';
+import { program } from '../source.js';
+
+/** @type {Set<string>} The tools whose code asks the host. */
+export const seenNames = new Set();
+/** @type {Set<string>} The tools whose calls are judged in the model's answers. */
+export const offeredNames = new Set();
+
+export function warnOfIdleRules() {
+  const names = [...seenNames, ...program.own.functions];
+  for (const rule of program.own.rules) {
+    if (!offeredNames.has(rule) && !names.some((name) => covers(rule, name)))
+      warnOnce(
+        `the rule own/${rule} has matched no tool or function of the program in this run; check its name`,
+      );
+  }
+}

@@ -1,0 +1,170 @@
+"""Rules for the tools that a program dispatches by itself, so that no wrapper surrounds their code.
+
+Their calls are judged in the model's answer, before the program gets it, and their results are read
+from a later request. The host's step ``own/:answer`` knows the formats of answers.
+"""
+
+import dataclasses
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from manes import tools
+from manes._failure import Denied
+from manes._program import activation
+from manes._program.own import audience, errors, rules
+from manes._program.routes import Route
+
+#: A request fails once the model has answered it this often with only refused calls.
+_REFUSALS_MAX = 5
+_HISTORY = {"gemini": "contents", "responses": "input"}
+_IDS = ("call_id", "toolUseId", "tool_call_id", "tool_use_id")
+_RESULTS = ("content", "output", "response")
+
+
+@dataclass
+class _Allowed:
+    """A call that the program has received."""
+
+    name: str
+    #: The model's id for it, and the host's.
+    id: str | None
+    key: str
+    #: The length of the conversation before it.
+    start: int
+    note: str
+    #: The text of its result in the record, and in this run.
+    texts: tuple[str, str] | None = None
+
+
+_allowed: list[_Allowed] = []
+#: The messages about refused calls, which the program never sees, each with the conversation before them.
+_refused: list[tuple[list[Any], list[Any]]] = []
+
+
+def offered(route: Route) -> set[str]:
+    """Returns the tools of a request whose rules no wrapper applies."""
+    names = {name for name in rules.exact - rules.seen if f'"{name}"' in route.body}
+    if names:
+        body = json.loads(route.body)
+        declared = _objects([body.get(field) for field in ("functions", "toolConfig", "tools")])
+        names &= {str(each.get("name")) for each in declared if each.get("type") != "custom"}
+        rules.offered |= names
+    return names
+
+
+def whole(route: Route) -> Route:
+    """Returns the request for an answer in one piece."""
+    body = {key: each for key, each in json.loads(route.body).items() if key not in ("stream", "stream_options")}
+    return dataclasses.replace(route, body=json.dumps(body), is_streamed=False)
+
+
+def judged(route: Route, answer: str) -> str | None:
+    """Returns the answer as the program may see it, or None if the model has to answer again."""
+    names = offered(route)
+    if not route.is_streamed and not any(f'"{name}"' in answer for name in names):
+        return answer
+    body, verdicts = json.loads(route.body), dict[int, dict[str, Any]]()
+    history = _history(route, body)
+    question = {
+        "format": "messages" if route.kind == "invoke" else route.kind,
+        "answer": answer,
+        "stream": route.is_streamed,
+        "usage": bool((body.get("stream_options") or {}).get("include_usage")),
+        "verdicts": verdicts,
+    }
+    found = tools.call("own/:answer", question).data
+    for call in found["calls"]:
+        if call["name"] in names and (verdict := _judge(call, len(history))):
+            verdicts[call["place"]] = verdict
+    if verdicts:
+        found = tools.call("own/:answer", question).data
+        _refused.append((history, json.loads(found["refused"])))
+    if found["answer"] is not None:
+        return str(found["answer"])
+    if sum(before == history for before, _ in _refused) >= _REFUSALS_MAX:
+        raise Denied(f"the model keeps making calls that are refused: {verdicts.popitem()[1]['refusal']}")
+    return None
+
+
+def _judge(call: dict[str, Any], start: int) -> dict[str, Any] | None:
+    name = call["name"]
+    try:
+        given = json.loads(call["arguments"], parse_constant=int)
+    except ValueError:
+        given = None
+    if not isinstance(given, dict):
+        return {"refusal": "invalid arguments: they must be a JSON object"}
+    try:
+        output = tools.call(f"own/{name}", given)
+    except tuple(audience.PROBLEMS) as error:
+        return {"refusal": f"{audience.PROBLEMS[type(error)]}: {error}"}
+    if output.data is None:
+        return {"refusal": output.text}
+    allowed = output.data["arguments"]
+    note = "" if allowed == given else f"A person has changed the arguments of {name} to {json.dumps(allowed)}."
+    _allowed.append(_Allowed(name, call["id"], output.data["call"], start, note))
+    return {"arguments": allowed} if note else None
+
+
+def completed(route: Route) -> str:
+    """Reports the results in a request, and returns its body with what rules and people have done."""
+    if not (_allowed or _refused) or route.is_for_embeddings:
+        return route.body
+    body = json.loads(route.body)
+    history = _history(route, body)
+    due = [(len(before), added) for before, added in _refused if history[: len(before)] == before]
+    taken: set[int] = set()
+    for call in _allowed:
+        if result := next((each for each in _results(call, history) if id(each) not in taken), None):
+            taken.add(id(result))
+            _report(call, result, next(field for field in _RESULTS if field in result))
+    for place, added in reversed(sorted(due, key=lambda each: each[0])):
+        history[place:place] = added
+    return json.dumps(body | {_HISTORY.get(route.kind, "messages"): history}) if due or taken else route.body
+
+
+def _results(call: _Allowed, history: list[Any]) -> Iterator[dict[str, Any]]:
+    # A program may have shortened its conversation. Gemini and `functions` know a result only by its name.
+    for is_later, part in [(True, history[call.start :]), (False, history[: call.start])]:
+        for each in _objects(part):
+            has_id = call.id and call.id in map(each.get, _IDS)
+            is_named = each.get("name") == call.name and ("response" in each or each.get("role") == "function")
+            if (has_id or (is_later and is_named)) and any(field in each for field in _RESULTS):
+                yield each
+
+
+def _report(call: _Allowed, holder: dict[str, Any], field: str) -> None:
+    match holder[field]:
+        case [{"text": str()} as part, *_]:
+            holder, field = part, "text"
+        case [{"json": _} as part, *_]:
+            holder, field = part, "json"
+    result, text = holder[field], errors.text_of(holder[field])
+    if call.texts is None:
+        report = {"call": call.key, "text": text, "failed": False}
+        call.texts = tools.call(f"own/{call.name}:result", report).text, text
+    # A native program that catches up has run the tool again, and must repeat its first request.
+    if activation.is_native and call.texts[0] != text == call.texts[1]:
+        result = errors.with_text(result, call.texts[0])
+    if call.note and isinstance(result, str):
+        result = f"{call.note}\n{result}"
+    elif call.note and isinstance(result, dict):
+        result |= {"changedArguments": call.note}
+    holder[field] = result
+
+
+def _history(route: Route, body: dict[str, Any]) -> list[Any]:
+    given = body.get(_HISTORY.get(route.kind, "messages")) or []
+    given = {"role": "user", "content": given} if isinstance(given, str) else given
+    return given if isinstance(given, list) else [given]
+
+
+def _objects(value: Any) -> Iterator[dict[str, Any]]:
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    if isinstance(value, list):
+        for each in value:
+            yield from _objects(each)
