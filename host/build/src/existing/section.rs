@@ -130,7 +130,20 @@ impl Draft {
         };
         let (usable, unsure): (Vec<&Model>, Vec<&Model>) = found.iter().partition(is_usable);
         let further = usable.iter().skip(1).map(|model| model.name.as_str());
-        let names: Vec<&str> = std::iter::once(DEFAULT_MODEL).chain(further).collect();
+        let mut names = Vec::from_iter(
+            std::iter::once(DEFAULT_MODEL)
+                .chain(further)
+                .map(str::to_owned),
+        );
+        // This library names Groq's usual tier in every request.
+        if survey.packages.iter().any(|name| name == "langchain_groq") {
+            names.extend(
+                names
+                    .clone()
+                    .iter()
+                    .map(|name| format!("{name}/service_tier")),
+            );
+        }
         self.agent += &line("models", &names);
         if let Some(provider) = provider {
             self.others += "\n# The host reads the usual variable of the provider, such as OPENAI_API_KEY. The program never sees the key.\n\
