@@ -58,7 +58,7 @@ export function answerOfModel(request, content, ask = askModel) {
  */
 function askUnderRules(route, model, request, ask) {
   const completed = dispatched.completed(route);
-  if (dispatched.offered(route).length === 0) return ask(completed, model, request);
+  if (!dispatched.needsJudging(route)) return ask(completed, model, request);
   let heard = '';
 
   /** @param {Response} response */

@@ -9,7 +9,7 @@ use crate::sources::program::{DRIVER, OUTPUT};
 use crate::toolchain::{LackingCompiler, Toolchain};
 use anyhow::{Context as _, Result, bail};
 use manes_engine::content::native;
-use manes_engine::content::own::{BuiltTools, SEPARATOR};
+use manes_engine::content::own::{BuiltTool, BuiltTools, SEPARATOR};
 use manes_manifest::did_you_mean::suggest;
 use manes_policy::wildcard::matches_text;
 use serde::Deserialize;
@@ -97,7 +97,16 @@ pub(super) async fn build(
             functions,
             dispatched,
         } = serde_json::from_slice(&found)?;
-        let built = BuiltTools { wanted, ..built };
+        let mut built = BuiltTools { wanted, ..built };
+        let (ruled, dispatched): (Vec<_>, Vec<_>) = dispatched
+            .into_iter()
+            .filter(|name| built.tools.iter().all(|tool| tool.name != *name))
+            .partition(|name| built.wanted.rules.contains(name));
+        built.tools.extend(ruled.into_iter().map(|name| BuiltTool {
+            name,
+            outside: false,
+            parameters: None,
+        }));
         check_rules(&target.name, &built, &functions, &dispatched)?;
         report_unruled(&target.name, &built, &dispatched)?;
         text.extend(
@@ -133,9 +142,6 @@ fn report_unruled(agent: &str, built: &BuiltTools, dispatched: &[String]) -> std
             .filter(move |tool| tool.outside == is_outside);
         Vec::from_iter(tools.map(|tool| &tool.name))
     };
-    let unnamed = dispatched.iter().filter(|name| {
-        !built.wanted.rules.contains(*name) && built.tools.iter().all(|tool| tool.name != **name)
-    });
     for (names, meaning) in [
         (
             on_side(false),
@@ -146,7 +152,7 @@ fn report_unruled(agent: &str, built: &BuiltTools, dispatched: &[String]) -> std
             "without a rule in `tools`, these functions outside are denied",
         ),
         (
-            unnamed.collect(),
+            dispatched.iter().collect(),
             "the program dispatches these tools by itself, so only a rule with the exact name covers one",
         ),
     ] {

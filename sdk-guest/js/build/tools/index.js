@@ -72,7 +72,7 @@ async function examine(tools, source, rules, names) {
   const unwrapped = rules.filter(
     (rule) => !rule.includes('*') && ![...moved, ...functions].some(({ name }) => name === rule),
   );
-  const dispatched = inside.flatMap(({ nodes }) => nodes).flatMap((node) => dispatchedName(node, idle) ?? []);
+  const dispatched = inside.flatMap(({ nodes }) => nodes).flatMap((node) => dispatchedName(node, unwrapped) ?? []);
   return {
     forHost: {
       tools: [...listed(moved, true), ...listed([...staying, ...functions], false)],

@@ -3,6 +3,7 @@
 import { covers, finalResult, frameworkOf, nameOf } from '../../outside/shapes.js';
 import { dataFields, isRecord, mapValues } from '../../outside/values.js';
 import { program } from '../source.js';
+import { claim } from './dispatched.js';
 import { exchange, resultOf } from './exchange.js';
 import { METHODS, named } from './methods.js';
 import { seenNames } from './names.js';
@@ -60,9 +61,8 @@ export function govern(tool, framework, name, schema = tool.parameters) {
     const input = inputIn(passed);
     if (input instanceof SyntaxError) return `invalid: ${input.message}`;
     const defaults = mapValues(schema?.properties ?? {}, (property) => property.default);
-    const reply = exchange(name, dataFields({ ...defaults, ...named(input) }), () =>
-      context(passed),
-    );
+    const given = dataFields({ ...defaults, ...named(input) });
+    const reply = claim(name, given) ?? exchange(name, given, () => context(passed));
     return resultOf(reply, async () => {
       const changed = isRecord(input) ? { ...input, ...reply.changes } : reply.changes.input;
       const isChanged = Object.keys(reply.changes).length > 0;

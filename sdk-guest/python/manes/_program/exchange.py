@@ -87,7 +87,7 @@ def send(request: Request) -> Answer:
     """Sends a request, and waits for the first piece of the answer."""
     route = _route(request)
     try:
-        while route and dispatched.offered(route):
+        while route and dispatched.needs_judging(route):
             if text := dispatched.judged(route, _start(dispatched.whole(route)).read()):
                 return _of_model(route, None, text)
         if route:
@@ -107,7 +107,7 @@ async def send_async(request: Request) -> Answer:
     """Like ``send``, but other tasks run in the meantime."""
     route = _route(request)
     try:
-        while route and dispatched.offered(route):
+        while route and dispatched.needs_judging(route):
             if text := dispatched.judged(route, await _start(dispatched.whole(route)).read_async()):
                 return _of_model(route, None, text)
         if route:

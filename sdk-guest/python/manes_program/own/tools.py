@@ -121,7 +121,7 @@ def dispatched(nodes: list[ast.AST], patterns: list[str]) -> Iterator[str]:
     """Yields the names in the schemas of tools, and the texts that a rule names."""
     for node in nodes:
         match node:
-            case ast.Constant(str(text)) if text in patterns:
+            case ast.Constant(str(text)) if text in patterns and "*" not in text:
                 yield text
             case ast.Dict(keys, values):
                 fields = {str(literal(key)): value for key, value in zip(keys, values, strict=True)}

@@ -14,7 +14,7 @@ from typing import Any
 from manes import tools
 from manes._failure import Failed, Unavailable
 from manes._program import activation, exchange, placeholders
-from manes._program.own import audience, crossing, errors, typed
+from manes._program.own import audience, crossing, dispatched, errors, typed
 
 #: The call whose body is running. Its tool may pass it on, as from ``_arun`` to ``_run``.
 _running: ContextVar[object] = ContextVar("running", default=None)
@@ -42,7 +42,7 @@ class Call:
         if not self.is_outside and _running.get() == (self.name, sent):
             yield True
             return
-        answer = ask(self.name, sent, self.injected)
+        answer = (not self.is_outside and dispatched.claim(self.name, sent)) or ask(self.name, sent, self.injected)
         allowed = answer.get("arguments", sent)
         changes = {key: new for key, new in allowed.items() if key not in sent or sent[key] != new}
         audience.note_change(self.name, changes | {key: None for key in sent if key not in allowed})
