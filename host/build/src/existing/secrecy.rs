@@ -36,7 +36,9 @@ impl Secrecy {
         let name = format!("_{}_", name.to_uppercase());
         let ends_in = |list| words(list).any(|end| name.ends_with(&end));
         // A switch such as READ_API_KEYS_FROM_CONFIG only speaks of credentials.
-        if all_are(is_switch) {
+        if all_are(is_switch)
+            || (all_are(is_database_file) && set.iter().copied().any(is_database_file))
+        {
             Self::Harmless
         } else if words(SECRET_WORDS).any(|word| name.contains(&word))
             || SECRET_PARTS.split(' ').any(|part| name.contains(part))
@@ -66,6 +68,12 @@ fn words(list: &'static str) -> impl Iterator<Item = String> {
 
 fn is_switch(value: &str) -> bool {
     ["true", "false"].contains(&value.to_lowercase().as_str())
+}
+
+/// True for the address of an SQLite file without options, which could contain its key.
+fn is_database_file(value: &str) -> bool {
+    let schemes = ["sqlite:///", "sqlite+aiosqlite:///", "file:."];
+    schemes.iter().any(|scheme| value.starts_with(scheme)) && !value.contains(['?', '@', '='])
 }
 
 /// A longer number could be a PIN.
@@ -141,6 +149,9 @@ mod tests {
             ("ALERT_URL", "https://a.test/word", "", Unknown),
             ("REDIS_URL", "redis://localhost:6379", "", Unknown),
             ("BASE_URL", "https://ada:word@a.test", "", Credential),
+            ("DATABASE_URL", "sqlite:///shop.db", "", Harmless),
+            ("DATABASE_URL", "", "sqlite:///shop.db", Credential),
+            ("DATABASE_URL", "file:./shop.db?key=word", "", Credential),
             ("BASE_URL", with_uuid, "", Unknown),
             ("DB_HOST", "ada:word@db", "localhost", Unknown),
             ("MODEL", "qZrLmVVtkPqZrLmVVtkP", "", Unknown),
