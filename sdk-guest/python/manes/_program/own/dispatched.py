@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from manes import tools
 from manes._failure import Denied
 from manes._program import activation
 from manes._program.own import audience, errors, rules
@@ -111,12 +110,12 @@ def judged(route: Route, answer: str) -> str | None:
         "usage": bool((body.get("stream_options") or {}).get("include_usage")),
         "verdicts": verdicts,
     }
-    found = tools.call("own/:answer", question).data
+    found = _call("own/:answer", question).data
     for call in found["calls"]:
         if call["name"] in names and (verdict := _judge(call, history)):
             verdicts[call["place"]] = verdict
     if verdicts:
-        found = tools.call("own/:answer", question).data
+        found = _call("own/:answer", question).data
         received = (call["id"] for call in found["calls"] if "refusal" not in verdicts.get(call["place"], ()))
         _refused.append(_Refused(json.loads(found["refused"]), history, next(received, None)))
     if found["answer"] is not None:
@@ -136,7 +135,7 @@ def _judge(call: dict[str, Any], before: list[Any]) -> dict[str, Any] | None:
     if not isinstance(given, dict):
         return {"refusal": "invalid arguments: they must be a JSON object"}
     try:
-        output = tools.call(f"own/{name}", given)
+        output = _call(f"own/{name}", given)
     except tuple(audience.PROBLEMS) as error:
         return {"refusal": f"{audience.PROBLEMS[type(error)]}: {error}"}
     if output.data is None:
@@ -187,7 +186,7 @@ def _report(call: _Allowed, holder: dict[str, Any], field: str) -> None:
     result, text = holder[field], errors.text_of(holder[field])
     if call.texts is None:
         report = {"call": call.key, "text": text, "failed": has_failed}
-        call.texts = tools.call(f"own/{call.name}:result", report).text, text
+        call.texts = _call(f"own/{call.name}:result", report).text, text
     # A native program that catches up has run the tool again, and must repeat its first request.
     if activation.is_native and call.texts[0] != text == call.texts[1]:
         result = errors.with_text(result, call.texts[0])
@@ -196,6 +195,13 @@ def _report(call: _Allowed, holder: dict[str, Any], field: str) -> None:
     elif call.note and isinstance(result, dict):
         result |= {"changedArguments": call.note}
     holder[field] = result
+
+
+def _call(name: str, arguments: dict[str, Any]) -> Any:
+    # The component of a program without rules may lack this interface.
+    from manes import tools
+
+    return tools.call(name, arguments)
 
 
 def _history(route: Route, body: dict[str, Any]) -> list[Any]:
