@@ -134,16 +134,19 @@ impl Transcript {
         }
     }
 
-    /// True if the program has got the result of this request, and has not given it up.
+    /// True if the program has got the result of this request or is still owed that of an effect, and has not given it up.
     pub(crate) fn was_awaited(&self, id: u64) -> bool {
         let cancels = |message: &Value| {
             number(message, "id") == Some(id)
                 && message.field("kind").and_then(Value::as_str) == Some(CANCEL)
         };
-        self.answers
+        let mut answers = self
+            .answers
             .iter()
-            .any(|answer| answer.id == id && answer.is_result())
-            && !self.messages.iter().any(cancels)
+            .filter(|answer| answer.id == id)
+            .peekable();
+        let is_owed = answers.peek().is_none() && self.effects.contains(&id);
+        (is_owed || answers.any(Answer::is_result)) && !self.messages.iter().any(cancels)
     }
 
     /// The times of the first line and of the last answer, since 1970.
@@ -181,6 +184,18 @@ impl Transcript {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_write_in_flight_is_awaited_until_it_is_cancelled() {
+        let mut transcript = Transcript::default();
+        for id in [1, 2] {
+            transcript.add(id, Message::new("http.send", &Json::Null));
+        }
+        transcript.effects.insert(2);
+        assert_eq!([1, 2].map(|id| transcript.was_awaited(id)), [false, true]);
+        transcript.add(2, Message::new(CANCEL, &Json::Null));
+        assert!(!transcript.was_awaited(2));
+    }
 
     #[test]
     fn a_resumed_transcript_has_the_same_requests() {
