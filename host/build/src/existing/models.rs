@@ -29,7 +29,11 @@ const PROVIDERS: [(&str, &[&str], &[&str]); 11] = [
         &["google", "google_genai", "google-genai", "google-gla"],
         &["gemini-", "text-embedding-00"],
     ),
-    ("deepseek", &[], &["deepseek-chat", "deepseek-reasoner"]),
+    (
+        "deepseek",
+        &[],
+        &["deepseek-chat", "deepseek-reasoner", "deepseek-v"],
+    ),
     ("mistral", &["mistralai"], &[]),
     ("xai", &[], &["grok-"]),
     ("groq", &[], &[]),

@@ -56,9 +56,10 @@ impl Draft {
         if mode == Mode::Native {
             draft.add_native(name);
         }
-        draft.add_models(survey, &variables);
+        let sorted = variables.sort(survey);
+        draft.add_models(survey, &variables, &sorted.secrets);
         let mut fields = entry.input.iter().flat_map(|input| input.values());
-        let is_chat = fields.any(|value| value == "{messages}");
+        let is_chat = fields.any(|value| value == "{messages}" || value == "{history}");
         let thread = (survey.remembers || is_chat || !survey.keep.is_empty()).then_some("thread/*");
         let store = ["user/store/*", "agent/store/*"].into_iter();
         let store = store.filter(|_| survey.uses_store);
@@ -84,7 +85,6 @@ impl Draft {
             });
         }
         draft.steps.extend_from_slice(&entry.steps);
-        let sorted = variables.sort(survey);
         if !sorted.settings.is_empty() || !sorted.unknown.is_empty() {
             draft.agent += "# The values of these variables are recorded. A credential belongs in `secrets`.\n";
             draft.agent += &line("env", &sorted.settings);
@@ -115,8 +115,18 @@ impl Draft {
         );
     }
 
-    fn add_models(&mut self, survey: &Survey, variables: &Variables) {
-        let named = survey.store_model.iter().chain(variables.models());
+    fn add_models(&mut self, survey: &Survey, variables: &Variables, secrets: &[Secret]) {
+        // The survey adds the provider if it knows the client's address: `openai/gpt-oss-20b` may run at Groq.
+        let with_provider = |model: &String| {
+            survey
+                .texts
+                .iter()
+                .find(|text| text.split_once(':').is_some_and(|(_, name)| name == model))
+        };
+        let set = variables
+            .models()
+            .map(|model| with_provider(model).unwrap_or(model));
+        let named = survey.store_model.iter().chain(set);
         let found = models::named_in(named.chain(&survey.texts));
         // A guess must not send prompts to a provider that the program does not use.
         let is_sure = !survey.has_own_address && !variables.has_own_address();
@@ -148,11 +158,23 @@ impl Draft {
         if let Some(provider) = provider {
             self.others += "\n# The host reads the usual variable of the provider, such as OPENAI_API_KEY. The program never sees the key.\n\
                             # A model with a `url` gets no such variable: give it key = \"secret:NAME\", and name the variable in [secret.NAME].";
-            self.others
-                .extend(usable.iter().map(|model| format!("\n{}", model.section())));
             let key = models::key_of(provider);
             let has_other = provider == "gemini" && variables.is_set("GOOGLE_API_KEY");
-            if provider != "ollama" && !has_other && !variables.is_set(&key) {
+            let lacks_key = provider != "ollama" && !has_other && !variables.is_set(&key);
+            let own = Vec::from_iter(secrets.iter().filter(|secret| {
+                secret.is_of_model()
+                    && check_name(&secret.name).is_ok()
+                    && variables.is_set(&secret.variable)
+            }));
+            // One of several keys may belong to another provider.
+            let own = own.first().filter(|_| lacks_key && own.len() == 1);
+            for model in &usable {
+                self.others += &format!("\n{}", model.section());
+                let own = own.filter(|_| model.provider == provider);
+                self.others
+                    .extend(own.map(|secret| line("key", &format!("secret:{}", secret.name))));
+            }
+            if lacks_key && own.is_none() {
                 self.steps
                     .push(format!("set {key}, in the environment or in .env"));
             }
@@ -181,7 +203,7 @@ impl Draft {
     fn add_tools(&mut self, survey: &Survey) {
         if survey.asks {
             self.agent += &line("tools", &["people/staff"]);
-            self.others += "\n# The people who answer the interrupts of the graph, with `manes answer`.\n[people.staff]\n";
+            self.others += "\n# The people who answer the questions of the program, with `manes answer`.\n[people.staff]\n";
         }
         self.agent += "# To limit a tool of the program, add \"own/NAME\" to `tools`, and restrict it:\n\
             # restrict = [\"own/refund only if amount > 0\", \"own/refund ask if amount > 50\"]\n";
@@ -278,6 +300,23 @@ mod tests {
                 .model
                 .is_empty()
         );
+    }
+
+    #[test]
+    fn a_model_gets_the_provider_and_the_key_of_its_client() {
+        let files = [(".env", "MODEL=openai/gpt-oss-20b\nLLM_API_KEY=canary")];
+        let survey = json!({
+            "texts": ["groq:openai/gpt-oss-20b"], "packages": ["langchain_groq"],
+            "variables": ["LLM_API_KEY"], "key_variables": ["LLM_API_KEY"],
+        });
+        let (manifest, draft) = drafted(&files, survey);
+        assert_eq!(manifest.model["default"].uses, "groq/openai/gpt-oss-20b");
+        assert_eq!(manifest.agent["a"].secrets, ["llm"]);
+        assert_eq!(manifest.secret["llm"].to, ["https://nowhere.invalid/"]);
+        for part in ["\nkey = \"secret:llm\"", "\"default/service_tier\""] {
+            assert!(draft.text().contains(part), "{}", draft.text());
+        }
+        assert!(draft.steps.is_empty(), "{:?}", draft.steps);
     }
 
     #[test]

@@ -27,6 +27,8 @@ pub struct Entry {
     pub about: String,
     /// The entry with the lowest rank is the likeliest one.
     pub rank: u32,
+    /// True for a mere helper, which is offered only if nothing else fits.
+    pub is_unlikely: bool,
     /// The request for a web app.
     pub route: Option<String>,
     /// The arguments of a command.
@@ -79,6 +81,8 @@ pub struct Survey {
     pub(super) texts: Vec<String>,
     pub(super) packages: Vec<String>,
     pub(super) variables: Vec<String>,
+    /// Those of them from which a client of a model gets its key.
+    pub(super) key_variables: Vec<String>,
     pub(super) urls: Vec<String>,
     /// A client of a model gets another address than that of its provider.
     pub(super) has_own_address: bool,

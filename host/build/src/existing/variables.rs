@@ -45,6 +45,9 @@ const SERVICES: [(&str, &str, &str); 7] = [
     ("SLACK", "https://slack.com/api/", "authorization"),
 ];
 
+/// A granted secret needs an address, and no request can reach this one.
+const NOWHERE: &str = "https://nowhere.invalid/";
+
 /// A section `[secret.NAME]`.
 #[derive(Debug)]
 pub(super) struct Secret {
@@ -56,6 +59,11 @@ pub(super) struct Secret {
 }
 
 impl Secret {
+    /// True for the key of a model, which only the host sends.
+    pub(super) fn is_of_model(&self) -> bool {
+        self.to == [NOWHERE]
+    }
+
     pub(super) fn section(&self) -> String {
         let to = match self.to.is_empty() {
             true => line("to", &["https://HOST/"]),
@@ -63,7 +71,13 @@ impl Secret {
         };
         let header = self.header.map(|header| line("header", header));
         let keys = line("env", &self.variable) + &to + &header.unwrap_or_default();
-        format!("[secret.{}]\n{keys}", self.name)
+        let about = match self.is_of_model() {
+            true => {
+                "# The program's client of a model reads this variable. It gets a reference that it can send nowhere.\n"
+            }
+            false => "",
+        };
+        format!("{about}[secret.{}]\n{keys}", self.name)
     }
 }
 
@@ -175,6 +189,7 @@ impl Variables {
                 variable: variable.clone(),
                 to: match service {
                     Some((_, to, _)) => vec![(*to).to_owned()],
+                    None if survey.key_variables.contains(variable) => vec![NOWHERE.to_owned()],
                     None => of_one_service(own.collect()),
                 },
                 header: service

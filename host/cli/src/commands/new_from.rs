@@ -255,6 +255,11 @@ impl Project {
     /// Takes the likeliest entry. If several are as likely, it asks, or lists them.
     fn choose(&self, mut entries: Vec<Entry>, place: &Path) -> anyhow::Result<Entry> {
         entries.sort_by_key(|entry| entry.rank);
+        let first = entries
+            .first()
+            .filter(|first| !first.is_unlikely)
+            .map(|first| first.rank);
+        entries.retain(|entry| !entry.is_unlikely || first.is_none_or(|rank| rank == entry.rank));
         let Some(best) = entries.first() else {
             return Err(usage(format!(
                 "{} has no graph, agent, web app, function or script that could get an event; name one, as in \
