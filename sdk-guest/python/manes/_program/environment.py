@@ -11,7 +11,10 @@ DEFAULTS = {
     # Telemetry.
     "ANONYMIZED_TELEMETRY": "false",
     "DO_NOT_TRACK": "1",
+    "LOGFIRE_SEND_TO_LOGFIRE": "false",
     "OTEL_SDK_DISABLED": "true",
+    # logfire would recurse without end over the missing sources of the sandbox's libraries.
+    "LOGFIRE_INSPECT_ARGUMENTS": "false",
     # litellm would download these tables.
     "LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS": "True",
     "LITELLM_LOCAL_MODEL_COST_MAP": "True",
