@@ -103,7 +103,7 @@ def _adapt_sqlite(sqlite3: Any) -> None:
     def connect(real: Any, database: Any, *given: Any, **named: Any) -> Any:
         _check(os.fsdecode(database).removeprefix("file:").partition("?")[0])
         connection = real(database, *given, **named)
-        databases.paths[id(connection)] = ""
+        databases.note(connection, database)
         return connection
 
     wrap(sqlite3, "connect", connect)

@@ -14,6 +14,8 @@ from manes._program.hooks import replace
 _kept: dict[str, Any] = {}
 #: The file in memory of each connection, by its id. SQLite does not name such a file.
 paths: dict[int, str] = {}
+#: The ids of the connections to databases without a file, the oldest first.
+_without_file: dict[int, None] = {}
 
 
 def adapt(sqlite3: Any) -> None:
@@ -27,7 +29,7 @@ def adapt(sqlite3: Any) -> None:
 
         def opened(address: Any, is_uri: bool, file: str = "") -> Any:
             connection = real(address, *arguments, uri=is_uri, **options)
-            paths[id(connection)] = file
+            note(connection, database, file)
             return connection
 
         if path in ("", ":memory:") or query.get("mode") == "memory" or "vfs" in query:
@@ -45,6 +47,24 @@ def adapt(sqlite3: Any) -> None:
     scratch.before_rename.append(write_back)
     replace(sqlite3, connect=connect)
     replace(sqlite3.dbapi2, connect=connect)
+
+
+def note(connection: object, database: Any, file: str = "") -> None:
+    """Call this for each new connection, with the name that the program has given."""
+    paths[id(connection)], name = file, os.fsdecode(database)
+    _without_file.pop(id(connection), None)
+    if not name or ":memory:" in name or "mode=memory" in name:
+        _without_file[id(connection)] = None
+
+
+def without_file() -> list[Any]:
+    """Returns the open connections to databases without a file, the oldest first."""
+    found = {}
+    for each in _connections() if _without_file else ():
+        with contextlib.suppress(each.ProgrammingError):
+            if each.total_changes >= 0:
+                found[id(each)] = each
+    return [found[each] for each in _without_file if each in found]
 
 
 def changes() -> int:

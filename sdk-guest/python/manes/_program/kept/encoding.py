@@ -17,6 +17,9 @@ import types
 from collections.abc import Mapping
 from typing import Any
 
+from manes._program import activation
+from manes._program.kept import clients
+
 #: Packages whose objects are connections, or state that Manes lends in another way.
 MACHINERY = frozenset(
     "_thread aiohttp asyncio concurrent fastapi httpcore httpx langgraph langsmith logging manes "
@@ -49,6 +52,8 @@ class Encoder:
 
     def __init__(self, paths: Mapping[int, str]) -> None:
         self._paths = paths
+        #: Whether to keep what an agent holds beside its data: the clients of providers, and its own methods.
+        self.with_clients = False
         #: The number of each new object. It stays alive here, so that no other one gets its id.
         self._seen: dict[int, tuple[int, object]] = {}
 
@@ -90,6 +95,11 @@ class Encoder:
 
     def _object(self, value: Any) -> Any:
         kind = type(value)
+        if self.with_clients and (client := clients.describe(value)):
+            return client
+        if self.with_clients and kind is types.MethodType:
+            if _own_method(value.__self__, value.__name__) == value:
+                return {"method": value.__name__, "of": self._encode(value.__self__)}
         is_code = isinstance(value, type | types.FunctionType | types.MethodType)
         if is_code or kind.__module__.partition(".")[0] in MACHINERY:
             raise TypeError(f"it holds an object of the type {kind.__name__}")
@@ -134,6 +144,10 @@ class Decoder:
                 return tuple(map(self.decode, items))
             case {"class": name}:
                 return _called(name)
+            case {"client": _}:
+                return clients.make(given)
+            case {"method": name, "of": owner}:
+                return _own_method(self.decode(owner), name)
             case {"dict": pairs}:
                 self._seen.append(value := {})
                 value.update((self.decode(key), self.decode(item)) for key, item in pairs)
@@ -178,6 +192,13 @@ class Decoder:
         if not all(hasattr(value, name) for name in stored):
             raise LookupError(f"the same fields in the class {kind.__name__}")
         return value
+
+
+def _own_method(owner: object, name: str) -> types.MethodType:
+    function = getattr(type(owner), name, None)
+    if not isinstance(function, types.FunctionType) or function.__code__.co_filename not in activation.own_files:
+        raise LookupError(f"the method {name}")
+    return types.MethodType(function, owner)
 
 
 def _name(kind: type) -> str:

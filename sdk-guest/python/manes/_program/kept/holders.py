@@ -1,8 +1,10 @@
 """The things in which a program changes something: collections, dictionaries, objects and scopes."""
 
+import contextlib
 import json
 import operator
 import re
+import sys
 import zlib
 from collections import deque
 from collections.abc import Iterator, MutableMapping
@@ -165,6 +167,31 @@ class Value(Fields):
         except TypeError:
             return False
         return True
+
+
+class Database(Entries):
+    """A connection to a SQLite database without a file. Once that has changed, all of it is kept."""
+
+    def read(self) -> dict[Any, Any]:
+        found = {"rows": self.content.total_changes}
+        # Only the thread of the connection may ask this.
+        with contextlib.suppress(self.content.Error):
+            cursor = self.content.cursor()
+            cursor.row_factory = None
+            found["schema"] = cursor.execute("PRAGMA schema_version").fetchall()
+        return found
+
+    def changes(self) -> Iterator[Change]:
+        if self.read() != self.before:
+            yield "set", "content", self.content.serialize()
+
+    def apply(self, change: Change) -> None:
+        self.before = {}
+        self.content.commit()
+        # Unlike `deserialize`, a backup also reaches the other connections to a shared database.
+        with contextlib.closing(sys.modules["sqlite3"].Connection(":memory:")) as copy:
+            copy.deserialize(change[2])
+            copy.backup(self.content)
 
 
 def _is_same(old: object, new: object) -> bool:

@@ -21,10 +21,10 @@ def own_modules() -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 class Unseen:
-    """Watches databases in memory, cached functions, large collections and modules that are imported late."""
+    """Watches new databases in memory, cached functions, large collections and modules that are imported late."""
 
-    def __init__(self, modules: Container[str]) -> None:
-        self._modules = modules
+    def __init__(self, modules: Container[str], connections: list[Any]) -> None:
+        self._modules, self._connections = modules, connections
         self._watched: list[tuple[str, Any, tuple[int, str]]] = []
 
     def watch(self, path: str, value: Any) -> None:
@@ -32,12 +32,6 @@ class Unseen:
         self._watched.append((path, value, self._measure(value)))
 
     def _measure(self, value: Any) -> tuple[int, str]:
-        if hasattr(value, "total_changes"):
-            has_file = (
-                databases.paths.get(id(value))
-                or value.execute("PRAGMA database_list").fetchone()[2]
-            )
-            return 0 if has_file else value.total_changes, "it is a database without a file"
         if hasattr(value, "cache_info"):
             return sum(map(self._is_state, _singletons(value))), "a cached function has made it"
         return len(value), "it is too large"
@@ -53,6 +47,8 @@ class Unseen:
             with contextlib.suppress(Exception):
                 if self._measure(value) != before:
                     yield path, before[1]
+        if any(each.total_changes and each not in self._connections for each in databases.without_file()):
+            yield ":memory:", "it is a database without a file that the program opens only after its start"
         for module, variables in own_modules():
             if module not in self._modules:
                 source = Path(variables["__file__"]).read_text(errors="replace")

@@ -5,16 +5,18 @@ in every event, and only what has changed in it is kept. An edit of a prompt sti
 """
 
 import contextlib
+import gc
 import sys
+import threading
 from collections import deque
-from collections.abc import MutableMapping
-from types import CellType, FrameType, FunctionType, ModuleType
+from collections.abc import Iterator, MutableMapping
+from types import CellType, CoroutineType, FrameType, FunctionType, ModuleType
 from typing import Any
 
-from manes._program import activation
+from manes._program import activation, databases
 from manes._program.kept import unseen
 from manes._program.kept.encoding import MACHINERY, Decoder, Encoder, is_plain
-from manes._program.kept.holders import COLLECTIONS, Entries, Fields, Items, Scope, Value
+from manes._program.kept.holders import COLLECTIONS, Change, Database, Entries, Fields, Items, Scope, Value
 
 
 class Variables:
@@ -29,7 +31,10 @@ class Variables:
         self._holders: dict[str, Items | Entries] = {}
         #: The dictionaries of libraries, which are mostly caches.
         self._caches: set[str] = set()
-        self._unseen = unseen.Unseen(self._modules)
+        connections = databases.without_file()
+        self._unseen = unseen.Unseen(self._modules, connections)
+        for number, connection in enumerate(connections):
+            self._holders[f":memory:{number or ''}"] = Database(connection)
         self._pending: deque[tuple[str, Any, bool]] = deque()
         for name, scope in scopes.items():
             self._hold(name, Scope(scope, activation.is_script), True)
@@ -72,9 +77,9 @@ class Variables:
                 self._hold(path, Fields(value, True), True)
         elif package in ("fastapi", "starlette") and "state" in vars(value):
             self._follow(path, {"state": value.state._state}, is_own)
-        elif package in ("functools", "sqlite3"):
+        elif package == "functools":
             self._unseen.watch(path, value)
-        elif package not in (*MACHINERY, "builtins"):
+        elif package not in (*MACHINERY, "builtins", "sqlite3"):
             if kind.__module__ in self._modules or (is_own and package == "types"):
                 self._hold(path, Fields(value, True), True)
             elif self._with_libraries:
@@ -85,6 +90,9 @@ class Variables:
         for path, holder in self._holders.items():
             if type(holder) in (Entries, Items) and len(holder.content) > len(holder.before):
                 return shown(path)
+            if isinstance(holder, Database) and holder.content in databases.without_file():
+                if holder.read() != holder.before:
+                    return shown(path)
         return None
 
     def changes(self) -> tuple[list[Any], list[str]]:
@@ -93,11 +101,29 @@ class Variables:
         for name, scope in _scopes().items():
             if name in self._holders:
                 self._holders[name].content = scope
-        encoder, found, lost = Encoder(self._paths), [], list(self._unseen.changes())
+        changed, lost = {}, list(self._unseen.changes())
         for path, holder in self._holders.items():
-            names = isinstance(holder, Fields | Scope)
+            try:
+                changed[path] = sorted(holder.changes(), key=lambda each: isinstance(each[-1], bool))
+            except Exception as error:
+                lost.append((path, f"it cannot be read: {error}"))
+            if isinstance(holder, Value):
+                why = "its object also holds something that is no data, such as a lock"
+                lost += [(f"{path}.{name}", why) for name in holder.lost_numbers()]
+        found, refused = self._encode(changed, with_clients=True)
+        if refused:
+            # A program that finds its client would skip the setup which also makes the lost object.
+            found, refused = self._encode(changed, with_clients=False)
+        lost += [(path, "the program has too many objects") for path, *_ in list(self._pending)[:1]]
+        return found, [f"{shown(path)}, because {why}" for path, why in lost + refused]
+
+    def _encode(self, changed: dict[str, list[Change]], with_clients: bool) -> tuple[list[Any], list[tuple[str, str]]]:
+        encoder, found, lost = Encoder(self._paths), [], list[tuple[str, str]]()
+        for path, changes in changed.items():
+            names = isinstance(self._holders[path], Fields | Scope)
+            encoder.with_clients = with_clients and path not in self._caches
             before = len(lost)
-            for change in sorted(holder.changes(), key=lambda each: isinstance(each[-1], bool)):
+            for change in changes:
                 try:
                     if len(lost) > before and isinstance(change[-1], bool):
                         raise TypeError("it may claim that something is ready which is not")
@@ -105,16 +131,15 @@ class Variables:
                 except TypeError as error:
                     if path not in self._caches:
                         lost.append((f"{path}.{change[1]}" if names else path, str(error)))
-            if isinstance(holder, Value):
-                why = "its object also holds something that is no data, such as a lock"
-                lost += [(f"{path}.{name}", why) for name in holder.lost_numbers()]
-        lost += [(path, "the program has too many objects") for path, *_ in list(self._pending)[:1]]
-        return found, [f"{shown(path)}, because {why}" for path, why in lost]
+        return found, lost
 
     def apply(self, changes: list[Any]) -> list[str]:
         """Makes the changes, and returns the paths where they no longer fit. After a LookupError, it has made none."""
         decoder = Decoder(self._objects)
-        decoded = [(path, self._holders[path], decoder.decode(change)) for path, change in changes]
+        try:
+            decoded = [(path, self._holders[path], decoder.decode(change)) for path, change in changes]
+        except (AttributeError, ImportError, RuntimeError, TypeError, ValueError) as error:
+            raise LookupError(f"a way to restore one of its objects ({error})") from error
         loaded = [path for path, holder, change in decoded if holder.is_loaded(change)]
         unfit = [path for path, holder, change in decoded if not holder.fits(change)]
         skipped = tuple(f"{path}." for path in [*loaded, *unfit])
@@ -127,13 +152,26 @@ class Variables:
 def _scopes() -> dict[str, MutableMapping[str, Any]]:
     """Returns the variables of the program's modules, and of its functions that have not returned."""
     found: dict[str, MutableMapping[str, Any]] = dict(unseen.own_modules())
-    frame: FrameType | None = sys._getframe() if activation.is_script else None
-    while frame:
+    for frame in _frames() if activation.is_script else ():
         code = frame.f_code
         if code.co_filename in activation.own_files and code.co_name != "<module>":
             found.setdefault(f"{frame.f_globals['__name__']}.{code.co_qualname}()", locals_of(frame))
-        frame = frame.f_back
     return dict(sorted(found.items()))
+
+
+def _frames() -> Iterator[FrameType]:
+    """An asynchronous chat asks in another thread, while its coroutines wait."""
+    yield from _callers(sys._getframe())
+    if threading.current_thread() is not threading.main_thread():
+        coroutines = [each for each in gc.get_objects() if type(each) is CoroutineType]
+        yield from filter(None, (each.cr_frame for each in coroutines))
+        yield from _callers(sys._current_frames().get(threading.main_thread().ident or 0))
+
+
+def _callers(frame: FrameType | None) -> Iterator[FrameType]:
+    while frame:
+        yield frame
+        frame = frame.f_back
 
 
 def locals_of(frame: FrameType) -> MutableMapping[str, Any]:
