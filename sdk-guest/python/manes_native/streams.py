@@ -16,6 +16,8 @@ from manes_native.wrapping import wrap
 
 #: Colours, movements of the cursor, titles and links.
 _FOR_TERMINAL = re.compile(rb"\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(\x07|\x1b\\)")
+#: What a spinner or a progress bar has written over.
+_OVERWRITTEN = re.compile(rb"(?m)^.*\r(?=[^\r\n])")
 
 
 class _Printed(io.RawIOBase):
@@ -52,7 +54,8 @@ class _OfScript(io.FileIO):
         super().__init__(descriptor, "r+", closefd=False)
 
     def getvalue(self) -> bytes:
-        return _FOR_TERMINAL.sub(b"", os.pread(self.fileno(), os.fstat(self.fileno()).st_size, 0))
+        printed = os.pread(self.fileno(), os.fstat(self.fileno()).st_size, 0)
+        return _OVERWRITTEN.sub(b"", _FOR_TERMINAL.sub(b"", printed))
 
     def close(self) -> None:
         """As above."""

@@ -24,7 +24,7 @@ async def request(app: Any, event: Event, thread: kept.Thread) -> Draft:
     if not (field := turn.messages_field(event)):
         return await _request(app, event, thread, data)
     chat = turn.Turn(event)
-    reply = await _request(app, event, thread, data | {field: chat.messages})
+    reply = await _request(app, event, thread, data | chat.for_field(field))
     if isinstance(reply.data, str):
         reply = values.draft(reply.topic, replies.text_of(reply.data, reply.content_type))
         chat.keep_answer(str(reply.data))

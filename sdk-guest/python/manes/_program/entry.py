@@ -146,7 +146,7 @@ def _call(module: str, name: str, event: Event, thread: kept.Thread) -> Any:
     data, field = turn.data(event), turn.messages_field(event)
     chat = turn.Turn(event) if field else None
     arguments, options = values.arguments(
-        entry, event, data | {field: chat.messages} if chat else data
+        entry, event, data | chat.for_field(field) if chat and field else data
     )
     with thread.variables(with_libraries=True):
         result = entry(*arguments, **options)

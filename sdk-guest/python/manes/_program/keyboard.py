@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from manes import _call
 from manes._event import Event
-from manes._program import activation, databases, kept, turn
+from manes._program import activation, confirming, databases, kept, turn
 from manes._program.kept.variables import Variables
 
 _GRANT = 'add `keep = ["variables"]` and `memory = ["thread/*"]`'
@@ -32,12 +32,13 @@ def _writes() -> tuple[int, int]:
 
 
 class Keyboard:
-    """``forget_output`` removes what the script has printed so far."""
+    """``output`` returns what the script has printed so far, and ``forget_output`` removes it."""
 
     def __init__(
-        self, event: Event, thread: kept.Thread, forget_output: Callable[[], None]
+        self, event: Event, thread: kept.Thread, output: Callable[[], str], forget_output: Callable[[], None]
     ) -> None:
         self._event, self._thread, self._forget_output = event, thread, forget_output
+        self._output = output
         self._steps, self._continues = thread.steps, bool(thread.steps)
         self.questions: list[_Question] = []
         self._is_answered = self._has_ended = False
@@ -48,9 +49,30 @@ class Keyboard:
         if not self._is_answered:
             return self._answer(question)
         if not self._has_ended:
+            if (answer := self._confirm(question)) is not None:
+                return answer
             self._has_ended = True
             self._end(question)
         raise Unanswered(prompt)
+
+    def _confirm(self, asked: _Question) -> str | None:
+        """No later event could answer a confirmation that follows a request, so people do."""
+        is_known = any((each.place, each.prompt) == (asked.place, asked.prompt) for each in self.questions)
+        if is_known or not self._has_acted():
+            return None
+        printed = self._output()
+        # Some libraries print the question themselves.
+        if not (words := confirming.choices(asked.prompt.strip() or printed)):
+            return None
+        answer = confirming.ask(printed + asked.prompt, *words)
+        if answer is None:
+            activation.warn_once(
+                f"the script asks for a confirmation{asked.place}; to let people answer it, "
+                'grant `tools = ["people/GROUP"]` and add `[people.GROUP]`'
+            )
+        else:
+            print(asked.prompt + answer)
+        return answer
 
     def _answer(self, question: _Question) -> str:
         number = len(self.questions)

@@ -56,7 +56,11 @@ def run(name: str, main: Callable[[], object], event: Event, thread: kept.Thread
         printed.seek(0)
         printed.truncate()
 
-    keyboard = None if arguments is None else Keyboard(event, thread, forget_output)
+    def so_far() -> str:
+        sys.stdout.flush()
+        return printed.getvalue().decode(errors="replace")
+
+    keyboard = None if arguments is None else Keyboard(event, thread, so_far, forget_output)
     if arguments is None:
         sys.argv[:] = [name, text] if text and not is_binary else [name]
     else:

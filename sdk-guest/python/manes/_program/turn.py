@@ -41,7 +41,7 @@ def data(event: Event) -> Any:
     value, template = values.data(event), settings.get("input")
     if template is None or isinstance(value, dict):
         return value
-    if value and "{text}" not in json.dumps(template) and not messages_field(event):
+    if value and "{text}" not in json.dumps(template) and "{messages}" not in template.values():
         activation.warn_once(
             '`input` has neither "{text}" nor a field "{messages}", so the program does not get the text'
         )
@@ -49,9 +49,9 @@ def data(event: Event) -> Any:
 
 
 def messages_field(event: Event) -> str | None:
-    """Returns the field of ``input`` that gets the whole conversation, if the event is a text."""
+    """Returns the field of ``input`` that gets the conversation, if the event is a text."""
     template = {} if isinstance(values.data(event), dict) else settings.get("input") or {}
-    return next((name for name, value in template.items() if value == "{messages}"), None)
+    return next((name for name, value in template.items() if value in ("{history}", "{messages}")), None)
 
 
 def thread_place() -> str | None:
@@ -106,6 +106,10 @@ class Turn:
         """The conversation with the new message, for an entry that keeps none itself."""
         activation.has_history = bool(self.state or values.history_of(self.event))
         return [*(self.state or []), *self.history, {"role": "user", "content": self.text}]
+
+    def for_field(self, field: str) -> dict[str, Any]:
+        """Returns a field of ``input`` with the conversation. ``{history}`` leaves out the new message."""
+        return {field: self.messages[:-1] if settings.get("input")[field] == "{history}" else self.messages}
 
     def keep_answer(self, answer: str) -> None:
         """Keeps these messages and their answer."""
