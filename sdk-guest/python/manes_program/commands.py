@@ -10,9 +10,11 @@ import manes_build
 
 from manes_program import Problem, bundle, entries, libraries, obstacles, private, survey
 from manes_program.component import Component
+from manes_program.entries.commands import confirms
 from manes_program.own import plan
 from manes_program.packages import Installed
 from manes_program.sources import Sources
+from manes_program.syntax import nodes_in
 from manes_program.virtual import prefer_python_of, site_of
 
 
@@ -35,7 +37,7 @@ def interfaces(project: Path, source: str) -> list[str]:
     if "mcp" in installed.modules:
         # An MCP client gets the tools of the host.
         modules.add("manes.tools")
-    if any(plan.wanted()):
+    if any(plan.wanted()) or any(confirms(nodes_in(each.tree)) for each in sources.outlines.values()):
         modules.add("manes.tools")
     used = {known[module] for module in modules}
     started = {

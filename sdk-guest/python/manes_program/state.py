@@ -11,6 +11,9 @@ from manes_program.syntax import Function, keyword, last_name, literal, nodes_in
 
 _CHANGING = {"add", "append", "extend", "insert", "pop", "remove", "setdefault", "update"}
 _SAVERS = {"AsyncSqliteSaver", "DatabaseSessionService", "SQLiteSession", "SqliteSaver"}
+_SAVERS |= {"FileChatMessageHistory", "FileSessionManager", "SqliteDatabase", "SqliteDb", "TinyDB", "shelve"}
+_READING = {"DictReader", "load", "loads", "read", "read_csv", "read_text", "reader", "readlines", "safe_load"}
+_WRITING = {"FileManagementToolkit", "ShellTool", "WriteFileTool", "to_csv", "to_excel", "write_bytes", "write_text"}
 _OF_CONVERSATION = re.compile(r"(chat|conversation|history|memory|message|session|turn)s?$")
 #: Classes of libraries whose objects collect a conversation.
 _REMEMBERING = re.compile(r".*(Agent|Chat|History|Memory|Runner|SessionService)|start_chat")
@@ -29,19 +32,22 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
     else:
         is_lent = not entry and last_name(value) not in APPS
         has_state = any(_shared(trees, is_lent or function.endswith("()")))
-        has_state |= _remembers_in_object(nodes, function)
-    reads_back = any(map(_writes, calls)) and not names.isdisjoint({"exists", "is_file", "isfile"})
-    # A program that creates its tables expects to find them again.
-    texts = (node.value for node in nodes if isinstance(node, ast.Constant))
-    has_tables = "sqlite3" in names and any(
-        "table if not exists" in str(each).lower() for each in texts
-    )
-    has_files = (
-        bool(names & _SAVERS)
-        or has_tables
-        or (reads_back and not names.isdisjoint({"load", "loads"}))
-    )
+        has_state |= _remembers_in_object(nodes, function) or any(map(_collects, nodes))
+    has_files = _has_database(nodes, names)
+    if is_command and has_state:
+        # The tools of a chat expect to find what they have written.
+        has_files |= any(map(_writes, calls)) or not names.isdisjoint({"Popen", "popen", "subprocess", "system"})
+    else:
+        has_files |= any(map(_writes, calls)) and not names.isdisjoint(_READING)
     return ["variables"] * has_state + ["files"] * has_files
+
+
+def _has_database(nodes: list[ast.AST], names: set[str]) -> bool:
+    """Returns whether the program seems to change a database in a file."""
+    texts = [node.value.lower() for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]
+    is_sqlite = bool(names & {"aiosqlite", "sqlite3"}) or any(each.startswith("sqlite") for each in texts)
+    changes = "commit" in names or any("create table" in each or "insert into" in each for each in texts)
+    return bool(names & _SAVERS) or "create_all" in names or (is_sqlite and changes)
 
 
 def _remembers_in_object(nodes: list[ast.AST], function: str) -> bool:
@@ -49,6 +55,18 @@ def _remembers_in_object(nodes: list[ast.AST], function: str) -> bool:
     is_method = any(isinstance(node, Function) and function.endswith(f".{node.name}") for node in nodes)
     stored = (node.attr for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
     return is_method and any(map(_OF_CONVERSATION.search, stored))
+
+
+def _collects(node: ast.AST) -> bool:
+    """Returns whether a node opens a database in memory, or is a function that changes a lasting value."""
+    if isinstance(node, ast.Constant):
+        return isinstance(node.value, str) and node.value.endswith((":memory:", "sqlite://"))
+    if not isinstance(node, Function) or node.name == "__init__":
+        return False
+    inner = nodes_in(node)
+    lasting = {name for each in inner if isinstance(each, ast.Global) for name in each.names}
+    lasting |= {each.attr for each in inner if isinstance(each, ast.Attribute) and last_name(each.value) == "self"}
+    return not lasting.isdisjoint(map(_changed, inner))
 
 
 def _shared(trees: list[ast.Module], is_lent: bool) -> Iterator[object]:
@@ -72,11 +90,12 @@ def _changed(node: ast.AST) -> str:
     match node:
         case ast.Call(ast.Attribute(owner, method)) if method in _CHANGING:
             return last_name(owner)
-        case ast.Subscript(owner, _, ast.Store()):
+        case ast.Subscript(owner, _, ast.Store()) | ast.AugAssign(owner):
             return last_name(owner)
     return ""
 
 
 def _writes(call: ast.Call) -> bool:
-    mode = literal(keyword(call, "mode") or next(iter(call.args[-1:]), None))
-    return last_name(call) == "write_text" or (last_name(call) == "open" and mode in ("a", "w"))
+    modes = (str(literal(each)) for each in [keyword(call, "mode"), *call.args[:2]])
+    is_opened = last_name(call) == "open" and any(re.fullmatch(r"[awx][bt+]*|rb?\+b?", each) for each in modes)
+    return is_opened or last_name(call) in _WRITING

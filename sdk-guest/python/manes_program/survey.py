@@ -8,13 +8,11 @@ from typing import Any
 from manes._program.frameworks import FRAMEWORKS
 
 from manes_program import bundle, libraries, state
+from manes_program.clients import Clients
+from manes_program.entries import commands
 from manes_program.sources import Sources
 from manes_program.syntax import calls_in, keyword, last_name, literal, nodes_in
 
-#: The classes of models whose own names do not show their provider, by a word in the class.
-_PROVIDERS = ("ollama", "groq", "mistral", "openrouter", "together", "fireworks")
-_ADDRESSES = ("api_base", "azure_endpoint", "base_url", "openai_api_base")
-_HAS_OWN_ADDRESS = re.compile(r"Azure.*(OpenAI|Chat)|Bedrock|Vertex")
 _MODEL_IN_DATA = re.compile(r"^[\s\"-]*(?:llm|model)\"?\s*[:=]\s*[\"']?([\w.:/-]+)", re.MULTILINE)
 #: The classes of LlamaIndex and LangChain, which have the same default model.
 _EMBEDDINGS = ("OpenAIEmbedding", "OpenAIEmbeddings")
@@ -32,7 +30,10 @@ def of(sources: Sources) -> dict[str, object]:
     """Returns the fields of ``Survey`` in the host, except for the obstacles."""
     trees = [outline.tree for outline in sources.outlines.values()]
     nodes = [node for tree in trees for node in nodes_in(tree)]
-    calls = [node for node in nodes if isinstance(node, ast.Call)]
+    clients = Clients(trees)
+    models = clients.models()
+    scripts = {"__main__", *(function for _, function in commands.console_scripts(sources.project))}
+    function = "__main__" if sources.function in scripts else sources.function
     # Templates pass empty lists of interrupts.
     used = (node for node in nodes if not isinstance(node, ast.keyword) or literal(node.value) != [])
     words = {last_name(node) or getattr(node, "arg", "") for node in used}
@@ -45,9 +46,12 @@ def of(sources: Sources) -> dict[str, object]:
     services = {word.lower() for name in words for word in re.findall("^[A-Z][a-z]+", name or "")}
     data = bundle.data_files(sources).get(bundle.PACKED, [])
     has_mcp = any("mcp" in " ".join(each.targets).lower() for each in sources.imports)
+    variables = sorted({*(name for node in nodes for name in _variables(node)), *_computed(sources)})
+    texts = [text for tree in trees for text in _texts(tree)]
+    texts.sort(key=lambda text: not clients.has_address or text not in models)
     return {
         "texts": [
-            *(text for tree in trees for text in _texts(tree)),
+            *(models.get(text, text) for text in texts),
             *(
                 name
                 for file in data
@@ -55,13 +59,14 @@ def of(sources: Sources) -> dict[str, object]:
             ),
         ],
         "packages": sorted(packages | services & {"brave", "exa", "firecrawl", "serper", "tavily"}),
-        "variables": sorted({*(name for node in nodes for name in _variables(node)), *_computed(sources)}),
+        "variables": variables,
+        "key_variables": clients.keys(variables),
         "urls": sorted(text for text in sources.texts if re.fullmatch(r"https?://\S+", text)),
-        "has_own_address": any(map(_has_own_address, calls)),
+        "has_own_address": clients.has_own_address(),
         "remembers": has_graph or has_agent,
-        "keep": state.to_keep(trees, sources.function),
+        "keep": state.to_keep(trees, function),
         "uses_store": has_graph and (bool(words & _STORES) or "langmem" in packages),
-        "asks": has_graph and bool(words & _INTERRUPTS),
+        "asks": (has_graph and bool(words & _INTERRUPTS)) or (function == "__main__" and commands.confirms(nodes)),
         "mcp": dict(_servers(nodes)) if has_mcp else {},
     }
 
@@ -79,29 +84,12 @@ def _texts(node: ast.AST) -> Iterator[str]:
             pass
         case ast.Call(args=[]) if last_name(node) in _EMBEDDINGS and not _may_name_model(node):
             yield "text-embedding-ada-002"
-        case ast.Call() if name := _with_provider(node):
-            yield name
         case _:
             yield from (text for inner in ast.iter_child_nodes(node) for text in _texts(inner))
 
 
 def _may_name_model(call: ast.Call) -> bool:
     return any(each.arg in (None, "model", "model_name") for each in call.keywords)
-
-
-def _with_provider(call: ast.Call) -> str | None:
-    name = literal(keyword(call, "model", "model_id", "model_name") or next(iter(call.args), None))
-    provider = literal(keyword(call, "model_provider"))
-    provider = provider or next(
-        (each for each in _PROVIDERS if each in last_name(call).lower()), None
-    )
-    return f"{provider}:{name}" if provider and isinstance(name, str) else None
-
-
-def _has_own_address(call: ast.Call) -> bool:
-    name = last_name(call)
-    is_model = re.search("Anthropic|Chat|LLM|Model|OpenAI|Provider|completion|model", name)
-    return bool(_HAS_OWN_ADDRESS.search(name) or (is_model and keyword(call, *_ADDRESSES)))
 
 
 def _variables(node: ast.AST) -> Iterator[str]:

@@ -423,3 +423,60 @@ def go(text):
 def test_a_lock_file_is_no_reason_for_the_native_mode(write):
     project = write({"a.py": "skipped = ['uv.lock']", "uv.lock": ""})
     assert commands.describe(project, "a.py", "__main__")["native_reasons"] == []
+
+
+LOOP = "while (text := input()) != 'quit': "
+
+
+@pytest.mark.parametrize(
+    ("start", "step", "args"),
+    [
+        ("p.add_argument('prompt', nargs='?')", "go(text)", []),
+        ("p.add_argument('prompt')", "go(text)", ["--", "{text}"]),
+        ("p.add_argument('--query')\np.add_argument('--chat', action='store_true')", "go(text)", ["--chat"]),
+        ("s.add_parser('chat')\na = s.add_parser('ask')\na.add_argument('query')", "go(text)", ["chat"]),
+        ("agent = Agent()", "Runner.run_sync(agent, text, context=shop)", []),
+        ("agent = Agent()", "init_db(), Runner.run_sync(agent, text)", []),
+        ("agent = Agent()", "Runner.run_sync(agent, text)", None),
+        ("def chat(text, history=None): return text", "chat(text, said)", []),
+    ],
+)
+def test_a_chat_wins_where_it_adds_a_memory_or_a_setup(write, start, step, args):
+    [entry] = best(write({"a.py": AGENTS + start + GUARD + LOOP + step}))
+    assert entry.get("args") == args
+
+
+@pytest.mark.parametrize(("question", "asks"), [("Run it? [y/N]", True), ("Ask another? (y/n)", False)])
+def test_a_confirmation_needs_people(write, question, asks):
+    assert commands.describe(write({"a.py": f"input({question!r})"}), "a.py", "__main__")["asks"] == asks
+
+
+@pytest.mark.parametrize(
+    ("client", "name", "model"),
+    [
+        ("OpenAI(base_url='https://api.deepseek.com')", "'v4'", "deepseek:v4"),
+        ("Groq()", "'openai/oss'", "groq:openai/oss"),
+        ("Groq()", "os.getenv('MODEL', 'openai/oss')", None),
+        ("OpenAI(base_url=os.getenv('URL', 'https://api.deepseek.com'))", "'v4'", None),
+        ("OpenAI(base_url=given)", "'gpt-5'", None),
+    ],
+)
+def test_a_known_address_names_the_provider(write, client, name, model):
+    found = commands.describe(write({"a.py": f"NAME = {name}\n{client}.create(model=NAME)"}), "a.py", "__main__")
+    assert (None if found["has_own_address"] else found["texts"][0]) == model
+
+
+@pytest.mark.parametrize(("field", "history"), [("content", "{history}"), ("words", None)])
+def test_a_route_gets_the_history_that_its_page_would_send(write, field, history):
+    kinds = f"class Said:\n role: str\n {field}: str\nclass Body:\n message: str\n history: list[Said] = []\n"
+    [entry] = best(write({"a.py": kinds + "app = FastAPI()\n@app.post('/chat')\ndef talk(body: Body): ..."}))
+    assert entry["input"].get("history") == history
+
+
+@pytest.mark.parametrize(
+    ("text", "keys"),
+    [("OpenAI(api_key=key)", ["KEY"]), ("WeatherProvider(api_key=key)", []), ("Groq(api_key=key), OpenAI()", [])],
+)
+def test_only_the_key_of_the_only_client_is_that_of_the_model(write, text, keys):
+    project = write({"a.py": f"key = os.getenv('KEY')\n{text}"})
+    assert commands.describe(project, "a.py", "__main__")["key_variables"] == keys

@@ -290,12 +290,6 @@ def test_what_cannot_be_kept_is_named_and_no_flag_claims_it(turn):
             "a cached function",
         ),
         ("said = [0] * 30_000\ndef f(text): said.append(text)", KEEP, "it is too large"),
-        (
-            "import sqlite3\nd = sqlite3.connect(':memory:')\nd.execute('create table a (b)')\n"
-            "def f(text):\n    d.execute('insert into a values (1)')",
-            KEEP,
-            "a database without a file",
-        ),
     ],
 )
 def test_forgetting_is_never_silent(turn, program, setting, warning):
@@ -325,6 +319,10 @@ def test_the_memory_cannot_make_the_program_call_something():
     [
         ("while True: input()", "__main__", ["variables"]),
         ("print(1)", "__main__", []),
+        ("while True: subprocess.run(await to_thread(input))", "__main__", ["variables", "files"]),
+        ("def f(text): create_engine('sqlite:///a.db').connect().commit()", "f", ["files"]),
+        ("db = sqlite3.connect(':memory:')\nagent = Agent()", "agent", ["variables"]),
+        ("class Cart:\n def put(self, a): self.items.append(a)\nagent = Agent()", "agent", ["variables"]),
         ("seen = []\ndef f(text): seen.append(text)", "f", ["variables"]),
         ("prices = {}\ndef f(text): return prices[text]", "f", []),
         ("cart = {}\ndef add(a): cart[a] = 1\ngraph = create_agent()", "graph", ["variables"]),
@@ -356,3 +354,15 @@ def test_time_zones_and_other_small_values_are_kept():
     times = [datetime.datetime(2030, 7, 1, tzinfo=each) for each in (Zone(), zoneinfo.ZoneInfo("Europe/Paris"))]
     values = [*times, fractions.Fraction(1, 3), ipaddress.ip_address("::1"), re.compile("a", re.I), range(3), 1j]
     assert Decoder({}).decode(json.loads(json.dumps(Encoder({}).encode(values * 2)))) == values * 2
+
+
+def test_an_object_that_cannot_be_restored_fails_no_turn(turn):
+    program = """
+        class Odd:
+            def __init__(self): self.a = 1
+            def __setstate__(self, state): raise TypeError("never")
+        said = []
+        def f(text): return said.append(Odd()) or text
+    """
+    assert [turn(program, text) for text in "ab"] == ["a", "b"]
+    assert "forgets the earlier turns" in warnings()

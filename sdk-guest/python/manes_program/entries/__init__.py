@@ -10,7 +10,7 @@ from manes_program.entries.code import Code, Entry, Rank
 from manes_program.entries.files import File, Files
 from manes_program.outline import parse
 from manes_program.sources import walk
-from manes_program.syntax import Function, calls_in, is_main_guard, names_in
+from manes_program.syntax import Function, calls_in, is_main_guard, keyword, last_name, names_in
 
 #: Folders whose programs are seldom the project's agent.
 _ASIDE = {
@@ -28,6 +28,8 @@ _ASIDE = {
 _TESTS = {"build", "test", "tests"}
 _USUAL_FILES = {"__main__", "agent", "app", "crew", "graph", "main", "server"}
 _FRONTS = (Rank.CHAT_ROUTE, Rank.ROUTE, Rank.CONSOLE_SCRIPT, Rank.SCRIPT, Rank.WRAPPER)
+_SETUP = re.compile(r"(create|init(iali.e)?|seed|setup)_(data(base)?|db|schema|tables?)|create_all|run_mcp_servers")
+_CONVERSATION = re.compile(r"(conversation|history|messages)$")
 #: It is added to the rank of a doubtful entry, so that one in another language wins.
 _DOUBT = 100
 
@@ -74,6 +76,10 @@ def _ranked(found: list[Entry], files: dict[str, File], code: Code) -> list[dict
         likeliest = [each for each in behind if each.rank == min(other.rank for other in behind)]
         if likeliest[1:] or any(each.rank is Rank.CALLED_FUNCTION or each.fields for each in likeliest):
             found = [replace(each, rank=Rank.HELD) if each in behind else each for each in found]
+        own = [each for each in inner if files[each.source] in front.loaded]
+        if commands.is_chat(front) and any(_needs_chat(each, front, files[each.source]) for each in own):
+            own += [each for each in inner if each.source.count("/") > front.name.count("/")]
+            found = [replace(each, rank=Rank.HELD) if each in own else each for each in found]
 
     def key(entry: Entry) -> tuple[int, ...]:
         path, file, name = Path(entry.source), files[entry.source], entry.route or entry.function
@@ -97,8 +103,29 @@ def _ranked(found: list[Entry], files: dict[str, File], code: Code) -> list[dict
     ranked: dict[object, dict[str, object]] = {}
     for each, entry in keyed:
         rank = keys.index(each) + 1 + _DOUBT * bool(each[0])
-        ranked.setdefault((entry.source, entry.function, entry.route), vars(entry) | {"rank": rank})
+        marks = {"rank": rank, "is_unlikely": bool(each[0]) and not keys[0][0]}
+        ranked.setdefault((entry.source, entry.function, entry.route), vars(entry) | marks)
     return list(ranked.values())
+
+
+def _needs_chat(entry: Entry, chat: File, home: File) -> bool:
+    """Returns whether a chat for the terminal gives an entry something that the entry alone would lack."""
+    function = home.definitions.get(entry.function)
+    if isinstance(function, Function) and any(_CONVERSATION.search(each.arg) for each in function.args.args[1:]):
+        return True
+    # The top level of the entry's own file runs in any case.
+    parts = (each for each in chat.tree.body if chat is not home or is_main_guard(each) or _is_main(each))
+    return any(
+        _SETUP.fullmatch(last_name(call))
+        or last_name(call) == "SystemMessage"
+        or keyword(call, "context", "deps", "run_config")
+        for part in parts
+        for call in calls_in(part)
+    )
+
+
+def _is_main(node: ast.stmt) -> bool:
+    return isinstance(node, Function) and (node.name == "main" or commands.asks_for_text(ast.Module([node], [])))
 
 
 def _is_source(path: Path) -> bool:

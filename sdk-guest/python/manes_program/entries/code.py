@@ -212,7 +212,7 @@ def completed(
     lacking = [name for name, (_, is_needed) in fields.items() if is_needed and name not in given]
     empty: dict[str, Any] = {name: [] for name in lacking if name.endswith("history")}
     return given | empty, tuple(
-        f'`input` passes an empty {name}; "{{messages}}" would pass the conversation'
+        f'`input` passes an empty {name}; "{{history}}" would pass the earlier turns'
         if name in empty
         else f"add the field {name} to `input`"
         for name in lacking

@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from manes._program import confirming
+
 from manes_program.entries.code import Entry, Rank, unlikeness
 from manes_program.entries.files import File
 from manes_program.syntax import (
@@ -35,6 +37,7 @@ _QUESTIONS = {
     "questionary": ("autocomplete", "path", "text"),
     "typer": ("prompt",),
 }
+_FOR_CHAT = ("chat", "interactive", "repl")
 _ASIDE = ("replay", "test", "train")
 
 
@@ -70,9 +73,61 @@ def _input(file: File) -> tuple[list[str], bool]:
     has_functions = any(isinstance(each, Function) for each in file.tree.body)
     called = (file.home(last_name(call))[0] for call in file.calls if last_name(call) in _COMMANDS)
     for each in [file] if has_functions else [file, *called]:
+        if is_chat(file) and (args := _for_chat(each)) is not None:
+            return args, True
         if args := _arguments(each):
             return args, True
     return [], any(map(_asks, file.loaded)) and not any(map(_has_menu, file.loaded))
+
+
+def is_chat(file: File) -> bool:
+    """Returns whether a command asks for texts in a loop."""
+    return any(map(_asks_in_loop, file.loaded)) and not any(map(_has_menu, file.loaded))
+
+
+@functools.cache
+def _asks_in_loop(file: File) -> bool:
+    imports: list[ast.stmt] = [each for each in file.nodes if isinstance(each, ast.Import | ast.ImportFrom)]
+    for loop in (each for each in file.nodes if isinstance(each, ast.While)):
+        # Other loops only insist on a valid choice.
+        ends = re.search("EOFError|KeyboardInterrupt|exit|quit", ast.unparse(loop), re.IGNORECASE)
+        calls = (ast.Expr(call) for call in calls_in(loop) if not confirms(nodes_in(call)))
+        if ends and asks_for_text(ast.Module([*imports, *calls], [])):
+            return True
+    return False
+
+
+def _for_chat(file: File) -> list[str] | None:
+    """Returns the arguments that start the chat of a command. Unlike a single question, that remembers."""
+    added = [each for each in file.calls if last_name(each) in ("add_argument", "argument", "option")]
+    functions = (each for each in file.tree.body if isinstance(each, Function))
+    commands = [(each, mark) for each in functions for mark in each.decorator_list if last_name(mark) == "command"]
+    names = [_given_name(mark) or each.name for each, mark in commands if commands[1:]]
+    names += [_given_name(each) for each in file.calls if last_name(each) == "add_parser"]
+    if names:
+        name = next((each for each in names if each in _FOR_CHAT), None)
+        return [name] if name and _arguments(file)[:1] != [name] else None
+    if any(map(_is_needed, added)) or commands:
+        return None
+    texts = [each.value for each in file.nodes if isinstance(each, ast.Constant) and isinstance(each.value, str)]
+    if flags := [each for each in texts if each.startswith("--") and each[2:] in _FOR_CHAT]:
+        return flags[:1]
+    insists = any(last_name(each) == "print_help" for each in file.calls)
+    insists |= not added and any(each.lower().startswith("usage") or each in _FOR_CHAT for each in texts)
+    return None if insists or not _arguments(file) else []
+
+
+def _is_needed(argument: ast.Call) -> bool:
+    is_optional = _given_name(argument).startswith("-") or literal(keyword(argument, "nargs")) in ("?", "*")
+    return bool(literal(keyword(argument, "required"))) or not is_optional
+
+
+def confirms(nodes: list[ast.AST]) -> bool:
+    """Returns whether code asks for yes or no."""
+    texts = (each.value for each in nodes if isinstance(each, ast.Constant) and isinstance(each.value, str))
+    calls = (each.func for each in nodes if isinstance(each, ast.Call) and last_name(each) in ("ask", "confirm"))
+    by_library = any(ast.unparse(each) in ("Confirm.ask", "click.confirm", "typer.confirm") for each in calls)
+    return by_library or any(len(each) < 200 and "/" in each and confirming.choices(each) for each in texts)
 
 
 def _has_menu(file: File) -> bool:
@@ -89,7 +144,9 @@ def asks_for_text(tree: ast.Module) -> bool:
     modules += [alias.name for each in nodes if isinstance(each, ast.Import) for alias in each.names]
     names = {"input", *(name for each in modules for name in _QUESTIONS.get(each.partition(".")[0], ()))}
     return any(
-        last_name(each) in names or (last_name(each) == "ask" and ast.unparse(each.func).endswith("Prompt.ask"))
+        last_name(each) in names
+        or (last_name(each) in ("run_in_executor", "to_thread") and not names.isdisjoint(map(last_name, each.args)))
+        or (last_name(each) == "ask" and ast.unparse(each.func).endswith("Prompt.ask"))
         for each in nodes
         if isinstance(each, ast.Call)
     )
@@ -137,10 +194,7 @@ def _arguments(file: File) -> list[str]:
             and not keyword(call, "action", "is_flag")
         ):
             flag = max(flags, key=lambda each: each.startswith("--"))
-            is_optional = literal(keyword(call, "nargs")) in ("?", "*")
-            is_needed = literal(keyword(call, "required")) or not (
-                flag.startswith("-") or is_optional
-            )
+            is_needed = _is_needed(call)
             distance = unlikeness(flag.strip("-").replace("-", "_"))
             if (is_needed or distance < 2) and last_name(keyword(call, "type")) in ("", "str"):
                 # argparse drops a sign after a short option, and click keeps it.

@@ -4,6 +4,7 @@ import ast
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Any
 
 from manes_program.entries.code import ID_FIELDS, TEXT_FIELDS, Code, Entry, Fields, Rank, completed, template, variables
 from manes_program.entries.files import File
@@ -12,7 +13,7 @@ from manes_program.syntax import Function, keyword, last_name, literal, required
 APPS = ("FastAPI", "Flask", "Litestar", "Quart", "Starlette")
 _MOUNTING = ("include_router", "register_blueprint")
 _ADDING = ("api_route", "post", "route", *_MOUNTING)
-_LOGIN = re.compile(r"Depends\(\w*current_|(jwt|login|token)_required")
+_LOGIN = re.compile(r"Depends\(\w*(current_|verify_(api_key|token))|Security\(|CurrentUser|(jwt|login|token)_required")
 _CHAT = re.compile(r"/(agent|ask|chat|completion|invoke|message|query|run)s?(/{\w+})?/?$")
 _OTHER = re.compile(r"auth|clear|config|delete|feedback|history|keys|login|register|reset|setting|upload")
 
@@ -34,7 +35,7 @@ def _entry(function: str, path: str, handler: Function, code: Code) -> Entry:
     # FastAPI takes plain parameters from the query.
     plain = [each.arg for each in handler.args.args if last_name(each.annotation) == "str"]
     query = template({name: ("str", True) for name in required(handler) if name in plain})
-    given, steps = completed(template(fields), fields)
+    given, steps = completed(_with_history(template(fields), fields, code), fields)
     if query and not given:
         path += "?" + "&".join(f"{name}={value}" for name, value in query.items())
         given = query
@@ -46,6 +47,22 @@ def _entry(function: str, path: str, handler: Function, code: Code) -> Entry:
     if needs_login or _OTHER.search(path) or (not given and rank is Rank.ROUTE):
         rank = Rank.OTHER_ROUTE
     return Entry(function, f"the route POST {path}", rank, f"POST {path}", input=given, steps=steps)
+
+
+def _with_history(given: dict[str, Any] | None, fields: Fields, code: Code) -> dict[str, Any] | None:
+    """Adds the earlier turns that the app's page would send, if its messages have a role and a content."""
+    if not given or "{thread}" in given.values() or "{messages}" in given.values():
+        return given
+    for name in (each for each in fields if each.endswith("history") and each not in given):
+        item = next(filter(None, map(code.fields, re.findall(r"\w+", fields[name][0]))), None)
+        if item:
+            fits = {"content", "role"} >= {each for each in item if item[each][1]} and "content" in item
+        else:
+            texts = {each.value for each in code.walk() if isinstance(each, ast.Constant)}
+            fits = {"content", "role"} <= texts and not re.search(r"(?i)^str|\[str\]|tuple", fields[name][0])
+        if fits:
+            return given | {name: "{history}"}
+    return given
 
 
 def _apps(file: File, code: Code) -> dict[str, set[tuple[File, str]]]:
