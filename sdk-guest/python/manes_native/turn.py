@@ -9,13 +9,13 @@ from typing import Any, NoReturn
 
 from manes._component import events
 from manes._failure import Retry
-from manes._program import activation, databases, entry, failures, keyboard, keys, turn, withheld
+from manes._program import activation, databases, entry, failures, kept, keyboard, keys, turn, withheld
 from manes._program.hooks import after_import, replace
 from manes._program.kept import written as kept_files
 from manes._program.own import setup
 
 from manes_native import background, channel, clock, interfaces, missing, network, randomness, written
-from manes_native.wrapping import wrap
+from manes_native.wrapping import wrap, wrap_method
 
 
 @dataclass(frozen=True)
@@ -59,6 +59,12 @@ def _handle(plan: dict[str, Any]) -> list[object]:
     files = written.Files(top, {os.path.join(top, each) for each in [*plan["needs"], *plan["granted"]]})
     replace(kept_files, restore=files.restore, collect=files.collect)
     replace(keyboard, _writes=lambda: (files.writes(), databases.changes()))
+
+    def restore(real: Any, /, *given: Any, **named: Any) -> Any:
+        files.warn_if_reset()
+        return real(*given, **named)
+
+    wrap_method(kept.Thread, "restore", restore)
     clock.begin(channel.opening["time"])
     randomness.renew()
     background.watch()

@@ -24,6 +24,7 @@ _CACHES = (
     ".ruff_cache",
     "latest_kickoff_task_outputs.db",
 )
+_DATA = (".csv", ".db", ".json", ".sqlite", ".sqlite3")
 _HOME = environment.DEFAULTS["HOME"]
 
 State = dict[str, tuple[int, ...]]
@@ -39,6 +40,7 @@ class Files:
         self._top, self._home, self._mounted = top, os.environ["HOME"], mounted
         self._before = self.state()
         self._earlier: set[str] | None = None
+        self._data: dict[Path, object] = {}
 
     def state(self) -> State:
         """Returns a value for each path that differs after each change."""
@@ -52,6 +54,19 @@ class Files:
             if not any(map(path.is_relative_to, self._mounted)):
                 self._earlier.add(str(path))
                 _put(path, content)
+                # Merely opening a database moves its log into it.
+                if content and path.suffix in _DATA and f"{name}-wal" not in written:
+                    self._data[path] = content
+
+    def warn_if_reset(self) -> None:
+        """Call it when the program has started. Elsewhere, its start would run only once in a conversation."""
+        for path, content in self._data.items():
+            if not path.exists() or _content(path) != content:
+                activation.warn_once(
+                    f"the start of the program has changed the kept file {activation.shown(str(path))}, and runs "
+                    "for each event; if it resets the file or adds examples, let it do so only when the file is missing"
+                )
+        self._data.clear()
 
     def collect(self) -> Written:
         """Returns these changes together with the new ones."""

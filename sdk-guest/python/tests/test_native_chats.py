@@ -59,10 +59,11 @@ def test_a_new_agent_is_kept_with_its_client_unless_a_part_of_its_setup_is_lost(
     """
     native.install("openai", client)
     native.build("""
-        import openai, os, threading
+        import functools, openai, os, threading
         class Agent:
             def __init__(self):
                 self.client, self.said, self.tools = openai.OpenAI(api_key=os.getenv("MY_KEY")), [], [self.add]
+            @functools.singledispatch
             def add(self, text): self.said.append(text)
         agent = lock = None
         def f(text):
@@ -97,3 +98,16 @@ def test_a_history_lacks_the_new_message(native):
     native.build("import json\ndef f(text, past): return json.dumps([each['content'] for each in past])")
     setting = {"input": {"text": "{text}", "past": "{history}"}}
     assert [json.loads(native.turn(text, setting).text) for text in "ab"] == [[], ["a", "[]"]]
+
+
+def test_a_huge_file_and_a_file_that_each_start_resets_are_named(native):
+    native.build("""
+        from pathlib import Path
+        Path("a.json").write_text("[]")
+        def f(text):
+            Path("a.json").write_text("[1]"), Path(text).write_text("x" * int(text))
+            return text
+    """)
+    assert "without the change of 9000000," in native.turn("9000000", {"keep": ["files"]}).warnings
+    assert len(str(native.memory)) < 1000
+    assert "changed the kept file a.json" in native.turn("1", {"keep": ["files"]}).warnings

@@ -99,7 +99,7 @@ class Keyboard:
         return turn.text(self._event)
 
     def _has_acted(self) -> bool:
-        return self._has_called() or _writes() != self._writes
+        return _writes() != self._writes or self._has_called()
 
     def _has_called(self) -> bool:
         return activation.has_acted or _call.count > self._calls or "capabilities" in sys.modules

@@ -34,8 +34,8 @@ class Thread:
 
     def __init__(self) -> None:
         if files := _document("files"):
-            written.restore(json.loads(files.read() or "{}"))
-            activation.at_end.append(lambda: files.write(json.dumps(written.collect())))
+            written.restore(earlier := json.loads(files.read() or "{}"))
+            activation.at_end.append(lambda: files.write(json.dumps(written.bounded(written.collect(), earlier))))
         self._document = _document("variables")
         self.is_kept = bool(self._document)
         stored = json.loads(self._document and self._document.read() or "{}")

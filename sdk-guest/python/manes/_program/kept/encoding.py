@@ -11,6 +11,7 @@ import decimal
 import enum
 import functools
 import importlib
+import inspect
 import pathlib
 import re
 import types
@@ -195,8 +196,10 @@ class Decoder:
 
 
 def _own_method(owner: object, name: str) -> types.MethodType:
-    function = getattr(type(owner), name, None)
-    if not isinstance(function, types.FunctionType) or function.__code__.co_filename not in activation.own_files:
+    function: Any = getattr(type(owner), name, None)
+    # A rule puts a wrapper around the method.
+    inner = inspect.unwrap(function)
+    if not isinstance(inner, types.FunctionType) or inner.__code__.co_filename not in activation.own_files:
         raise LookupError(f"the method {name}")
     return types.MethodType(function, owner)
 
