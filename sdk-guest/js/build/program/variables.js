@@ -1,5 +1,6 @@
 // Gives `program/kept/variables.js` access to the program's variables, which JavaScript cannot list.
 
+import { LOCAL } from '../../program/naming.js';
 import { around, isFunction, parsed, specifierOf, within } from '../survey/syntax.js';
 
 /** @typedef {import('../survey/syntax.js').Node} Node */
@@ -83,6 +84,46 @@ function factoryEdits(statement, path, text) {
   ];
 }
 
+/** @type {(owner: Node) => string} */
+const scopeOf = (owner) =>
+  owner ? `${(owner.id ?? owner.key ?? owner.parent.id)?.name ?? ''}().` : '';
+
+/** @type {(prefix: string, declared: Array<[name: string, isConstant: boolean]>) => string} */
+const notesOf = (prefix, declared) =>
+  declared
+    .map(([name, isConstant]) => {
+      const setter = isConstant ? '' : `, (__manesValue) => ${name} = __manesValue`;
+      return `;__manes.note(${JSON.stringify(prefix + name)}, () => ${name}${setter});`;
+    })
+    .join('');
+
+/** @type {(declarator: Node) => boolean} */
+const makesObject = ({ init }) =>
+  /^(Array|New|Object)Expression$/.test(init?.type) ||
+  /^(build|create|make)/.test(init?.callee?.name);
+
+/** @type {(block: Node, path: string, noted: Map<Node, string[]>) => Edit[]} Notes what a function may still hold while a chat or a server waits. */
+function localEdits(block, path, noted) {
+  const owner = around(block).find(isFunction);
+  if (!owner || !(owner.async || within(block).some(isFunction))) return [];
+  const prefix = `${LOCAL}${path}:${scopeOf(owner)}`;
+  /** @type {Node[]} */
+  const statements = block.body;
+  const edits = statements
+    .filter(({ declarations }) => declarations && (owner.async || declarations.some(makesObject)))
+    .map((one) => {
+      const others = declaredIn(one, false).filter(([name]) => !noted.get(one)?.includes(name));
+      return { at: one.end, code: notesOf(prefix, others) };
+    });
+  if (block !== owner.body || !owner.async || statements.length === 0) return edits;
+  const given = [...(owner.kind === 'method' ? ['this'] : []), ...owner.params.flatMap(namesOf)];
+  const code = notesOf(
+    prefix,
+    given.map((name) => [name, name === 'this']),
+  );
+  return [...edits, { at: statements[0].start, code }];
+}
+
 /**
  * Returns the source with a call of `__manes.note` after each declaration, on the same line.
  *
@@ -99,27 +140,23 @@ export function withNotedVariables(tools, path, text) {
     return text;
   }
   const isChat = READS_TERMINAL.test(text);
-  // In other files, only the collections that a closure may keep outlast their function.
   const blocks = within(program).filter(
-    (node) =>
-      node.type === 'BlockStatement' &&
-      isOutsideLoops(node) &&
-      (isChat || within(node).some(isFunction)),
+    (node) => node.type === 'BlockStatement' && isOutsideLoops(node),
   );
+  // In other files, the collections that a closure may keep are the likeliest to outlast their function.
+  const lasting = blocks.filter((node) => isChat || within(node).some(isFunction));
   /** @type {Node[]} */
-  const statements = [program, ...blocks].flatMap(({ body }) => body);
+  const statements = [program, ...lasting].flatMap(({ body }) => body);
   /** @type {Edit[]} */
   const edits = program.body.flatMap((/** @type {Node} */ one) => factoryEdits(one, path, text));
+  const noted = new Map();
   for (const statement of statements) {
     const owner = around(statement).find(isFunction);
-    const scope = owner ? `${(owner.id ?? owner.key ?? owner.parent.id)?.name ?? ''}().` : '';
     const declared = declaredIn(statement.declaration ?? statement, Boolean(owner) && !isChat);
-    const notes = declared.map(([name, isConstant]) => {
-      const setter = isConstant ? '' : `, (__manesValue) => ${name} = __manesValue`;
-      return `;__manes.note(${JSON.stringify(`${path}:${scope}${name}`)}, () => ${name}${setter});`;
-    });
-    edits.push({ at: statement.end, code: notes.join('') });
+    noted.set(statement, [...new Map(declared).keys()]);
+    edits.push({ at: statement.end, code: notesOf(`${path}:${scopeOf(owner)}`, declared) });
   }
+  edits.push(...blocks.flatMap((block) => localEdits(block, path, noted)));
   for (const { at, code, replaces = 0 } of edits.sort((one, other) => other.at - one.at))
     text = text.slice(0, at) + code + text.slice(at + replaces);
   return text;

@@ -1,6 +1,7 @@
 // Objects of a program as JSON. Each one becomes a list that begins with its kind.
 
 import { loaded } from '../libraries.js';
+import { optionsOfClient } from './clients.js';
 import { factories, scopes } from './closures.js';
 
 /** @typedef {Map<string, any>} Objects Those that the program makes at each start, by their paths. */
@@ -21,7 +22,9 @@ function prototypesOf(objects) {
       return [];
     }
   });
-  const classes = [...exported, ...objects.values()].filter((one) => typeof one === 'function');
+  const classes = [...exported, ...objects.values()].filter(
+    (one) => typeof one === 'function' && one.prototype,
+  );
   return new Map(classes.map(({ name, prototype }) => [name, prototype]));
 }
 
@@ -71,8 +74,13 @@ export function encoder(objects, promises) {
       );
       return ['made', scope.factory, given, encode(scope.get()), encode(fields)];
     }
-    seen.set(value, seen.size);
     const { name } = prototype.constructor;
+    const options = optionsOfClient(value);
+    // A class of the program may have added to its client.
+    const isClient = options && !paths.has(prototype.constructor);
+    if (isClient && (prototypes ??= prototypesOf(objects)).get(name) === prototype)
+      return ['client', name, encode(options)];
+    seen.set(value, seen.size);
     /** @type {(pairs: Iterable<unknown[]>) => unknown[]} */
     const flat = (pairs) => [...pairs].flatMap((pair) => pair.map(encode));
     if (prototype === Map.prototype) return [name, ...flat(/** @type {any} */ (value))];
@@ -140,6 +148,10 @@ export function decoder(objects) {
     if (kind === 'promise') return Promise.resolve(decode(first));
     if (kind === 'undefined') return undefined;
     if (kind === 'made') return remade(given);
+    if (kind === 'client')
+      return new (find((prototypes ??= prototypesOf(objects)), first).constructor)(
+        decode(given[2]),
+      );
     const isFields = kind === 'object';
     const prototype =
       isFields && first ? find((prototypes ??= prototypesOf(objects)), first) : Object.prototype;

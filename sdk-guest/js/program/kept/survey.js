@@ -1,6 +1,7 @@
 // Notes everything that the program's variables lead to, and finds what has changed in it. Each start makes
 // the same objects, so a path names one in every event.
 
+import { LOCAL } from '../naming.js';
 import { variables } from '../source.js';
 import { isObject } from './encoding.js';
 
@@ -36,8 +37,9 @@ export function entriesOf(content) {
  */
 export function survey(withLibraries, most) {
   const before = entriesOf(Object.freeze(variables));
+  const lasting = new Map([...before].filter(([name]) => !name.startsWith(LOCAL)));
   const classes = new Set(
-    [...before.values()].filter(
+    [...lasting.values()].filter(
       (value) => typeof value === 'function' && String(value).startsWith('class'),
     ),
   );
@@ -64,19 +66,30 @@ export function survey(withLibraries, most) {
       unseen.push([path, () => true, 'its fields with # are private']);
   }
 
-  for (const [outer, holder] of holders) {
-    for (const [key, value] of holder.before) {
-      if (!isObject(value) || isObject(key) || seen.has(value) || room < 0) continue;
-      const path = outer ? `${outer}.${String(key)}` : String(key);
-      seen.add(value);
-      objects.set(path, value);
-      try {
-        visit(path, value, holder);
-      } catch {
-        // A proxy runs code of its own.
+  /** @param {Map<string, unknown>} roots */
+  function explore(roots) {
+    /** @type {Array<[string, Holder]>} */
+    const queue = [['', { content: variables, before: roots, isOwn: true }]];
+    for (const [outer, holder] of queue) {
+      for (const [key, value] of holder.before) {
+        if (!isObject(value) || isObject(key) || seen.has(value) || room < 0) continue;
+        const path = outer ? `${outer}.${String(key)}` : String(key);
+        seen.add(value);
+        objects.set(path, value);
+        try {
+          visit(path, value, holder);
+        } catch {
+          // A proxy runs code of its own.
+        }
+        const inner = holders.get(path);
+        if (inner) queue.push([path, inner]);
+        if ((room -= 1) < 0) unseen.push([path, () => true, 'the program has too many objects']);
       }
-      if ((room -= 1) < 0) unseen.push([path, () => true, 'the program has too many objects']);
     }
   }
+
+  explore(lasting);
+  // An object gets the path that is the likeliest to exist again. A caller notes it later than the function that made it.
+  for (const root of [...before].reverse()) if (!lasting.has(root[0])) explore(new Map([root]));
   return { objects, holders, unseen };
 }

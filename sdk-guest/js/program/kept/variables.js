@@ -4,7 +4,9 @@ import { load, store } from '../frameworks/stored.js';
 import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { keptPrefix } from '../lending.js';
+import { LOCAL } from '../naming.js';
 import { program, variables } from '../source.js';
+import { optionsOfClient } from './clients.js';
 import { decoder, encoder, setField } from './encoding.js';
 import { entriesOf, isCollection, sizeOf, survey } from './survey.js';
 
@@ -92,17 +94,20 @@ const warnOfLoss = (name, why) =>
 /** @type {(encode: (value: unknown) => unknown, changes: Change[], losses: string[][]) => Change[]} Takes the changes of one holder. */
 function encoded(encode, changes, losses) {
   const isFlag = (/** @type {Change} */ { value }) => Number(typeof value === 'boolean');
-  let hasLost = false;
+  /** The flags of a module say nothing about the variables of a function. */
+  const lost = new Set();
   return changes
     .sort((one, other) => isFlag(one) - isFlag(other))
     .flatMap((change) => {
+      const isLocal = change.key?.startsWith(LOCAL);
       try {
-        // A promise in a variable often stands for a setup, which the next event has to repeat.
-        if ((hasLost && isFlag(change)) || change.value instanceof Promise)
+        // A promise or a client in a variable often stands for a setup, which the next event has to repeat.
+        const isSetup = change.value instanceof Promise || optionsOfClient(change.value);
+        if ((lost.has(isLocal) && isFlag(change)) || isSetup)
           throw new Error('it may claim that something is ready which is not');
         return [{ ...change, value: encode(change.value) }];
       } catch (/** @type {any} */ error) {
-        hasLost = true;
+        lost.add(isLocal);
         losses.push([[change.path, change.key].filter(Boolean).join('.'), error.message]);
         return [];
       }
