@@ -5,7 +5,7 @@ import { agentOf } from './frameworks/agents/index.js';
 import { converse } from './frameworks/turns.js';
 import { warnOnce } from './activation.js';
 import { askRoute } from './handler.js';
-import { filled, inputOf, messagesField, textOf } from './input.js';
+import { filled, inputOf, messagesField, messagesFor, textOf } from './input.js';
 import { continueVariables } from './kept/variables.js';
 import { graphSettings } from './lending.js';
 import { isExpression } from './naming.js';
@@ -74,7 +74,10 @@ export async function answer(entry, event) {
       result: await collected(await entry(given)),
     });
     const field = isShaped && messagesField(input);
-    if (field) return converse(event, text, (messages) => call({ ...data, [field]: messages }));
+    if (field)
+      return converse(event, text, (all) =>
+        call({ ...data, [field]: messagesFor(data[field], all) }),
+      );
     const isChat =
       program.parameter === 'messages' && text !== undefined && !isShaped && Array.isArray(data);
     return isChat ? converse(event, text, call) : (await call(data)).result;

@@ -3,7 +3,7 @@
 import { Reject } from '../errors.js';
 import { people } from './frameworks/people.js';
 import { converse } from './frameworks/turns.js';
-import { filled, inputOf, messagesField, textOf } from './input.js';
+import { filled, inputOf, messagesField, messagesFor, textOf } from './input.js';
 import { isChatStream, resultOf } from './response.js';
 import { settings } from './settings.js';
 import { program } from './source.js';
@@ -11,7 +11,7 @@ import { program } from './source.js';
 /**
  * @param {any} entry
  * @param {string} route Such as `POST /api/chat`.
- * @param {object | undefined} shaped The body that the manifest's `input` has made of a text.
+ * @param {Record<string, unknown> | undefined} shaped The body that the manifest's `input` has made of a text.
  * @param {import('../index.js').Event} event
  */
 export async function askRoute(entry, route, shaped, event) {
@@ -52,7 +52,7 @@ export async function askRoute(entry, route, shaped, event) {
   if (!field) return resultOf(await send(JSON.stringify(shaped)));
   return converse(event, text, async (turns) => {
     const { messages, ...rest } = chatBody(turns, event);
-    const body = { ...rest, ...shaped, [field]: messages };
+    const body = { ...rest, ...shaped, [field]: messagesFor(shaped?.[field], messages) };
     return { result: await resultOf(await send(JSON.stringify(body)), resending(body, field)) };
   });
 }

@@ -34,7 +34,11 @@ export function filled(template, event, text, escape = String) {
 
 /** @type {(input: any) => string | undefined} Returns the field that gets the whole conversation. */
 export const messagesField = (input) =>
-  Object.keys(input ?? {}).find((name) => input[name] === '{messages}');
+  Object.keys(input ?? {}).find((name) => ['{history}', '{messages}'].includes(input[name]));
+
+/** @type {(template: unknown, messages: any) => unknown[]} `{history}` leaves out the new message. */
+export const messagesFor = (template, messages) =>
+  template === '{history}' ? messages.slice(0, -1) : messages;
 
 /** @type {(event: Event, text: string) => object[]} Returns the history from a chat client, the unfinished turns and the new message. */
 export function conversation({ extensions }, text) {
