@@ -6,7 +6,9 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ADAPTERS } from '../build/program/adapters.js';
 import { libSqlStore } from '../build/program/patches/mastra.js';
+import { answerTo } from '../program/node/readline.js';
 import { hookedConnectors } from './clients.js';
+import { loaded } from './layer/libraries.js';
 import { noticeUnruled } from './unruled.js';
 import { wrap } from './wrap.js';
 
@@ -20,11 +22,25 @@ const NATIVE = {
       /\w+\s*\.fetch\(`https:\/\/tiktoken\.pages\.dev[^`]*`\)/,
       'import(`js-tiktoken/ranks/${encoding}`).then((ranks) => ({ json: () => ranks.default }))',
     ),
+  // A kept history has classes that the program itself may not import.
+  '@langchain/core/dist/messages/(ai|human|system|tool)': (code, path) => {
+    const classes = code.match(/(?<=^(?:export )?(?:class|var) )[A-Z]\w*Message(Chunk)?\b/gm) ?? [];
+    return `${code}\n__manesAdapting.loaded.set(${JSON.stringify(`classes of ${path}`)}, { ${classes} });`;
+  },
+  // Both variables only have a placeholder.
+  '@google/genai/dist/node/index': (code) =>
+    code.replace(/console\.warn\('Both GOOGLE_API_KEY[^']*'\)/, ''),
   '@mastra/libsql/dist/index': (code, path) =>
     libSqlStore(code, path).replace(
       '^:memory:/.test(config.url)',
       '$& && !__manesAdapting.isGiven(config.url)',
     ),
+  // All its questions pass through this function, which would open /dev/tty.
+  'readline-sync/lib/readline-sync': (code) =>
+    `${code}\n_readlineSync = ({ display, displayOnly, keepWhitespace }) => {
+      const line = displayOnly ? '' : __manesAdapting.answerTo(display);
+      return keepWhitespace ? line : line.trim();
+    };`,
   'undici/lib/core/connect': (code) =>
     `${code}\nmodule.exports = __manesAdapting.hookedConnectors(module.exports);`,
   // It would take over the dispatcher of Node's own copy, which has no hook.
@@ -52,7 +68,7 @@ export function adaptLibraries(granted) {
   }
   const frameworks = (/** @type {string} */ name) => require(`../program/frameworks/${name}.js`);
   Object.defineProperty(globalThis, '__manesAdapting', {
-    value: { frameworks, hookedConnectors, isGiven },
+    value: { answerTo, frameworks, hookedConnectors, isGiven, loaded },
   });
   const { registerHooks } = /** @type {any} */ (Module);
   wrap(Module.prototype, '_compile', (real, [source, path, format]) =>

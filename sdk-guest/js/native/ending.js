@@ -13,7 +13,7 @@ import { draftOf } from '../program/result.js';
 import { reviewScript } from '../program/script.js';
 import { settings } from '../program/settings.js';
 import { program } from '../program/source.js';
-import { stderr, stdout } from '../program/stdio.js';
+import { stderr, stdin, stdout, withoutErased } from '../program/stdio.js';
 import { warnOfLostTurns } from '../program/unfinished.js';
 import { awaitsQuiet, finishBackground } from './background.js';
 import { quit, send } from './channel.js';
@@ -51,7 +51,7 @@ export class Ending {
   }
 
   #idle() {
-    if (!this.hasReturned)
+    if (!this.hasReturned && !stdin.keyboard?.isWaiting)
       return this.fail(new Reject('the program waits for a promise that nothing can resolve'));
     // The script's own listeners may still start work.
     process.once('exit', (code) => this.#exit(code, false));
@@ -73,7 +73,7 @@ export class Ending {
       );
     this.#draft ??= draftOf(
       `${this.event.topic}.done`,
-      this.prints ? stripVTControlCharacters(stdout.take()) : undefined,
+      this.prints ? stripVTControlCharacters(withoutErased(stdout.take())) : undefined,
     );
     this.#succeed();
   }

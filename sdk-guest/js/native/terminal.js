@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import readline from 'node:readline';
 import { Readable, Writable } from 'node:stream';
-import { Interface } from '../program/node/readline.js';
+import { Interface, nextLine } from '../program/node/readline.js';
 import { stderr, stdin, stdout } from '../program/stdio.js';
 import { wrap } from './wrap.js';
 
@@ -14,14 +14,18 @@ export function mute() {
   isMuted = true;
 }
 
-/** @param {typeof stdout} output */
-const writerTo = (output) =>
-  new Writable({
+/** @param {typeof stdout} output A chat expects the methods of a terminal. */
+function writerTo(output) {
+  const stream = new Writable({
     write(chunk, _, done) {
       if (!isMuted) output.write(chunk);
       done();
     },
   });
+  for (const name of ['clearLine', 'clearScreenDown', 'cursorTo', 'moveCursor'])
+    Reflect.set(stream, name, Reflect.get(readline, name).bind(null, stream));
+  return stream;
+}
 
 /** A command that adds piped input to its arguments must not get the text twice. */
 const piped = () => (stdin.isArgument ? null : stdin.take());
@@ -32,25 +36,56 @@ class Questions extends Interface {
   line = '';
   pause = () => this;
   resume = () => this;
+  /** @type {string[]} */
+  history = [];
+  getPrompt = () => '';
   write() {}
 }
 
+/** A chat that listens for data, but not for its end, gets what the user types. */
+class Input extends Readable {
+  hasInterface = false;
+  #hasTyped = false;
+
+  constructor() {
+    super();
+    this.on('newListener', (name) => name === 'data' && setImmediate(() => this.#type()));
+  }
+
+  #isChat() {
+    const isTaken = this.hasInterface || stdin.isArgument || (stdin.wasRead && !this.#hasTyped);
+    const others = this.listenerCount('end') + this.listenerCount('keypress');
+    return stdin.keyboard && !isTaken && this.listenerCount('data') > 0 && others === 0;
+  }
+
+  #type() {
+    for (let line; this.#isChat() && (line = nextLine()) !== undefined;) {
+      this.#hasTyped = true;
+      this.emit('data', this.readableEncoding ? `${line}\n` : Buffer.from(`${line}\n`));
+    }
+  }
+
+  _read() {
+    // If `function` names the agent of a chat, the chat itself waits for its user forever.
+    if (stdout.isResult && !this.#hasTyped && !this.#isChat()) this.push(piped());
+  }
+
+  setRawMode = () => this;
+}
+
 export function hookTerminal() {
-  const input = new Readable({
-    read() {
-      // If `function` names the agent of a chat, the chat itself waits for its user forever.
-      if (stdout.isResult) this.push(piped());
-    },
-  });
+  const input = new Input();
   const streams = { stdin: input, stdout: writerTo(stdout), stderr: writerTo(stderr) };
   Object.entries(streams).forEach(([name, stream], fd) => {
     const value = Object.assign(stream, { fd, ref: () => stream, unref: () => stream });
     Object.defineProperty(process, name, { value });
   });
   for (const module of [readline, readline.promises]) {
-    wrap(module, 'createInterface', (real, given) =>
-      (given[0]?.input ?? given[0]) === input ? new Questions() : real(...given),
-    );
+    wrap(module, 'createInterface', (real, given) => {
+      if ((given[0]?.input ?? given[0]) !== input) return real(...given);
+      input.hasInterface = true;
+      return new Questions();
+    });
   }
   // Loggers such as pino write to the descriptor.
   for (const name of ['write', 'writeSync']) {

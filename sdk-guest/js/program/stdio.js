@@ -6,6 +6,16 @@ import { log } from '../index.js';
 import { warnOnce } from './activation.js';
 import { isBuilding } from './snapshot.js';
 
+// oxlint-disable-next-line no-control-regex -- These codes begin with an escape.
+const ERASED = /^[^\n]*(\x1b\[2K|(\r|\x1b\[([01]?G|999D))\x1b\[0?[JK])\r?/;
+
+/** @type {(text: string) => string} Leaves out what a terminal would no longer show, such as a spinner. */
+export const withoutErased = (text) =>
+  text
+    .split('\n')
+    .map((line) => line.replace(ERASED, ''))
+    .join('\n');
+
 class Output extends EventEmitter {
   /** The text that has not gone to the log. */
   text = '';
@@ -59,7 +69,7 @@ class Input extends EventEmitter {
   wasRead = false;
   /** Whether `args` carry the same text. */
   isArgument = false;
-  /** @type {{ answer: (prompt: string) => string | undefined } | undefined} It takes the place of the lines. */
+  /** @type {{ answer: (prompt: string) => string | undefined, isWaiting: boolean } | undefined} It takes the place of the lines. */
   keyboard;
   fd = 0;
   isTTY = false;

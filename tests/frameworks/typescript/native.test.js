@@ -71,3 +71,61 @@ test('the SDK and outside code reach the host, and a new file is deployed', () =
   write({ 'skills/two.md': '2' });
   assert.match(ask(), /one.md,two.md$/);
 });
+
+const KEEP = 'memory = ["thread/*"]\nkeep = ["variables"]';
+const talk = (thread, ...texts) =>
+  texts.map((text) => output('run', 'ask', text, '--thread', thread));
+
+test('a chat remembers its local objects, however it waits for a line', () => {
+  write({
+    'desk.ts': `export class Desk { said = []; async run(next) { let count = 0;
+      for (;;) { this.said.push(String(await next()).trim()); process.stdout.write('wait'); process.stdout.clearLine(0);
+        console.log(String(this.said), ++count); } } }`,
+  });
+  native(
+    `import { createInterface } from 'node:readline'; import { Desk } from './desk';
+    const kind = process.argv[2], source = kind === 'line' ? createInterface(process.stdin) : process.stdin;
+    await new Desk().run(() => new Promise((resolve) => source.once(kind, resolve)));`,
+    `${KEEP}\nargs = ["{thread}"]`,
+    '__main__',
+  );
+  for (const kind of ['line', 'data']) assert.deepEqual(talk(kind, 'a', 'b'), ['a 1', 'a,b 2']);
+});
+
+test("events answer a library's menu and text, and people its confirmation", () => {
+  write({ 'node_modules/inquirer/index.js': 'exports.prompt = () => process.exit(1);' });
+  native(
+    `import inquirer from 'inquirer'; import * as models from 'manes/models';
+    const ask = async (question) => (await inquirer.prompt([{ name: 'it', ...question }])).it;
+    const size = await ask({ type: 'list', message: 'Size', choices: ['S', { name: 'L', value: 9 }] });
+    for (;;) {
+      const text = models.ask('default', await ask({ message: 'You' }));
+      console.log(size, text, await ask({ type: 'confirm', message: 'Pay?', default: true }));
+    }`,
+    `${KEEP}\ntools = ["people/staff"]\n[people.staff]`,
+    '__main__',
+  );
+  assert.deepEqual(talk('menu', 'hi', 'l'), ['Size\n1. S\n2. L', 'You']);
+  for (const answer of ['no', 'yes']) {
+    manes('run', 'ask', 'go', '--thread', 'menu');
+    const [{ id }] = JSON.parse(output('answer', '--json'));
+    assert.equal(
+      output('answer', id, answer),
+      `Pay? (yes/no) ${answer}\n9 Sunny. ${answer === 'yes'}`,
+    );
+  }
+});
+
+test('a session with its own clients is kept, and a history lacks the new message', () => {
+  native(
+    `import OpenAI from 'openai'; import { ChatOpenAI } from '@langchain/openai';
+    class Desk { client = new OpenAI({ timeout: 7000 }); model = new ChatOpenAI({ model: 'm' }); said = []; }
+    const desks = {};
+    export async function answer({ text, history }) {
+      const { client, model, said } = (desks.one ??= new Desk());
+      return [said.push(await model.invoke(text)), history.length, client.timeout, said[0].text].join();
+    }`,
+    `${KEEP}\ninput = { text = "{text}", history = "{history}" }`,
+  );
+  assert.deepEqual(talk('desk', 'a', 'b'), ['1,0,7000,Sunny.', '2,2,7000,Sunny.']);
+});

@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { withLinePrompts } from '../prompts.js';
 
 const ROOT = process.cwd();
 const requireFile = createRequire(`${ROOT}/`);
@@ -15,7 +16,7 @@ const failures = new Map();
 /** @type {(file: string, fallback?: string) => Promise<void>} Imports an ES module, so that `library` has it. */
 export async function load(file, fallback) {
   try {
-    loaded.set(file, await import(pathToFileURL(resolve(ROOT, file)).href));
+    loaded.set(file, withLinePrompts(file, await import(pathToFileURL(resolve(ROOT, file)).href)));
   } catch (/** @type {any} */ error) {
     // Some packages write their ES modules only for bundlers.
     if (fallback && /^ERR_(MODULE_NOT_FOUND|UNSUPPORTED_DIR_IMPORT)$/.test(error?.code))
@@ -27,7 +28,7 @@ export async function load(file, fallback) {
 /** @type {(file: string) => any} */
 export function library(file) {
   if (failures.has(file)) throw failures.get(file);
-  const exports = loaded.get(file) ?? requireFile(resolve(ROOT, file));
+  const exports = loaded.get(file) ?? withLinePrompts(file, requireFile(resolve(ROOT, file)));
   if (exports) loaded.set(file, exports);
   return exports;
 }

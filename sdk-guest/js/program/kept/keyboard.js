@@ -2,12 +2,19 @@
 // earlier answers again brings it back there. After that, only its variables can be kept.
 
 import { callCount } from '../../errors.js';
+import { ask, people, TO_ASK } from '../frameworks/people.js';
 import { load, store } from '../frameworks/stored.js';
 import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { keptPrefix } from '../lending.js';
-import { stdout } from '../stdio.js';
+import { stdout, withoutErased } from '../stdio.js';
+import { choicesIn } from './confirming.js';
 import { continueVariables } from './variables.js';
+
+/** The characters from the end of the output that people see. */
+const SHOWN = 2000;
+// oxlint-disable-next-line no-control-regex -- These codes begin with an escape.
+const COLOURS = /\x1b\[[\d;?]*[a-z]/gi;
 
 export class Keyboard {
   #text;
@@ -28,8 +35,15 @@ export class Keyboard {
     );
   }
 
+  /** Whether the script waits for the next event. */
+  get isWaiting() {
+    return this.#hasEnded;
+  }
+
   /** @param {string} prompt Returns the answer, or undefined if the script ends here. */
   answer(prompt) {
+    const confirmed = this.#confirm(prompt);
+    if (confirmed !== undefined) return confirmed;
     const number = this.#asked.push(prompt) - 1;
     if (number < this.#earlier.length && this.#earlier[number][0] !== prompt) {
       warnOnce('the script has other questions now, so it starts afresh');
@@ -40,6 +54,24 @@ export class Keyboard {
     if (!this.#hasEnded) this.#end(this.#asked[number - 1], prompt);
     this.#hasEnded = true;
     return undefined;
+  }
+
+  /** @param {string} prompt No later event could answer a confirmation that follows a request, so people do. */
+  #confirm(prompt) {
+    const isInTurn = this.#asked.length > this.#earlier.length;
+    if (!isInTurn || this.#asked.includes(prompt) || !this.#hasActed()) return undefined;
+    const [yes, no] = choicesIn((prompt.trim() || stdout.text).replace(COLOURS, '')) ?? [];
+    if (!yes) return undefined;
+    const group = people();
+    if (!group) return void warnOnce(`the script asks for a confirmation; ${TO_ASK}`);
+    // The output may have a spinner, and the question has to be the same when the script catches up.
+    const given = ask(
+      group,
+      (withoutErased(stdout.text) + prompt).replace(COLOURS, '').trim().slice(-SHOWN),
+    );
+    const answer = typeof given === 'boolean' ? [no, yes][Number(given)] : String(given);
+    stdout.write(`${prompt.trimEnd()} ${answer}\n`);
+    return answer;
   }
 
   #hasActed() {

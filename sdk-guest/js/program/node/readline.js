@@ -9,7 +9,7 @@ import { stdin, stdout } from '../stdio.js';
 let lines;
 
 /** @param {string} [prompt] */
-function nextLine(prompt = '') {
+export function nextLine(prompt = '') {
   if (stdin.keyboard) {
     stdin.wasRead = true;
     return stdin.keyboard.answer(prompt);
@@ -22,13 +22,30 @@ function nextLine(prompt = '') {
   return lines?.shift();
 }
 
+/**
+ * A question after the last line ends the program, like the end of the input in Node.
+ *
+ * @param {string} prompt
+ * @param {() => void} [close] It runs before that end.
+ * @returns {string}
+ */
+export function answerTo(prompt, close) {
+  const line = nextLine(prompt);
+  if (line !== undefined) return line;
+  if (!stdin.keyboard)
+    warnOnce(`the script asks for more input than the event has, and ends there: ${prompt}`);
+  close?.();
+  return process.exit();
+}
+
 export class Interface extends EventEmitter {
   closed = false;
 
   constructor() {
     super();
     // If `function` names the agent of a chat, the chat itself waits for its user forever.
-    if (stdout.isResult) setImmediate(() => this.#emitLines());
+    if (stdout.isResult)
+      this.on('newListener', (name) => name === 'line' && setImmediate(() => this.#emitLines()));
   }
 
   #emitLines() {
@@ -42,8 +59,6 @@ export class Interface extends EventEmitter {
   }
 
   /**
-   * A question after the last line ends the program, like the end of the input in Node.
-   *
    * @param {unknown[]} given
    * @returns {Promise<string>}
    */
@@ -52,15 +67,9 @@ export class Interface extends EventEmitter {
     return new Promise((resolve) => {
       if (!stdout.isResult) return;
       setImmediate(() => {
-        const line = nextLine(String(given[0]));
-        if (line !== undefined)
-          return typeof callback === 'function' ? callback(line) : resolve(line);
-        if (!stdin.keyboard)
-          warnOnce(
-            `the script asks for more input than the event has, and ends there: ${given[0]}`,
-          );
-        this.close();
-        process.exit();
+        const line = answerTo(String(given[0]), () => this.close());
+        if (typeof callback === 'function') callback(line);
+        else resolve(line);
       });
     });
   }
