@@ -165,6 +165,7 @@ test('a survey follows imports, and reports all obstacles at once', () => {
     variables: ['REGION', 'MODEL'],
     urls: ['https://shop.test/orders/', 'https://bank.test/mcp'],
     has_own_address: false,
+    key_variables: [],
     remembers: true,
     keep: [],
     uses_store: true,
@@ -215,6 +216,14 @@ test('a route is found through routers and controllers, and in a script that sta
       },
       '__main__',
       '/api/chat/{thread}',
+    ],
+    [
+      {
+        'a.js': `import http from 'node:http'; http.createServer(async (req, res) => {
+          if (req.method === 'POST' && req.url === '/ask') res.end((await readJson(req)).message); }).listen(0);`,
+      },
+      '__main__',
+      '/ask',
     ],
     [
       {
@@ -300,4 +309,55 @@ test('a program with SQLite or a shell keeps its files', () => {
     const files = { 'index.ts': `import used from '${name}';\nconsole.log(used);` };
     assert.deepEqual(look(files, 'survey', 'index.ts', '__main__').keep, ['files']);
   }
+});
+
+test('a command gets the arguments for its chat, or else for a text', () => {
+  const head = `import { program } from 'commander'; import yargs from 'yargs'; import prompts from 'prompts';`;
+  const chat = `async () => { while ((await prompts({})).line !== 'exit'); }`;
+  for (const [code, args] of [
+    [`program.argument('[prompt]').action(work); program.parse();`, ['{text}']],
+    [`program.argument('[prompt]').action(${chat}); program.parse();`, []],
+    [`program.option('-i, --interactive').action(${chat}); program.parse();`, ['--interactive']],
+    [
+      `program.command('ask <text>'); program.command('chat').action(${chat}); program.parse();`,
+      ['chat'],
+    ],
+    [`yargs(process.argv).command('init').command('ask <text>').argv;`, ['ask', '{text}']],
+  ]) {
+    assert.deepEqual(best({ 'a.js': head + code }), [
+      { source: 'a.js', function: '__main__', args },
+    ]);
+  }
+});
+
+test('the chat that the package starts wins over its parts and over experiments', () => {
+  const files = {
+    'package.json': '{ "bin": "bin/desk.js" }',
+    'bin/desk.js': `import '../dist/talk.js';`,
+    'src/talk.ts': `import { confirm, input } from '@inquirer/prompts'; import { chat } from './model';
+      class Desk { async run() { while (await confirm(await chat([await input()]))); } } new Desk().run();`,
+    'src/model.ts': `import 'openai'; export const chat = async (messages) => messages;`,
+    'src/old.ts': `${GRAPHS} export const graph = new StateGraph(MessagesAnnotation).compile();`,
+  };
+  const [{ source, survey }, ...others] = look(files, 'entries');
+  assert.deepEqual([source, survey.keep, survey.asks], ['src/talk.ts', ['variables'], true]);
+  assert.ok(others.find((entry) => entry.function === 'chat').is_unlikely);
+});
+
+test("a route's fields come from the schema of its controller", () => {
+  const code = `import express from 'express'; const app = express();
+    const Body = z.object({ message: z.string(), history: z.any() });
+    class Desk { talk(req, res) { answer(Body.parse(req.body)); } } const desk = new Desk();
+    app.post('/chat', (req, res) => desk.talk(req, res));`;
+  assert.deepEqual(best({ 'a.js': code })[0].input, { message: '{text}', history: '{history}' });
+});
+
+test('a model belongs to the provider at the address of its client', () => {
+  const code = `import OpenAI from 'openai'; const MODEL = 'openai/gpt-oss-20b';
+    new OpenAI({ apiKey: process.env.LLM_KEY, baseURL: process.env.LLM_URL ?? 'https://api.groq.com/openai/v1' });`;
+  const survey = (settings) =>
+    look({ 'a.js': code, '.env': settings }, 'survey', 'a.js', '__main__');
+  const { texts, has_own_address: isOwn, key_variables: keys } = survey('');
+  assert.deepEqual([texts, isOwn, keys], [['groq:openai/gpt-oss-20b'], false, ['LLM_KEY']]);
+  assert.ok(survey('LLM_URL=https://gateway.test/v1').has_own_address);
 });

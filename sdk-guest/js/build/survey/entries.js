@@ -1,17 +1,18 @@
 // Lists what `function` could name. A lower rank is better.
 
-import { argsOfScript, callOf, inputOfGraph, inputOfRoute, takesRequest } from './inputs.js';
+import { argsOfScript } from './commands.js';
+import { callOf, inputOfGraph, inputOfRoute, takesRequest } from './inputs.js';
 import { APP, BUILDER, GRAPH, kindOf, MASTRA, productOf, ROUTER } from './kinds.js';
 import { membersOf } from './members.js';
 import { loadedBy } from './modules.js';
 import { declaredBy, exportsOf, fieldOf, originOf, usedBy, valueOf } from './names.js';
 import { appServedBy, routesOf } from './routes.js';
-import { isScriptOfPackage, scriptOf } from './scripts.js';
+import { asksLines, isScriptOfPackage, scriptOf } from './scripts.js';
 import { around, isCall, isFunction, keyOf, remembered } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
 /** @typedef {import('./modules.js').Module} Module */
-/** @typedef {{ function: string, about: string, rank: number, route?: string, args?: string[], input?: object, steps?: string[] }} Entry */
+/** @typedef {{ function: string, about: string, rank: number, route?: string, args?: string[], input?: object, steps?: string[], is_unlikely?: boolean }} Entry */
 /** @typedef {Entry & { roots: Node[], owner?: Node, app?: Node }} Offer An entry with the code that it consists of. */
 
 const RANK = {
@@ -43,6 +44,14 @@ const USUAL_NAME =
   /^(answer|handler?|default|main|run|ask|chat|respond|(run|ask|call|invoke)Agent)$/;
 const USES_MODEL =
   /openai|anthropic|langchain|mastra|genai|generative-ai|ollama|groq|mistral|llamaindex|@ai-sdk|['"]ai['"]|chat\/completions/i;
+const ASKS_MODEL = /\b(chat|create|fetch|generate|invoke|run|send|stream)\w*\(/;
+/** What a caller gives an agent besides the text. */
+const PREPARES = /role['"]?: *['"]system|new SystemMessage|\brun\([^()]*\bcontext\b/;
+const USUAL_FILE = /^(src\/)?(agent|app|chat|cli|index|main|server)\.\w+$/;
+
+/** @type {(values: Iterable<Node>, pattern: RegExp) => boolean} */
+const mentions = (values, pattern) =>
+  [...values].some(({ module, start, end }) => pattern.test(module.text.slice(start, end)));
 
 /** @type {(offer: Offer, module: Module) => boolean} Whether it is the kind of entry that starts a project's bot. */
 const isHub = ({ about, args, route, function: name }, { path }) =>
@@ -57,17 +66,39 @@ const namesModel = remembered((/** @type {Module} */ { text }) => USES_MODEL.tes
 
 /** @type {(modules: Module[]) => Array<Entry & { source: string }>} */
 export function entriesOf(modules) {
-  const offers = modules.flatMap((module) => {
+  const found = modules.flatMap((module) => {
     const loaded = loadedBy(module);
     const startsBot = loaded.some(({ links }) => [...links.keys()].some((path) => BOTS.test(path)));
     const doubt = loaded.some(namesModel) && !ASIDE.test(module.path) ? 0 : DOUBT;
-    return offersOf(module).map((offer) => ({
-      source: module.path,
-      ...offer,
-      rank: offer.rank + (doubt || (startsBot && isHub(offer, module) ? DOUBT : 0)),
-      uses: usedBy(offer.roots),
-    }));
+    return offersOf(module).map((offer) => {
+      const uses = usedBy(offer.roots);
+      const isTool =
+        offer.about === FUNCTION && offer.function === 'default' && !mentions(uses, ASKS_MODEL);
+      const isDoubtful = isTool || (startsBot && isHub(offer, module));
+      const rank = offer.rank + (isDoubtful ? DOUBT : doubt);
+      return { source: module.path, ...offer, rank, uses, loaded };
+    });
   });
+  /** Those through which the project's own users talk to it. */
+  const fronts = found.filter(
+    ({ route, function: name, rank }) => (route || name === '__main__') && rank < RANK.answering,
+  );
+  const started = fronts.filter(({ source }) => isScriptOfPackage(source));
+  /** @type {(offer: (typeof found)[0]) => boolean} Whether it is no part of the application, or too small a part. */
+  function isBypass(offer) {
+    const [module] = offer.loaded;
+    if (started.length > 0 && !started.some(({ loaded }) => loaded.includes(module))) return true;
+    if (fronts.includes(offer)) return false;
+    return fronts.some((front) => {
+      if (!front.uses.has(offer.roots[0])) return false;
+      if (offer.about === FUNCTION) return started.includes(front) || front.loaded.some(asksLines);
+      const added = [...front.uses].filter((value) => !offer.uses.has(value));
+      return mentions(added, PREPARES);
+    });
+  }
+  const offers = found.map((offer) =>
+    offer.rank < RANK.held && isBypass(offer) ? { ...offer, rank: RANK.held } : offer,
+  );
   /** @type {(one: (typeof offers)[0], other: (typeof offers)[0]) => boolean} A script prepares the app that it serves. */
   const precedes = (one, other) =>
     (one.rank - other.rank ||
@@ -117,8 +148,17 @@ export function entriesOf(modules) {
   });
   return ranked
     .map((offer) => {
-      const { roots: _roots, owner: _owner, app: _app, uses: _uses, ...entry } = offer;
+      const {
+        roots: _roots,
+        owner: _owner,
+        app: _app,
+        uses: _uses,
+        loaded: _all,
+        ...entry
+      } = offer;
       const rivals = ranked.filter(({ rank }) => rank === offer.rank);
+      const isWeak = offer.rank >= (offer.about === FUNCTION ? RANK.held : RANK.demo);
+      if (isWeak && ranked.some(({ rank }) => rank < offer.rank)) entry.is_unlikely = true;
       return { ...entry, rank: offer.rank * STEPS + stepOf(offer, rivals) };
     })
     .sort((one, other) => one.rank - other.rank);
@@ -127,9 +167,10 @@ export function entriesOf(modules) {
 /** @type {<Rival extends Entry & { source: string, uses: Set<Node> }>(offer: Rival, rivals: Rival[]) => number} */
 function stepOf(offer, rivals) {
   /** @type {(rival: typeof offer) => number} The main agent consists of more code than the others, and has threads. */
-  const flaws = ({ uses, route, input, function: name }) =>
+  const flaws = ({ uses, route, input, source, function: name }) =>
     3 * Number(rivals.some((other) => lengthOf(other.uses) > 1.5 * lengthOf(uses) + 500)) +
     2 * Number(!JSON.stringify([route, input]).includes('{thread}')) +
+    Number(name === '__main__' && !route && !USUAL_FILE.test(source)) +
     Number(/stream/i.test(route ?? name));
   if (offer.rank >= RANK.demo && !offer.route) return 0;
   // `--function` cannot choose among the routes of an app.
@@ -170,10 +211,10 @@ function offersOf(module) {
   if (!script) return [...serverOffers(module, offers), ...offers];
 
   const { statements: roots, readsInput, hasMenus } = script;
-  const args = argsOfScript(module.nodes);
+  const args = argsOfScript(module);
   const rank = isScriptOfPackage(module.path) ? RANK.script : RANK.otherScript;
   const entry =
-    readsInput && (args || !hasMenus)
+    readsInput && (String(args).includes('{text}') || !hasMenus)
       ? { about: 'a script', rank }
       : { about: 'a script that reads no input', rank: RANK.demo };
   return [{ function: '__main__', ...entry, args, roots }, ...offers];

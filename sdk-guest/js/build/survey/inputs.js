@@ -13,10 +13,10 @@ const USUAL =
   );
 
 /** @type {(names: string[]) => string | undefined} */
-const likeliest = (names) => USUAL.find((name) => names.includes(name));
+export const likeliest = (names) => USUAL.find((name) => names.includes(name));
 
 /** @type {(node: Node) => string[]} Returns the fields of a schema. Those of a package are taken for messages. */
-function fieldsOf(node) {
+export function fieldsOf(node) {
   const value = valueOf(node);
   if (/Messages|AgentState/.test(originOf(value))) return ['messages'];
   if (isMember(value)) return fieldsOf(value.object);
@@ -58,6 +58,12 @@ export function inputOfRoute(handler) {
     if (/^(\w+\.)?_?req(uest)?\.body$/.test(dotted(value))) return true;
     if (keyOf(value) === 'data' && isCall(valueOf(value.object))) return isBody(value.object);
     if (!isCall(value)) return false;
+    // Without a framework, the program reads the body itself.
+    const [given] = value.arguments;
+    if (/^(get|parse|read)\w*(body|json)$/i.test(dotted(value.callee)))
+      return dotted(given).startsWith('req');
+    if (dotted(value.callee) === 'JSON.parse' && dotted(given?.left ?? given) === 'body')
+      return true;
     if (keyOf(value.callee) === 'valid') return constantOf(value.arguments[0]) === 'json';
     const isRead = keyOf(value.callee) === 'json' && value.arguments.length === 0;
     return isRead
@@ -67,6 +73,10 @@ export function inputOfRoute(handler) {
   const fields = nodes
     .flatMap((node) => {
       if (node.id?.properties && isBody(node.init)) return node.id.properties.map(keyOf);
+      // A handler may pass on the whole body, whose schema or type then has the fields.
+      if (/^(parse|safeParse)$/.test(keyOf(node.callee) ?? '') && isBody(node))
+        return fieldsOf(node.callee);
+      if (node.id?.typeAnnotation && isBody(node.init)) return typedFieldsOf(node.id).map(keyOf);
       return isMember(node) && isBody(node.object) ? [keyOf(node)] : [];
     })
     .filter((name) => name && !['data', 'error', 'success'].includes(name));
@@ -169,19 +179,11 @@ function inputOfFields(fields) {
     ? 'messages'
     : (likeliest(fields) ?? fields.find((name) => !placeholderFor(name)) ?? fields[0]);
   const text = main === 'messages' ? '{messages}' : '{text}';
-  const pairs = fields.map((name) => [name, name === main ? text : placeholderFor(name)]);
+  const history =
+    main !== 'messages' &&
+    fields.find((name) => /^(chat|conversation|message)?_?history$/i.test(name));
+  /** @type {(name: string) => string | undefined} */
+  const other = (name) => (name === history ? '{history}' : placeholderFor(name));
+  const pairs = fields.map((name) => [name, name === main ? text : other(name)]);
   return Object.fromEntries(pairs.filter(([, value]) => value));
-}
-
-/** @param {Node[]} nodes A script. Returns its `args`, if it takes the text as an option. */
-export function argsOfScript(nodes) {
-  const options = nodes.filter(isCall).flatMap(({ callee, arguments: [first] }) => {
-    if (/\.(requiredOption|option)$/.test(dotted(callee)))
-      return constantOf(first)?.match(/(?<=--|^)\w[\w-]+/) ?? [];
-    const table =
-      originOf(callee).endsWith(':parseArgs') && valueOf(fieldOf(valueOf(first), 'options'));
-    return table?.properties?.map(keyOf) ?? [];
-  });
-  const option = likeliest(options);
-  return option ? [`--${option}={text}`] : undefined;
 }

@@ -1,16 +1,19 @@
 // Collects what a program needs from its manifest, and what stands in its way.
 
 import { isBuiltin } from 'node:module';
+import { choicesIn } from '../../program/kept/confirming.js';
 import { isExpression } from '../../program/naming.js';
 import { FAILS_ON_USE, packageOf } from '../program/packages.js';
 import { checkModule } from '../program/secrets.js';
 import { adviceFor } from '../tools/advice.js';
 import { LACKING, misfitsOf, SOCKETS } from './fit.js';
-import { takesRequest } from './inputs.js';
+import { fieldsOf, takesRequest } from './inputs.js';
 import { kindOf, productOf } from './kinds.js';
+import { modelsOf } from './models.js';
 import { loadedBy } from './modules.js';
-import { constantOf, declaredBy, exportsOf, fieldOf, originOf, valueOf } from './names.js';
+import { declaredBy, exportsOf, originOf, valueOf } from './names.js';
 import { appServedBy } from './routes.js';
+import { asksLines } from './scripts.js';
 import { serversOf } from './servers.js';
 import { keptBy } from './state.js';
 import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } from './syntax.js';
@@ -18,13 +21,7 @@ import { dotted, isCall, isMember, isReference, keyOf, specifierOf, textOf } fro
 /** @typedef {import('./syntax.js').Node} Node */
 /** @typedef {import('./modules.js').Module} Module */
 
-const MAY_NAME_MODEL = /^(?=.*[\d/-])(?!https?:)[a-z][\w.:/@-]{1,99}$/i;
 const VARIABLE = /^(?!ERR_)[A-Z][A-Z\d]*(_[A-Z\d]+)+$/;
-/** The client of a provider, whose name is in the group. */
-const PROVIDER =
-  /^@(?:ai-sdk|langchain|openrouter)\/(anthropic|cerebras|deepseek|fireworks|google(?:-genai)?|groq|mistral(?:ai)?|ollama|openai|together(?:ai)?|xai):/;
-const OWN_ADDRESS =
-  /^(baseURL|basePath|Azure(Chat)?OpenAI\w*|ChatBedrock\w*|(create)?(azure|(amazon)?bedrock))$/i;
 const ASKS =
   /^(interrupt|interruptOn|humanInTheLoopMiddleware|needsApproval|toolApproval|require(Tool)?Approval)$/;
 const CONNECT = 'if the agent needs that, name the server in `connect` of the native section';
@@ -51,25 +48,15 @@ export function needsOf(main, name) {
   const usesGraphs = packages.some((one) =>
     /^(@langchain\/langgraph|langchain$|deepagents$)/.test(one),
   );
-  const usesModels = modules.filter(({ links }) =>
-    [...links.keys()].some((path) => /openai|anthropic|ai-sdk|langchain|^ai$/.test(path)),
-  );
-  const provided = new Map(nodes.filter(isCall).flatMap(providedModel));
   const stops = (/** @type {Node} */ node) =>
     /^interrupt(Before|After)$/.test(keyOf(node) ?? '') &&
     valueOf(node.value)?.elements?.length !== 0;
   const misfits = misfitsOf(modules, name);
   return {
-    texts: distinct([
-      ...provided.values(),
-      ...texts.filter((text) => MAY_NAME_MODEL.test(text) && !provided.has(text)),
-    ]),
+    ...modelsOf(nodes, texts, packages),
     packages,
     variables: variablesOf(nodes, texts),
     urls: distinct(nodes.map(urlOf)),
-    has_own_address: usesModels.some((module) =>
-      module.nodes.some((node) => OWN_ADDRESS.test(node.name ?? '')),
-    ),
     remembers:
       takesTurns(main, name) ||
       names.includes('MemorySaver') ||
@@ -80,7 +67,10 @@ export function needsOf(main, name) {
         one === 'workingMemory' ||
         (usesGraphs && /^(store|getStore|InMemoryStore|StoreBackend)$/.test(one)),
     ),
-    asks: names.some((one) => ASKS.test(one)) || nodes.some(stops),
+    asks:
+      names.some((one) => ASKS.test(one)) ||
+      nodes.some(stops) ||
+      (name === '__main__' && modules.some(asksLines) && nodes.some(confirms)),
     mcp: serversOf(modules),
     obstacles: obstaclesOf(modules, true),
     native_obstacles: [
@@ -93,21 +83,21 @@ export function needsOf(main, name) {
   };
 }
 
-/** @type {(call: Node) => Array<[string, string]>} Returns a name with its provider, as for `anthropic('x')`. */
-function providedModel({ callee, arguments: [first] }) {
-  const client = valueOf(isMember(callee) ? callee.object : callee);
-  const [, provider] = originOf(isCall(client) ? client.callee : client).match(PROVIDER) ?? [];
-  if (!provider) return [];
-  const options = valueOf(first);
-  const name = constantOf(fieldOf(options, 'model') ?? fieldOf(options, 'modelName') ?? options);
-  const usual = provider.replace(/^google.*/, 'gemini').replace(/(?<=mistral|together)ai$/, '');
-  return name && /^\S{1,80}$/.test(name) ? [[name, `${usual}:${name}`]] : [];
+/** @type {(node: Node) => boolean} Whether it is part of a question for yes or no. */
+function confirms(node) {
+  if (isCall(node)) return /(inquirer|clack).*confirm|keyInYN/.test(originOf(node.callee));
+  if (keyOf(node) === 'type') return textOf(node.value) === 'confirm';
+  const text = textOf(node) ?? node.value?.cooked ?? '';
+  return text.length < 200 && text.includes('/') && Boolean(choicesIn(text));
 }
 
 /** @type {(nodes: Node[], texts: string[]) => string[]} */
 function variablesOf(nodes, texts) {
   const read = nodes.flatMap((node) => {
     if (isMember(node) && dotted(node.object) === 'process.env') return [keyOf(node)];
+    // A schema that checks all variables has their names.
+    if (isCall(node) && dotted(node.arguments[0]) === 'process.env')
+      return [node.callee, node.arguments[1]].flatMap(fieldsOf);
     return node.id?.properties && dotted(node.init) === 'process.env'
       ? node.id.properties.map(keyOf)
       : [];
@@ -158,6 +148,11 @@ function obstaclesOf(modules, isSandboxed) {
         note(node, isMissing && !isCall(node) ? problem : `${problem}. ${FAILS_ON_USE}`);
     }
     for (const node of nodes) {
+      if (/^(Bun|Deno)$/.test(node.object?.name) && keyOf(node) !== 'serve')
+        note(
+          node,
+          `the program does not run in ${node.object.name}, so this line fails if it runs`,
+        );
       if (isSandboxed && LACKING.includes(node.name) && isReference(node))
         note(node, `the sandbox does not have ${node.name}, so this line fails if it runs`);
     }

@@ -4,7 +4,7 @@ import { APP, kindOf, ROUTER } from './kinds.js';
 import { loadedBy } from './modules.js';
 import { constantOf, exportsOf, fieldOf, originOf, valueOf } from './names.js';
 import { placeholderFor } from './inputs.js';
-import { around, isCall, isFunction, isMember, keyOf, specifierOf } from './syntax.js';
+import { around, isCall, isFunction, isMember, keyOf, specifierOf, within } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
 /** @typedef {import('./modules.js').Module} Module */
@@ -23,10 +23,21 @@ function targetOf(node) {
   return fieldOf({ properties: members }, name) ?? value;
 }
 
+/** @type {(handler: Node) => Node} Finds the controller in `(req, res) => desk.answer(req, res)`. */
+function delegateOf(handler) {
+  const name = handler?.params?.[0]?.name;
+  const uses = name && handler.body ? within(handler.body).filter((one) => one.name === name) : [];
+  const isPassed = uses.length === 1 && uses[0].parent.arguments?.[0] === uses[0];
+  // A helper that gets only the request leaves the work to the handler.
+  const isWhole =
+    isPassed && (uses[0].parent.arguments.length > 1 || uses[0].parent === handler.body);
+  return isWhole ? [targetOf(uses[0].parent.callee)].find(isFunction) : undefined;
+}
+
 /** @type {(node: Node) => Node} Removes a wrapper, as in `asyncHandler(answer)` or `desk.answer.bind(desk)`. */
 function handlerOf(node) {
   const value = targetOf(node);
-  if (!isCall(value)) return value;
+  if (!isCall(value)) return delegateOf(value) ?? value;
   const inner = keyOf(value.callee) === 'bind' ? value.callee.object : value.arguments[0];
   return [targetOf(inner), targetOf(value.callee)].find(isFunction) ?? value;
 }
@@ -37,9 +48,28 @@ const methodCallsOf = (main) =>
     nodes.filter((node) => isCall(node) && isMember(node.callee)),
   );
 
+/** @type {(node: Node) => boolean} */
+const isPlainServer = (node) =>
+  isCall(node) &&
+  /^(node:)?http:(default\.)?createServer$/.test(originOf(node.callee)) &&
+  isFunction(targetOf(node.arguments[0]));
+
+/** @type {(listener: Node) => Route[]} Reads conditions such as `method === 'POST' && url === '/chat'`. */
+const comparedRoutes = (listener) =>
+  within(listener).flatMap(({ type, test, consequent }) => {
+    const equal =
+      type === 'IfStatement' ? within(test).filter((one) => one.operator?.startsWith('==')) : [];
+    const texts = equal.map(({ right }) => constantOf(right));
+    const path = texts.find((text) => text?.startsWith('/'));
+    if (!path || !texts.includes('POST')) return [];
+    const delegate = delegateOf({ params: listener.params, body: consequent });
+    return [{ path, handler: delegate ?? consequent }];
+  });
+
 /** @type {(app: Node, main: Module) => Route[]} Leaves out the routes with a parameter that an event cannot fill. */
 export function routesOf(app, main) {
   if (app.properties) return [{ path: '/', handler: valueOf(fieldOf(app, 'fetch')) }];
+  if (isPlainServer(app)) return comparedRoutes(targetOf(app.arguments[0]));
   const calls = methodCallsOf(main).filter(({ callee }) =>
     /^(basePath|post|register|route|use)$/.test(keyOf(callee) ?? ''),
   );
@@ -110,7 +140,8 @@ export function appServedBy({ nodes }) {
     const serves = /^(createServer|serve)$/.test(keyOf(callee) ?? callee.name);
     return serves ? [fieldOf(first, 'fetch')?.object ?? first] : [];
   });
-  return served
+  const app = served
     .map((node) => kindOf(targetOf(node)))
     .find((kind) => kind?.about === APP && isCall(kind.made))?.made;
+  return app ?? served.map(targetOf).find(isPlainServer);
 }

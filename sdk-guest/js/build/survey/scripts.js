@@ -10,13 +10,21 @@ import { dotted, isCall, isFunction, within } from './syntax.js';
 
 const GUARD = /require\.main|import\.meta\.(main|url|filename)|process\.argv\[1\]/;
 const READS_INPUT =
-  /process\.(argv(?!\[1\])|stdin)|['"](node:)?readline|\bparseArgs\b|['"](commander|yargs)|readFileSync\(0/;
+  /process\.(argv(?!\[1\])|stdin)|['"](node:)?readline|\bparseArgs\b|['"](cac\b|commander|meow|yargs)|readFileSync\(0/;
+/** Packages whose questions an event can answer. */
+const QUESTIONS =
+  /^(node:)?readline|^(enquirer|inquirer|prompts|prompt-sync)$|^@(clack|inquirer)\//;
 /** Packages that need a real terminal. */
-const MENUS = /^(ink|blessed|enquirer|inquirer|prompts)$|^@(clack|inquirer|opentui)\/|-tui$/;
+const MENUS = /^(ink|blessed)$|^@opentui\/|-tui$/;
 const PRINTS = /^(console\.log|process\.stdout\.write)$/;
 const STARTS =
-  /\.(invoke|stream|generate|question|parseAsync)$|^(run|generateText|streamText)$|^(program|cli|\?)\.parse$|^rl\.on$/;
+  /\.(invoke|stream|generate|question|parseAsync)$|^(run|generateText|streamText)$|^(program|cli|\?)\.parse$|^(rl|process\.stdin)\.on$|^(agent|app|chat|cli|\?)\.(run|start)$|^yargs$/;
 const LISTENS = /\.listen$|^(Bun\.|Deno\.)?serve$|^server\.connect$/;
+
+/** @type {(module: import('./modules.js').Module) => boolean} Whether it asks its user for lines. */
+export const asksLines = ({ links, text }) =>
+  [...links.keys()].some((path) => QUESTIONS.test(path)) ||
+  (/stdin\.(on|once)\(\s*['"]data/.test(text) && !/stdin\.(on|once)\(\s*['"]end/.test(text));
 
 /** @type {(statement: Node) => Node[]} Leaves out the functions that it defines. */
 const ownNodesOf = (statement) =>
@@ -62,11 +70,11 @@ export function scriptOf(module) {
   const statements = body.filter((statement) => isGuard(statement) || acts(statement));
   const listens = module.nodes.some((node) => isCall(node) && LISTENS.test(dotted(node.callee)));
   if (statements.length === 0 || listens) return undefined;
-  const readsInput = loadedBy(module).some(({ text }) => READS_INPUT.test(text));
+  const readsInput = loadedBy(module).some((one) => READS_INPUT.test(one.text) || asksLines(one));
   const waits = statements
     .flatMap(ownNodesOf)
     .some((node) => node.await || node.type === 'AwaitExpression');
-  const isChat = [...module.links.keys()].some((path) => path.includes('readline')) && !waits;
+  const isChat = [...module.links.keys()].some((path) => /readline(\/|$)/.test(path)) && !waits;
   const hasMenus = loadedBy(module).some(({ links }) =>
     [...links.keys()].some((path) => MENUS.test(path)),
   );
@@ -78,7 +86,12 @@ export function isScriptOfPackage(path) {
   if (!existsSync('package.json')) return false;
   const { bin, main, scripts } = JSON.parse(readFileSync('package.json', 'utf8'));
   /** @type {(file: string) => string} */
-  const stem = (file) => file.replace(/^(\.\/)?((src|dist|build|lib)\/)?|\.\w+$/g, '');
-  const words = JSON.stringify([bin, main, scripts?.start, scripts?.dev]).split(/[\s"]/);
-  return words.some((word) => word.includes('.') && stem(word) === stem(path));
+  const stem = (file) => file.replace(/^(\.\/)?((src|dist|build|lib)\/)*|\.\w+$/g, '');
+  const { start, dev, chat, cli, agent } = scripts ?? {};
+  const words = JSON.stringify([bin, main, start, dev, chat ?? cli ?? agent]).split(/[\s"'\\]/);
+  // A command often only loads the compiled program.
+  const loaded = Object.values(typeof bin === 'string' ? { bin } : (bin ?? {}))
+    .filter((file) => /\bbin\//.test(file) && existsSync(file))
+    .flatMap((file) => readFileSync(file, 'utf8').match(/\b(dist|build)\/[\w./-]+/g) ?? []);
+  return [...words, ...loaded].some((word) => /[./]/.test(word) && stem(word) === stem(path));
 }

@@ -1,7 +1,8 @@
 // Guesses what a program needs to keep between the events of a thread.
 
-import { declaredBy } from './names.js';
+import { declaredBy, valueOf } from './names.js';
 import { appServedBy } from './routes.js';
+import { asksLines } from './scripts.js';
 import { around, dotted, isCall, isFunction, isMember, keyOf } from './syntax.js';
 
 /** @typedef {import('./syntax.js').Node} Node */
@@ -12,12 +13,14 @@ const IN_FILES =
 /** A later command expects the files that an earlier one has written. */
 const SHELLS = /^((node:)?child_process|cross-spawn|execa|shelljs|zx)$/;
 const OF_CONVERSATION = /(chat|conversation|history|memory|message|session|turn)s?$/i;
+/** Objects of libraries that hold a conversation. */
+const HISTORIES = /^(startChat|chats|Buffer\w*Memory|\w*ChatMessageHistory)$/;
 const CHANGING = /^(add|delete|push|set|splice|unshift)$/;
 
 /** @type {(node: Node) => Node} Returns what a node changes. */
 function targetOf(node) {
   if (node.type === 'AssignmentExpression')
-    return isMember(node.left) ? node.left.object : undefined;
+    return isMember(node.left) ? node.left.object : node.left;
   return isCall(node) && CHANGING.test(keyOf(node.callee) ?? '') ? node.callee.object : undefined;
 }
 
@@ -30,19 +33,30 @@ function hasState({ nodes }) {
   return nodes.some((node) => {
     const target = targetOf(node);
     if (target?.object?.type === 'ThisExpression') return OF_CONVERSATION.test(keyOf(target) ?? '');
-    return target && isCollection(declared.get(dotted(target))) && around(node).some(isFunction);
+    const changer = target && around(node).find(isFunction);
+    if (!changer) return false;
+    const value = valueOf(target);
+    if (isCollection(declared.get(dotted(target)))) return true;
+    // It may also belong to another module, or to the function that starts the server.
+    return (
+      OF_CONVERSATION.test(dotted(target)) &&
+      isCollection(value) &&
+      !around(value).includes(changer)
+    );
   });
 }
 
 /** @type {(modules: import('./modules.js').Module[], names: string[], entry: string) => string[]} Returns the key `keep`. */
 export function keptBy(modules, names, entry) {
   const paths = modules.flatMap(({ links }) => [...links.keys()]);
-  const isChat = paths.some((path) => path.includes('readline'));
-  const readsBack = [/^(write|append)File/, /^readFile/, /^existsSync$/].every((pattern) =>
+  const isChat = modules.some(asksLines);
+  const readsBack = [/^(write|append)(File|Json)/, /^read(File|Json)/].every((pattern) =>
     names.some((name) => pattern.test(name)),
   );
   const hasFiles = readsBack || paths.some((path) => IN_FILES.test(path) || SHELLS.test(path));
   const hasVariables =
-    entry === '__main__' && !appServedBy(modules[0]) ? isChat : modules.some(hasState);
+    entry === '__main__' && !appServedBy(modules[0])
+      ? isChat
+      : modules.some(hasState) || names.some((name) => HISTORIES.test(name));
   return [...(hasVariables ? ['variables'] : []), ...(hasFiles ? ['files'] : [])];
 }
