@@ -33,6 +33,7 @@ def to_keep(trees: list[ast.Module], function: str) -> list[str]:
         is_lent = not entry and last_name(value) not in APPS
         has_state = any(_shared(trees, is_lent or function.endswith("()")))
         has_state |= _remembers_in_object(nodes, function) or any(map(_collects, nodes))
+        has_state |= "set_cookie" in names or "session" in map(_changed, nodes)
     has_files = _has_database(nodes, names)
     if is_command and has_state:
         # The tools of a chat expect to find what they have written.

@@ -356,7 +356,7 @@ def test_time_zones_and_other_small_values_are_kept():
     assert Decoder({}).decode(json.loads(json.dumps(Encoder({}).encode(values * 2)))) == values * 2
 
 
-def test_an_object_that_cannot_be_restored_fails_no_turn(turn):
+def test_an_object_that_cannot_be_restored_fails_the_turn_in_the_sandbox(turn):
     program = """
         class Odd:
             def __init__(self): self.a = 1
@@ -364,5 +364,6 @@ def test_an_object_that_cannot_be_restored_fails_no_turn(turn):
         said = []
         def f(text): return said.append(Odd()) or text
     """
-    assert [turn(program, text) for text in "ab"] == ["a", "b"]
-    assert "forgets the earlier turns" in warnings()
+    assert turn(program, "a") == "a"
+    with pytest.raises(TypeError, match="never"):
+        turn(program, "b")

@@ -9,7 +9,7 @@ from urllib.parse import quote, unquote
 
 from manes._event import Draft, Event
 from manes._failure import Reject
-from manes._program import kept, leftovers, replies, settings, turn, values, wsgi
+from manes._program import activation, cookies, kept, leftovers, replies, settings, turn, values, wsgi
 
 Message = dict[str, Any]
 #: Characters of an error's body that the failure shows.
@@ -18,13 +18,15 @@ _SHOWN = 600
 
 async def request(app: Any, event: Event, thread: kept.Thread) -> Draft:
     """Sends the data of the event to the app. Returns the body of its response, or its text for a chat."""
+    if thread.is_kept:
+        cookies.steady_sessions(app)
     if wsgi.is_app(app):
         app = functools.partial(wsgi.serve, app)
     data = turn.data(event)
-    if not (field := turn.messages_field(event)):
+    if not turn.messages_field(event):
         return await _request(app, event, thread, data)
     chat = turn.Turn(event)
-    reply = await _request(app, event, thread, data | chat.for_field(field))
+    reply = await _request(app, event, thread, data | chat.fields())
     if isinstance(reply.data, str):
         reply = values.draft(reply.topic, replies.text_of(reply.data, reply.content_type))
         chat.keep_answer(str(reply.data))
@@ -38,6 +40,8 @@ async def _request(app: Any, event: Event, thread: kept.Thread, data: Any) -> Dr
     body = data if isinstance(data, bytes) else values.write(data).encode()
     kind = event.content_type if isinstance(data, bytes) else "application/json"
     headers = {"host": "localhost", "content-type": kind, "content-length": str(len(body))}
+    if thread.cookies:
+        headers["cookie"] = "; ".join(map("=".join, thread.cookies.items()))
     scope = {
         "type": "http",
         "asgi": {"version": "3.0", "spec_version": "2.4"},
@@ -63,6 +67,9 @@ async def _request(app: Any, event: Event, thread: kept.Thread, data: Any) -> Dr
         with thread.variables(with_libraries=True):
             async with leftovers.awaited():
                 await app({**scope, "state": state}, inbox.get, send)
+            cookies.update(thread.cookies, sent[0].get("headers", ()) if sent else ())
+    if thread.cookies and event.thread and not thread.is_kept:
+        activation.warn_once('the app forgets its cookies; add `keep = ["variables"]` and `memory = ["thread/*"]`')
     return _result(route, sent, f"{event.topic}.done")
 
 

@@ -146,7 +146,7 @@ def _call(module: str, name: str, event: Event, thread: kept.Thread) -> Any:
     data, field = turn.data(event), turn.messages_field(event)
     chat = turn.Turn(event) if field else None
     arguments, options = values.arguments(
-        entry, event, data | chat.for_field(field) if chat and field else data
+        entry, event, data | chat.fields() if chat else data
     )
     with thread.variables(with_libraries=True):
         result = entry(*arguments, **options)

@@ -58,7 +58,9 @@ class Keyboard:
     def _confirm(self, asked: _Question) -> str | None:
         """No later event could answer a confirmation that follows a request, so people do."""
         is_known = any((each.place, each.prompt) == (asked.place, asked.prompt) for each in self.questions)
-        if is_known or not self._has_acted():
+        # The chat's own question can quote a model that says "yes or no".
+        is_known |= bool(asked.prompt) and "/" not in asked.prompt and self._number_of(asked) is not None
+        if is_known or not activation.is_native or not self._has_acted():
             return None
         printed = self._output()
         # Some libraries print the question themselves.

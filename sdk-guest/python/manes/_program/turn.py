@@ -107,9 +107,10 @@ class Turn:
         activation.has_history = bool(self.state or values.history_of(self.event))
         return [*(self.state or []), *self.history, {"role": "user", "content": self.text}]
 
-    def for_field(self, field: str) -> dict[str, Any]:
-        """Returns a field of ``input`` with the conversation. ``{history}`` leaves out the new message."""
-        return {field: self.messages[:-1] if settings.get("input")[field] == "{history}" else self.messages}
+    def fields(self) -> dict[str, Any]:
+        """Returns the fields of ``input`` with the conversation. ``{history}`` leaves out the new message."""
+        known = {"{history}": self.messages[:-1], "{messages}": self.messages}
+        return {name: known[value] for name, value in settings.get("input").items() if str(value) in known}
 
     def keep_answer(self, answer: str) -> None:
         """Keeps these messages and their answer."""

@@ -45,6 +45,7 @@ def _environ(scope: Message, body: bytes) -> dict[str, Any]:
         "CONTENT_TYPE": headers["content-type"],
         "CONTENT_LENGTH": headers["content-length"],
         "HTTP_HOST": headers["host"],
+        **({"HTTP_COOKIE": headers["cookie"]} if "cookie" in headers else {}),
         "REMOTE_ADDR": scope["client"][0],
         "SERVER_NAME": scope["server"][0],
         "SERVER_PORT": str(scope["server"][1]),

@@ -18,6 +18,8 @@ from manes._program.kept.variables import Variables
 
 #: The most values that are watched: to keep them, and only for a warning.
 _MOST, _GLANCE = 200_000, 2_000
+#: The host fails an attempt that changes more bytes of the memory.
+_GROWTH_MAX = 8 << 20
 
 
 def _document(kind: str) -> Any:
@@ -29,19 +31,34 @@ def _document(kind: str) -> Any:
     return Document(kind, below=settings.get("thread"))
 
 
+def _keep_files(document: Any) -> None:
+    files = written.collect()
+    text = json.dumps(files)
+    if len(text) - len(document.read()) > _GROWTH_MAX:
+        largest = max(files, key=lambda path: len(str(files[path])))
+        activation.warn_once(
+            f"the turn has written more than a thread can keep, above all {largest[1:]}; "
+            "grant a folder with `directories` for large files"
+        )
+    document.write(text)
+
+
 class Thread:
     """What the earlier events have left. Create it before the program starts."""
 
+    keeper = Variables
+
     def __init__(self) -> None:
         if files := _document("files"):
-            written.restore(earlier := json.loads(files.read() or "{}"))
-            activation.at_end.append(lambda: files.write(json.dumps(written.bounded(written.collect(), earlier))))
+            written.restore(json.loads(files.read() or "{}"))
+            activation.at_end.append(lambda: _keep_files(files))
         self._document = _document("variables")
         self.is_kept = bool(self._document)
         stored = json.loads(self._document and self._document.read() or "{}")
         #: The places at which the program has got a text: one for a function, and the questions of a script.
         #: Each can have `changes`. A question has its `prompt`, and all but the last have an `answer`.
         self.steps: list[dict[str, Any]] = stored.get("steps", [])
+        self.cookies: dict[str, str] = stored.get("cookies", {})
         self._has_begun = False
         if self._document:
             self._seed = stored.get("seed") or os.urandom(16).hex()
@@ -64,7 +81,7 @@ class Thread:
             return (
                 Variables(False, _GLANCE) if is_watched and "thread" not in turn.own_state else None
             )
-        before = Variables(with_libraries, _MOST)
+        before = self.keeper(with_libraries, _MOST)
         try:
             changes = self.steps[number].get("changes", []) if number < len(self.steps) else []
             for path in before.apply(changes):
@@ -95,7 +112,8 @@ class Thread:
     def keep(self, steps: list[dict[str, Any]]) -> None:
         """Stores the steps for the next event. Without any, that one begins a new conversation."""
         if self._document:
-            self._document.write(json.dumps({"seed": self._seed, "steps": steps}) if steps else "")
+            cookies = {"cookies": self.cookies} if self.cookies else {}
+            self._document.write(json.dumps({"seed": self._seed, "steps": steps, **cookies}) if steps else "")
 
     @contextlib.contextmanager
     def variables(self, with_libraries: bool) -> Iterator[None]:

@@ -209,7 +209,8 @@ def _name(kind: type) -> str:
     generic = getattr(kind, "__pydantic_generic_metadata__", {}).get("origin")
     kind = generic or kind
     name = f"{kind.__module__}:{kind.__qualname__}"
-    if "<locals>" in name or _class(name) is not kind:
+    # Each run of a page defines its classes anew.
+    if "<locals>" in name or (_class(name) is not kind and not (activation.is_native and name[:9] == "__main__:")):
         raise TypeError(f"its class {kind.__name__} is not at the top level of a module")
     return name
 

@@ -17,6 +17,7 @@ Change = tuple[Any, ...]
 COLLECTIONS = (list, deque, set)
 
 _MISSING = object()
+_DATABASE_MAX = 2 << 20
 #: The texts in a library's object that belong to the conversation.
 _OF_CONVERSATION = re.compile(r"summary|buffer|(conversation|response|thread)_id")
 
@@ -183,7 +184,9 @@ class Database(Entries):
 
     def changes(self) -> Iterator[Change]:
         if self.read() != self.before:
-            yield "set", "content", self.content.serialize()
+            if len(content := self.content.serialize()) > _DATABASE_MAX:
+                raise ValueError("the database is too large for the thread's memory")
+            yield "set", "content", content
 
     def apply(self, change: Change) -> None:
         self.before = {}

@@ -31,6 +31,8 @@ class Variables:
         self._holders: dict[str, Items | Entries] = {}
         #: The dictionaries of libraries, which are mostly caches.
         self._caches: set[str] = set()
+        #: The paths that ``changes`` could not encode, with the reasons.
+        self.refused: list[tuple[str, str]] = []
         connections = databases.without_file()
         self._unseen = unseen.Unseen(self._modules, connections)
         for number, connection in enumerate(connections):
@@ -106,16 +108,18 @@ class Variables:
             try:
                 changed[path] = sorted(holder.changes(), key=lambda each: isinstance(each[-1], bool))
             except Exception as error:
+                if not activation.is_native and not isinstance(holder, Database):
+                    raise
                 lost.append((path, f"it cannot be read: {error}"))
             if isinstance(holder, Value):
                 why = "its object also holds something that is no data, such as a lock"
                 lost += [(f"{path}.{name}", why) for name in holder.lost_numbers()]
-        found, refused = self._encode(changed, with_clients=True)
-        if refused:
+        found, self.refused = self._encode(changed, with_clients=activation.is_native)
+        if self.refused and activation.is_native:
             # A program that finds its client would skip the setup which also makes the lost object.
-            found, refused = self._encode(changed, with_clients=False)
+            found, self.refused = self._encode(changed, with_clients=False)
         lost += [(path, "the program has too many objects") for path, *_ in list(self._pending)[:1]]
-        return found, [f"{shown(path)}, because {why}" for path, why in lost + refused]
+        return found, [f"{shown(path)}, because {why}" for path, why in lost + self.refused]
 
     def _encode(self, changed: dict[str, list[Change]], with_clients: bool) -> tuple[list[Any], list[tuple[str, str]]]:
         encoder, found, lost = Encoder(self._paths), [], list[tuple[str, str]]()
@@ -136,10 +140,7 @@ class Variables:
     def apply(self, changes: list[Any]) -> list[str]:
         """Makes the changes, and returns the paths where they no longer fit. After a LookupError, it has made none."""
         decoder = Decoder(self._objects)
-        try:
-            decoded = [(path, self._holders[path], decoder.decode(change)) for path, change in changes]
-        except (AttributeError, ImportError, RuntimeError, TypeError, ValueError) as error:
-            raise LookupError(f"a way to restore one of its objects ({error})") from error
+        decoded = [(path, self._holders[path], decoder.decode(change)) for path, change in changes]
         loaded = [path for path, holder, change in decoded if holder.is_loaded(change)]
         unfit = [path for path, holder, change in decoded if not holder.fits(change)]
         skipped = tuple(f"{path}." for path in [*loaded, *unfit])
