@@ -9,12 +9,12 @@ from typing import Any, NoReturn
 
 from manes._component import events
 from manes._failure import Retry
-from manes._program import activation, databases, entry, failures, kept, keyboard, keys, turn, withheld
+from manes._program import activation, databases, entry, failures, kept, keyboard, keys, scripts, turn, withheld
 from manes._program.hooks import after_import, replace
 from manes._program.kept import written as kept_files
 from manes._program.own import setup
 
-from manes_native import background, channel, clock, interfaces, missing, network, randomness, written
+from manes_native import background, channel, clock, interfaces, missing, network, pages, randomness, remade, written
 from manes_native.wrapping import wrap, wrap_method
 
 
@@ -64,6 +64,9 @@ def _handle(plan: dict[str, Any]) -> list[object]:
         files.warn_if_reset()
         return real(*given, **named)
 
+    kept.Thread.keeper = remade.Remaking
+    if plan["function"] == "__main__":
+        wrap(scripts, "run", pages.run)
     wrap_method(kept.Thread, "restore", restore)
     clock.begin(channel.opening["time"])
     randomness.renew()

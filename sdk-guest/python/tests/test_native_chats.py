@@ -108,6 +108,66 @@ def test_a_huge_file_and_a_file_that_each_start_resets_are_named(native):
             Path("a.json").write_text("[1]"), Path(text).write_text("x" * int(text))
             return text
     """)
-    assert "without the change of 9000000," in native.turn("9000000", {"keep": ["files"]}).warnings
-    assert len(str(native.memory)) < 1000
+    assert "above all 9000000;" in native.turn("9000000", {"keep": ["files"]}).warnings
+    native.memory.clear()
+    native.turn("1", {"keep": ["files"]})
     assert "changed the kept file a.json" in native.turn("1", {"keep": ["files"]}).warnings
+
+
+LAZY = """
+    import queue, threading, urllib.request, uuid
+    everyone, sessions = [], {}
+    class Base:
+        def __init__(self, name):
+            self.name, self.lock, self.config, said = name, threading.Lock(), {"id": uuid.uuid4()}, []
+            self.said, self.graph = said, lambda text: said.append(text)
+            everyone.append(name)
+            MORE
+    class Agent(Base): pass
+    def f(text):
+        if text == "!" or not sessions: sessions["a"] = Agent(text)
+        agent, passing = sessions["a"], Agent("-")
+        agent.graph(text)
+        return f"{''.join(agent.said)} {''.join(everyone)} {agent.config['id']}"
+"""
+
+
+def test_a_new_agent_with_a_lock_and_a_closure_is_made_again(native):
+    native.build(LAZY.replace("MORE", ""))
+    turns = [native.turn(text, KEEP) for text in "abc!d"]
+    said, made, ids = zip(*(each.text.split() for each in turns), strict=True)
+    assert (said, made[-1]) == (("a", "ab", "abc", "!", "!d"), "a---!--")
+    assert ids[0] == ids[2] and not any(each.warnings for each in turns)
+
+
+@pytest.mark.parametrize(
+    "more", ["urllib.request.urlopen('http://shop.example/')", "open('a', 'a').write('a')", "self.jobs = queue.Queue()"]
+)
+def test_a_constructor_that_acts_is_not_repeated(native, more):
+    native.build(LAZY.replace("MORE", more))
+    assert "without the change of" in native.turn("a", {"keep": ["variables", "files"]}).warnings
+    assert native.turn("b", KEEP).text.startswith("b ")
+
+
+def test_a_thread_sends_its_cookies_back(native):
+    native.build("""
+        def f(environ, start):
+            start("200 OK", [("Set-Cookie", environ["wsgi.input"].read().decode().strip('"'))])
+            return [environ.get("HTTP_COOKIE", "-").encode()]
+    """)
+    route = {"route": "POST /"}
+    sent = [native.turn(text, KEEP | route).text for text in ("a=1; Path=/", "b=2", "a=; Max-Age=0", "c=3")]
+    assert sent == ["-", "a=1", "a=1; b=2", "b=2"]
+    assert "forgets its cookies" in native.turn("a=1", route).warnings
+
+
+def test_an_object_that_cannot_be_restored_fails_no_turn(native):
+    native.build("""
+        class Odd:
+            def __init__(self): self.a = 1
+            def __setstate__(self, state): raise TypeError("never")
+        said = []
+        def f(text): return said.append(Odd()) or text
+    """)
+    _, second = (native.turn(text, KEEP) for text in "ab")
+    assert second.text == "b" and "forgets the earlier turns" in second.warnings
