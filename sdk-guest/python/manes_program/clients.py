@@ -39,6 +39,8 @@ class Clients:
         for node in (node for tree in trees for node in nodes_in(tree)):
             for name, value in _assignments(node):
                 self._values[name].append(value)
+        constants = (each.value for tree in trees for each in nodes_in(tree) if isinstance(each, ast.Constant))
+        self._hosts = {_host(each) for each in constants if isinstance(each, str) and each.startswith("https://")}
         #: If so, a text that merely looks like the name of a model must not become the default.
         self.has_address = bool(self._providers())
 
@@ -80,13 +82,14 @@ class Clients:
     def _providers(self) -> set[str]:
         """Returns the provider of each address, or an empty text if that is unknown."""
         given = (each for call in self._clients for each in self._origins(keyword(call, *_ADDRESSES)))
-        found = {_HOSTS.get(str(literal(each)).removeprefix("https://").partition("/")[0], "") for each in given}
+        found = {_host(str(literal(each))) for each in given}
         for call in self._clients:
             if last_name(call) in ("AsyncGroq", "Groq"):
                 found.add("groq")
             elif last_name(call) == "OpenRouterProvider" or literal(keyword(call, "provider")) == "openrouter":
                 found.add("openrouter")
-        return found
+        # The address may reach a client through the environment, or the program posts to it by itself.
+        return found or ({""} if self._hosts.intersection(_RESELLERS) else set())
 
     def _origins(self, node: ast.expr | None) -> Iterator[ast.expr]:
         """Yields the expressions from which a value may come."""
@@ -97,6 +100,10 @@ class Clients:
             pending += [one for one in inner if one not in pending]
             if not inner or inner == [each]:
                 yield each
+
+
+def _host(address: str) -> str:
+    return _HOSTS.get(address.removeprefix("https://").partition("/")[0], "")
 
 
 def _is_client(call: ast.Call) -> bool:

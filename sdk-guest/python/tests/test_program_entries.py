@@ -480,3 +480,32 @@ def test_a_route_gets_the_history_that_its_page_would_send(write, field, history
 def test_only_the_key_of_the_only_client_is_that_of_the_model(write, text, keys):
     project = write({"a.py": f"key = os.getenv('KEY')\n{text}"})
     assert commands.describe(project, "a.py", "__main__")["key_variables"] == keys
+
+
+@pytest.mark.parametrize("tool", ["WebSearchTool()", "{'type': 'web_search_20250305'}"])
+def test_a_tool_at_the_provider_is_a_step(write, tool):
+    [entry] = commands.list_entries(write({"a.py": f"{AGENTS}agent = Agent(tools=[{tool}])"}))
+    assert '"default/web_search"' in entry["steps"][0]
+
+
+def test_a_chat_page_wins_over_its_functions(write):
+    page = AGENTS + "import streamlit as st\ndef ask(text): st.write(text)\nask(st.chat_input())"
+    assert best(write({"a.py": page})) == [{"function": "__main__"}]
+
+
+def test_the_text_fills_a_blank_state_unless_a_route_carries_its_history(write):
+    graph = GRAPH + "class S:\n model: str\n query: str\n history: list\ngraph = StateGraph(S).compile()\n"
+    graph += "state = {'model': 'm', 'query': None, 'history': []}\ndef _go(): graph.invoke(state)\n"
+    assert best(write({"a.py": graph}))[0]["input"] == {"query": "{text}", "model": "m", "history": []}
+    route = "app = FastAPI()\n@app.post('/chat')\ndef talk(query: str): _go()"
+    assert best(write({"a.py": graph + route}))[0]["function"] == "app"
+
+
+def test_a_function_for_a_turn_wins_over_the_factory_of_its_graph(write):
+    text = "def build(): return StateGraph(S).compile()\ndef run_turn(session_id, message): return build().invoke(1)"
+    assert [each["function"] for each in best(write({"a.py": GRAPH + text}))] == ["run_turn"]
+
+
+def test_the_address_of_a_reseller_leaves_the_model_to_the_user(write):
+    project = write({"a.py": "post('https://openrouter.ai/api/v1', json={'model': 'openai/gpt-5'})"})
+    assert commands.describe(project, "a.py", "__main__")["has_own_address"]

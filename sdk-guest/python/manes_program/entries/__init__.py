@@ -5,7 +5,7 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from manes_program.entries import commands, functions, members, objects, routes
+from manes_program.entries import commands, extras, functions, members, objects, routes
 from manes_program.entries.code import Code, Entry, Rank
 from manes_program.entries.files import File, Files
 from manes_program.outline import parse
@@ -57,6 +57,9 @@ def find(project: Path, site: Path | None, source: str | None) -> list[dict[str,
         for file in files
         for entry in _in_file(file, code, list(commands.find(file, scripts)), parts)
     ]
+    # Such a page usually only shows the answers of the project's server.
+    found = [each for each in found if source or code.asks_model(named[each.source]) or "Streamlit" not in each.about]
+    found = [replace(each, steps=each.steps + extras.steps(named[each.source])) for each in found]
     return _ranked(found, named, code)
 
 
@@ -77,9 +80,12 @@ def _ranked(found: list[Entry], files: dict[str, File], code: Code) -> list[dict
         if likeliest[1:] or any(each.rank is Rank.CALLED_FUNCTION or each.fields for each in likeliest):
             found = [replace(each, rank=Rank.HELD) if each in behind else each for each in found]
         own = [each for each in inner if files[each.source] in front.loaded]
-        if commands.is_chat(front) and any(_needs_chat(each, front, files[each.source]) for each in own):
+        is_chat = commands.is_chat(front) or commands.is_page(front)
+        if is_chat and any(_needs_chat(each, front, files[each.source]) for each in own):
             own += [each for each in inner if each.source.count("/") > front.name.count("/")]
             found = [replace(each, rank=Rank.HELD) if each in own else each for each in found]
+        # The graph alone would start each turn with an empty conversation.
+        found = [replace(each, rank=Rank.HELD) if each in own and _resets(each) else each for each in found]
 
     def key(entry: Entry) -> tuple[int, ...]:
         path, file, name = Path(entry.source), files[entry.source], entry.route or entry.function
@@ -106,6 +112,10 @@ def _ranked(found: list[Entry], files: dict[str, File], code: Code) -> list[dict
         marks = {"rank": rank, "is_unlikely": bool(each[0]) and not keys[0][0]}
         ranked.setdefault((entry.source, entry.function, entry.route), vars(entry) | marks)
     return list(ranked.values())
+
+
+def _resets(entry: Entry) -> bool:
+    return any(name.endswith("history") and value == [] for name, value in (entry.input or {}).items())
 
 
 def _needs_chat(entry: Entry, chat: File, home: File) -> bool:
@@ -163,6 +173,6 @@ def _in_file(file: File, code: Code, scripts: list[Entry], parts: set[str]) -> l
         offered = [
             replace(each, rank=max(each.rank, Rank.FUNCTION)) if each.function in mute else each for each in offered
         ]
-    if scripts and objects.reads_terminal(Code([file])):
+    if commands.is_page(file) or (scripts and objects.reads_terminal(Code([file]))):
         offered = [replace(each, rank=Rank.UNLIKELY) for each in offered]
     return [*offered, *scripts]

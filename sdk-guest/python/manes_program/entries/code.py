@@ -41,6 +41,8 @@ class Rank(IntEnum):
     NAMED_OBJECT = auto()
     OBJECT = auto()
     CHAT_ROUTE = auto()
+    #: A function that runs a graph for a text and a thread.
+    CHAT_FUNCTION = auto()
     FACTORY = auto()
     CALLED_FUNCTION = auto()
     ROUTE = auto()

@@ -59,12 +59,19 @@ def find(file: File, installed: list[tuple[str, str]]) -> Iterator[Entry]:
     serves |= any(last_name(call) == "Flask" for call in file.calls)
     # Such a script draws a web page, and gets its input from there.
     serves |= any(name.startswith(_PAGES) for name in file.libraries)
-    if (guarded or prints or runs_when_imported(tree)) and not serves:
+    if is_page(file):
+        yield Entry("__main__", "a chat page of Streamlit, for the native mode", Rank.SCRIPT)
+    elif (guarded or prints or runs_when_imported(tree)) and not serves:
         args, takes_text = _input(file)
         if takes_text:
             yield Entry("__main__", "a script", Rank.SCRIPT, args=args)
         else:
             yield Entry("__main__", "a script that reads no text", Rank.DEAF_SCRIPT, args=args)
+
+
+def is_page(file: File) -> bool:
+    """Returns whether a file is a chat page of Streamlit."""
+    return any(name.startswith("streamlit") for name in file.libraries) and "chat_input" in map(last_name, file.calls)
 
 
 def _input(file: File) -> tuple[list[str], bool]:

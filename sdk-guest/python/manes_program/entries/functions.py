@@ -50,9 +50,15 @@ def find(tree: ast.Module, code: Code, parts: set[str]) -> Iterator[Entry]:
             continue
         if node.name in _USUAL_NAMES and (needed or not users):
             yield Entry(node.name, "a function", Rank.NAMED_FUNCTION, input=given)
+        elif given and "{thread}" in given.values() and answers(node) and _runs_graph(node):
+            yield Entry(node.name, "a function", Rank.CHAT_FUNCTION, input=given)
         elif needed and all(map(is_main_guard, users)) and node.name not in passed:
             rank = Rank.CALLED_FUNCTION if users else Rank.FUNCTION
             yield Entry(node.name, "a function", rank, input=given)
+
+
+def _runs_graph(function: Function) -> bool:
+    return not only_prints(function) and not {"ainvoke", "invoke"}.isdisjoint(map(last_name, calls_in(function)))
 
 
 def only_prints(function: Function) -> bool:

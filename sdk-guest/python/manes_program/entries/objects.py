@@ -222,8 +222,12 @@ def _first_state(fields: Fields, code: Code) -> dict[str, Any] | None:
                 if is_graph and state.keys() <= fields.keys() and not has_messages:
                     values = {name: literal(value) for name, value in state.items() if ast.unparse(value) != "None"}
                     fixed = {name: one for name, one in values.items() if one in ("", [], {}) or isinstance(one, int)}
-                    if given := template({name: fields[name] for name in values if name not in fixed}):
-                        return given | fixed
+                    # A state without a computed value gets its text later, in a field that is still empty.
+                    blank = [] if None in values.values() else [name for name in state if not unlikeness(name)]
+                    texts = [*(name for name in values if name not in fixed), *blank]
+                    if given := template({name: fields[name] for name in texts}):
+                        models = {name: one for name, one in values.items() if one and name.endswith("model")}
+                        return given | {name: one for name, one in (fixed | models).items() if name not in given}
                 elif is_graph and state.keys() <= fields.keys() and (others := _beside_messages(state, code)):
                     return {"messages": [{"role": "user", "content": "{text}"}], **others}
     return None
