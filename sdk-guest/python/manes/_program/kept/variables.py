@@ -29,7 +29,7 @@ class Variables:
         self._objects: dict[str, object] = {}
         self._paths: dict[int, str] = {}
         self._holders: dict[str, Items | Entries] = {}
-        #: The dictionaries of libraries, which are mostly caches.
+        #: The dictionaries and sets of libraries, which are mostly caches.
         self._caches: set[str] = set()
         #: The paths that ``changes`` could not encode, with the reasons.
         self.refused: list[tuple[str, str]] = []
@@ -66,6 +66,7 @@ class Variables:
             self._unseen.watch(path, value)
         elif issubclass(kind, COLLECTIONS):
             self._hold(path, Items(value), is_own)
+            self._caches.update([path] if kind is set and not is_own else [])
         elif issubclass(kind, dict):
             self._hold(path, Entries(value), is_own)
             self._caches.update([] if is_own else [path])
