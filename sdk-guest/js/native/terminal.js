@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import readline from 'node:readline';
 import { Readable, Writable } from 'node:stream';
+import { Keyboard } from '../program/kept/keyboard.js';
 import { Interface, nextLine } from '../program/node/readline.js';
 import { stderr, stdin, stdout } from '../program/stdio.js';
 import { wrap } from './wrap.js';
@@ -74,6 +75,7 @@ class Input extends Readable {
 }
 
 export function hookTerminal() {
+  Keyboard.asksPeople = true;
   const input = new Input();
   const streams = { stdin: input, stdout: writerTo(stdout), stderr: writerTo(stderr) };
   Object.entries(streams).forEach(([name, stream], fd) => {

@@ -17,6 +17,9 @@ const SHOWN = 2000;
 const COLOURS = /\x1b\[[\d;?]*[a-z]/gi;
 
 export class Keyboard {
+  /** In the sandbox, a confirmation ends the turn like any other question. */
+  static asksPeople = false;
+
   #text;
   #prefix = keptPrefix('variables')?.replace(/\/$/, '-answers/');
   /** @type {Array<[prompt: string, answer: string]>} */
@@ -42,7 +45,7 @@ export class Keyboard {
 
   /** @param {string} prompt Returns the answer, or undefined if the script ends here. */
   answer(prompt) {
-    const confirmed = this.#confirm(prompt);
+    const confirmed = Keyboard.asksPeople ? this.#confirm(prompt) : undefined;
     if (confirmed !== undefined) return confirmed;
     const number = this.#asked.push(prompt) - 1;
     if (number < this.#earlier.length && this.#earlier[number][0] !== prompt) {
