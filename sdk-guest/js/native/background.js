@@ -3,6 +3,8 @@
 
 import timers from 'node:timers';
 import { warnOnce } from '../program/activation.js';
+import { atEnd } from '../program/ending.js';
+import { stdin } from '../program/stdio.js';
 import { realMs } from './clock.js';
 import { withoutTask } from './moments.js';
 import { busyProcesses } from './processes.js';
@@ -28,6 +30,7 @@ export function watchTimers() {
       const timer = real(...given);
       const isOpen = () => !timer._destroyed && timer.hasRef();
       noteWait(given[1], isOpen, name === 'setInterval');
+      if (name === 'setInterval' && stdin.keyboard && !stdin.wasRead) releaseWhenIdle(timer);
       return timer;
     });
     Reflect.set(globalThis, name, Reflect.get(timers, name));
@@ -36,6 +39,25 @@ export function watchTimers() {
     let isOpen = given[2]?.ref !== false;
     noteWait(given[0], () => isOpen, false);
     return real(...given).finally(() => (isOpen = false));
+  });
+}
+
+/** @param {any} timer An interval from the start of a chat would keep Node running after the answer. */
+function releaseWhenIdle(timer) {
+  const place = callerPlace();
+  let [since, isReleased] = [realMs(), false];
+  const poll = repeat(() => {
+    if (timer._destroyed || !(isReleased || timer.hasRef())) return clearInterval(poll);
+    const isBusy = hasOpenCalls() || busyProcesses().length > 0;
+    if (isBusy || !stdin.keyboard?.isWaiting) since = realMs();
+    isReleased = realMs() > since + TIMERS_MS;
+    timer[isReleased ? 'unref' : 'ref']();
+  }, POLL_MS).unref();
+  atEnd(() => {
+    if (isReleased && !timer._destroyed)
+      warnOnce(
+        `the turn has ended, which stops the interval ${place ? `at ${place}` : 'of a library'}`,
+      );
   });
 }
 

@@ -38,6 +38,8 @@ function current(name) {
     isRead = true;
     if (isServer()) for (const key of KEYS) delete variables[key];
     else variables.HOME = HOME;
+    // Node leaves it unset, and programs choose their storage or their server by it.
+    if (program.isNative) delete variables.NODE_ENV;
     const granted = Object.fromEntries(getEnvironment());
     for (const [first, second] of PREFERRED) if (second in granted) delete variables[first];
     Object.assign(variables, granted);
