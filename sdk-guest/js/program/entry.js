@@ -2,7 +2,7 @@
 
 import { Reject } from '../errors.js';
 import { agentOf } from './frameworks/agents/index.js';
-import { converse } from './frameworks/turns.js';
+import { converse, historyAfter } from './frameworks/turns.js';
 import { warnOnce } from './activation.js';
 import { askRoute } from './handler.js';
 import { filled, inputOf, messagesField, messagesFor, textOf } from './input.js';
@@ -75,9 +75,11 @@ export async function answer(entry, event) {
     });
     const field = isShaped && messagesField(input);
     if (field)
-      return converse(event, text, (all) =>
-        call({ ...data, [field]: messagesFor(data[field], all) }),
-      );
+      return converse(event, text, async (all) => {
+        const given = messagesFor(data[field], all);
+        const { result } = await call({ ...data, [field]: given });
+        return { result, history: given === all ? undefined : historyAfter(result, all, given) };
+      });
     const isChat =
       program.parameter === 'messages' && text !== undefined && !isShaped && Array.isArray(data);
     return isChat ? converse(event, text, call) : (await call(data)).result;

@@ -2,8 +2,8 @@
 
 import { Reject } from '../errors.js';
 import { people } from './frameworks/people.js';
-import { converse } from './frameworks/turns.js';
-import { filled, inputOf, messagesField, messagesFor, textOf } from './input.js';
+import { converse, historyAfter } from './frameworks/turns.js';
+import { filled, inputOf, messagesField, textOf } from './input.js';
 import { isChatStream, resultOf } from './response.js';
 import { settings } from './settings.js';
 import { program } from './source.js';
@@ -52,8 +52,12 @@ export async function askRoute(entry, route, shaped, event) {
   if (!field) return resultOf(await send(JSON.stringify(shaped)));
   return converse(event, text, async (turns) => {
     const { messages, ...rest } = chatBody(turns, event);
-    const body = { ...rest, ...shaped, [field]: messagesFor(shaped?.[field], messages) };
-    return { result: await resultOf(await send(JSON.stringify(body)), resending(body, field)) };
+    // A route that takes the text apart is not written for `useChat`.
+    const isApart = shaped?.[field] === '{history}';
+    const given = isApart ? turns.slice(0, -1) : messages;
+    const body = { ...rest, ...shaped, [field]: given };
+    const result = await resultOf(await send(JSON.stringify(body)), resending(body, field));
+    return { result, history: isApart ? historyAfter(result, turns) : undefined };
   });
 }
 

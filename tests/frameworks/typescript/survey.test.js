@@ -272,6 +272,11 @@ test('an expression reaches into an object, or passes several arguments', () => 
       '({ agent: new Desk(), ask({ text, userId }) { return this.agent.chat(text, userId); } }).ask',
       { text: '{text}', userId: '{user}' },
     ],
+    ...['history', 'messages'].map((list) => [
+      `export function runAgent(text, ${list} = []) {}`,
+      `async ({ text, ${list} }) => runAgent(text, ${list})`,
+      { text: '{text}', [list]: '{history}' },
+    ]),
     [
       'export function callAgent(threadId, query, tries = 1) {}',
       'async ({ threadId, query }) => callAgent(threadId, query)',
@@ -360,4 +365,13 @@ test('a model belongs to the provider at the address of its client', () => {
   const { texts, has_own_address: isOwn, key_variables: keys } = survey('');
   assert.deepEqual([texts, isOwn, keys], [['groq:openai/gpt-oss-20b'], false, ['LLM_KEY']]);
   assert.ok(survey('LLM_URL=https://gateway.test/v1').has_own_address);
+});
+
+test('a guessed field is a step for the user, and such a webhook is no likely entry', () => {
+  const code = `import express from 'express'; const app = express();
+    app.post('/sms', (req, res) => answer(req.body.From));
+    app.post('/plan', (req, res) => answer(req.body.city));`;
+  const [{ route, steps }] = best({ 'a.js': code });
+  assert.equal(route, 'POST /plan');
+  assert.match(steps[0], /check that `city`/);
 });

@@ -1,7 +1,7 @@
 // Lists what `function` could name. A lower rank is better.
 
 import { argsOfScript } from './commands.js';
-import { callOf, inputOfGraph, inputOfRoute, takesRequest } from './inputs.js';
+import { callOf, inputOfGraph, inputOfRoute, likeliest, takesRequest } from './inputs.js';
 import { APP, BUILDER, GRAPH, kindOf, MASTRA, productOf, ROUTER } from './kinds.js';
 import { membersOf } from './members.js';
 import { loadedBy } from './modules.js';
@@ -35,7 +35,9 @@ const STEPS = 10;
 const ANSWERING =
   /^(answer|ask|chat|generate|invoke|query|reply|respond|run|send|execute|process)$|^(call|execute|handle|invoke|process|run|send)\w*(Agent|Chat|Graph|Message|Query|Workflow)|^(answer|ask|chat)[A-Z]/;
 const IDLE_PATH =
-  /auth|clear|config|delete|feedback|history|ingest|login|register|reset|setting|upload/;
+  /approv|auth|clear|config|delete|feedback|history|ingest|login|register|reset|setting|upload/;
+/** Such a route usually answers through another service. */
+const WEBHOOK = /\b(callback|sms|voice|webhooks?|whatsapp)\b/;
 const ASIDE = /(^|\/)(benchmarks|docs|examples?|scripts)\//;
 /** Each event would start such a bot again. */
 const BOTS = /^(node-telegram-bot-api|telegraf|grammy|discord\.js|@slack\/bolt|(@\w+\/)?baileys)$/;
@@ -324,13 +326,20 @@ function functionOffers(name, value) {
 
 /** @type {(name: string, path: string, handler: Node) => Offer} */
 function routeOffer(name, path, handler) {
-  const other = IDLE_PATH.test(path) ? RANK.idleRoute : RANK.otherRoute;
+  const input = inputOfRoute(handler);
+  const field = Object.entries(input ?? {}).find(([, value]) => value === '{text}')?.[0];
+  const isGuess = field && !likeliest([field]);
+  const other =
+    IDLE_PATH.test(path) || (isGuess && WEBHOOK.test(path)) ? RANK.idleRoute : RANK.otherRoute;
   return {
     function: name,
     about: `the route POST ${path}`,
     rank: /\/chat(\/completions|\/{thread})?$/.test(path) ? RANK.object : other,
     route: `POST ${path}`,
-    input: inputOfRoute(handler),
+    input,
+    steps: isGuess
+      ? [`check that \`${field}\` in \`input\` is the field for the user's text`]
+      : undefined,
     roots: [handler],
   };
 }

@@ -8,7 +8,7 @@ import { dotted, isCall, isMember, keyOf, within } from './syntax.js';
 
 /** Names for what a user writes, the likeliest first. */
 const USUAL =
-  'question query prompt input message userInput userMessage userQuery userPrompt text topic task request content'.split(
+  'question query prompt input message userInput userMessage userQuery userPrompt userText msg text topic task request content'.split(
     ' ',
   );
 
@@ -139,7 +139,7 @@ export function callOf(name, { params, module }) {
     fields.length > 0
       ? typed.filter(needsValue).flatMap((field) => keyOf(field) ?? [])
       : places.filter((_, index) => needsValue(params[index]));
-  const input = inputOfFields(names) ?? {};
+  const input = inputOfFields(names, needed) ?? {};
   for (const field of needed) {
     const value = input[field] ?? defaultOf(field, module);
     if (value) input[field] = value;
@@ -172,16 +172,19 @@ export function placeholderFor(name) {
   return /^user_?id$/i.test(name) ? '{user}' : undefined;
 }
 
-/** @type {(fields: string[]) => Record<string, string> | undefined} */
-function inputOfFields(fields) {
+const HISTORY = /^(chat|conversation|message|past|previous|prior)?_?(history|messages)$/i;
+
+/** @type {(fields: string[], needed?: string[]) => Record<string, string> | undefined} */
+function inputOfFields(fields, needed = []) {
   if (fields.length === 0) return undefined;
-  const main = fields.includes('messages')
-    ? 'messages'
-    : (likeliest(fields) ?? fields.find((name) => !placeholderFor(name)) ?? fields[0]);
+  const main =
+    fields.includes('messages') && !likeliest(needed)
+      ? 'messages'
+      : (likeliest(fields) ??
+        fields.find((name) => !placeholderFor(name) && !HISTORY.test(name)) ??
+        fields[0]);
   const text = main === 'messages' ? '{messages}' : '{text}';
-  const history =
-    main !== 'messages' &&
-    fields.find((name) => /^(chat|conversation|message)?_?history$/i.test(name));
+  const history = main !== 'messages' && fields.find((name) => HISTORY.test(name));
   /** @type {(name: string) => string | undefined} */
   const other = (name) => (name === history ? '{history}' : placeholderFor(name));
   const pairs = fields.map((name) => [name, name === main ? text : other(name)]);

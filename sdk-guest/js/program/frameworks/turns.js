@@ -24,6 +24,26 @@ export async function converse(event, text, ask) {
   return result;
 }
 
+/** @type {(value: any) => boolean} */
+const endsWithAnswer = (value) =>
+  Array.isArray(value) && /^(assistant|model)$/.test(value.at(-1)?.role);
+
+/** @type {(result: any, messages: any[], given?: unknown[]) => unknown[] | undefined} Returns the next `{history}`. An entry may return it, add to the given list, or only reply. */
+export function historyAfter(result, messages, given) {
+  const fields = result?.constructor === Object ? result : {};
+  const whole = [result, ...Object.values(fields), given].find(
+    (list) =>
+      endsWithAnswer(list) &&
+      JSON.stringify(list) !== JSON.stringify(messages.slice(0, -1)) &&
+      (list.length > messages.length || list.length > 2) &&
+      list.some((/** @type {any} */ one) => one?.role === 'user'),
+  );
+  const content = ['reply', 'answer', 'response', 'text', 'content', 'output', 'message']
+    .map((name) => fields[name])
+    .find((value) => typeof value === 'string');
+  return whole ?? (content ? [...messages, { role: 'assistant', content }] : undefined);
+}
+
 /** @type {(data: any, event: import('../../index.js').Event, ask: Parameters<typeof converse>[2]) => Promise<unknown>} */
 export async function converseAbout(data, event, ask) {
   const messages = Array.isArray(data) ? data : data?.messages;
