@@ -7,6 +7,7 @@ import { received } from '../component/events.js';
 import { Reject } from '../errors.js';
 import { activation, warnOnce } from '../program/activation.js';
 import { answer, entryOf, tryLoading } from '../program/entry.js';
+import { loadIds } from '../program/kept/ids.js';
 import * as own from '../program/own/index.js';
 import { beginScript } from '../program/script.js';
 import { settings } from '../program/settings.js';
@@ -81,6 +82,7 @@ function prepareNode(built) {
 async function run(built, ending) {
   const { event, prints } = ending;
   prepareNode(built);
+  loadIds();
   if (prints) beginScript(event);
   if (settings().only_load) {
     await tryLoading(own, handlerOf);

@@ -11,6 +11,7 @@ import { lastSteps } from './ending.js';
 import { answer, entryOf, tryLoading } from './entry.js';
 import { failureOf, prepareStackTrace } from './failure.js';
 import { runJobs, withOwnJobs } from './jobs.js';
+import { loadIds } from './kept/ids.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
@@ -62,6 +63,7 @@ function handle(libraries, event) {
   try {
     activation.event = event;
     const prints = isScript() || settings().args !== undefined;
+    loadIds();
     if (prints) beginScript(event);
     if (settings().only_load) {
       run(

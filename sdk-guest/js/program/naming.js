@@ -5,3 +5,6 @@ export const isExpression = (name) => !/^(<mcp>|[\p{ID_Continue}$.]+(\(\))?)$/u.
 
 /** It begins the name of a variable whose function may have ended, or may not run at each start. */
 export const LOCAL = 'local ';
+
+/** The name of the symbol for the method that reaches an object's fields with `#`. */
+export const PRIVATE = 'manes.private';

@@ -54,9 +54,26 @@ export function placeAt(line) {
 /** @type {Map<string, { get: () => unknown, set?: (value: unknown) => void }>} The variables that have been declared. Freezing it ends the list. */
 export const variables = new Map();
 
-/** @type {(name: string, get: () => unknown, set?: (value: unknown) => void) => void} A function may run several times. */
-export function note(name, get, set) {
-  if (Object.isFrozen(variables)) return;
+/** @type {Record<'earlier' | 'used', Record<string, unknown[]>>} For `kept/ids.js`. Each place in the source can make several. */
+export const ids = { earlier: {}, used: {} };
+
+/** @type {(place: string, id: unknown) => unknown} During the start, it returns the id from the thread's first event. */
+export function steadyId(place, id) {
+  if (Object.isFrozen(variables) || !['number', 'string'].includes(typeof id)) return id;
+  const used = (ids.used[place] ??= []);
+  used.push(ids.earlier[place]?.[used.length] ?? id);
+  return used.at(-1);
+}
+
+/** @type {Map<string, () => unknown>} The variables of async functions that have run once at the start, and again since. */
+export const renewed = new Map();
+
+/** @type {(name: string, get: () => unknown, set?: (value: unknown) => void, isAsync?: boolean) => void} A function may run several times. */
+export function note(name, get, set, isAsync) {
+  if (Object.isFrozen(variables)) {
+    if (isAsync && variables.has(name) && !variables.has(`${name}#2`)) renewed.set(name, get);
+    return;
+  }
   const free = ['', '#2', '#3', '#4', '#5']
     .map((ending) => name + ending)
     .find((each) => !variables.has(each));
@@ -120,6 +137,7 @@ export async function evaluate(own) {
     note,
     own,
     placeholder,
+    steadyId,
     entry: /** @type {any} */ (undefined),
   };
   if (program.readsLastMatch) rememberMatches();

@@ -105,7 +105,7 @@ test('state is found in closures and classes, and an object stays one object', (
   );
   const { answer, warnings } = ['a', 'b', 'c'].map((text) => turn(text, 'e')).at(-1);
   assert.equal(answer, 'abc abc aabbcc 3');
-  assert.match(warnings.join(), /^[^,]*`agent.ts:desk`, because its fields with # are private$/);
+  assert.deepEqual(warnings, []);
 });
 
 test('what the program loads from its own file is not changed twice', () => {

@@ -129,3 +129,77 @@ test('a session with its own clients is kept, and a history lacks the new messag
   );
   assert.deepEqual(talk('desk', 'a', 'b'), ['1,0,7000,Sunny.', '2,2,7000,Sunny.']);
 });
+
+test('a chat keeps its invented id and private fields, but not the variables of one round', () => {
+  native(
+    `import { createInterface } from 'node:readline/promises';
+    class Log { #said = {}; add(id, text) { return (this.#said[id] = (this.#said[id] ?? '') + text); } }
+    class Desk extends Log { #said = 0; count() { return ++this.#said; } }
+    const terminal = createInterface(process.stdin), desk = new Desk(), sessionId = crypto.randomUUID()
+    async function round(all) {
+      const parts = ['>']; let text = '';
+      const line = await terminal.question('You: ');
+      console.log(parts.push(line), (text += line), all.push(line), desk.add(sessionId, line), desk.count());
+      round(all);
+    }
+    round([]);`,
+    KEEP,
+    '__main__',
+  );
+  assert.deepEqual(talk('rounds', 'a', 'b', 'c'), ['2 a 1 a 1', '2 b 2 ab 2', '2 c 3 abc 3']);
+});
+
+test('a permanent interval does its work, but does not hold the turn of a chat', () => {
+  native(
+    `import { createInterface } from 'node:readline';
+    const queue = [];
+    setInterval(() => queue.length > 0 && console.log(queue.shift()), 50);
+    createInterface(process.stdin).on('line', (line) => queue.push(line));`,
+    KEEP,
+    '__main__',
+  );
+  assert.deepEqual(talk('interval', 'a'), ['a']);
+});
+
+test('the next history is the one that the entry returns or extends, or else gets its reply', () => {
+  native(
+    `export function answer({ text, history }) {
+      const added = [{ role: 'user', content: text }, { role: 'assistant', content: '!' }];
+      if (text === 'return') return { history: [...history, ...added] };
+      if (text === 'extend') return history.push(...added);
+      return text === 'reply' ? { reply: '?', history } : history.map(({ content }) => content).join('');
+    }`,
+    'memory = ["thread/*"]\ninput = { text = "{text}", history = "{history}" }',
+  );
+  assert.equal(talk('apart', 'return', 'extend', 'reply', 'show').at(-1), 'return!extend!reply?');
+});
+
+test('TypeScript with a computed name shares the modules and rules of the program', () => {
+  write({
+    'paid.ts':
+      'export const paid: number[] = []; export function pay(amount) { paid.push(amount); }',
+    'plugins/pay.ts': `import { pay } from '../paid'; export const run = (amount: number) => pay(amount);`,
+  });
+  native(
+    `import { readdirSync } from 'node:fs'; import { resolve } from 'node:path'; import { paid } from './paid';
+    export async function answer() {
+      const plugin = await import(resolve('plugins', readdirSync('plugins')[0]));
+      for (const amount of [1, 9]) try { plugin.run(amount); } catch {}
+      return 'paid ' + paid;
+    }`,
+    'tools = ["own/pay"]\nrestrict = ["own/pay only if amount < 5"]',
+  );
+  assert.equal(ask(), 'paid 1');
+});
+
+test('Manes sets no NODE_ENV, and its rule for a tool is no change that gets lost', () => {
+  native(
+    `import { tool } from 'ai'; import { z } from 'zod';
+    const pay = tool({ description: 'Pays', inputSchema: z.object({}), execute: () => 'mode ' + process.env.NODE_ENV });
+    export const answer = () => ({ tools: { pay } }).tools.pay.execute({}, {});`,
+    `${KEEP}\ntools = ["own/pay"]`,
+  );
+  const { stdout, stderr } = manes('run', 'ask', 'go', '--thread', 'mode');
+  assert.equal(stdout.trim(), 'mode undefined');
+  assert.doesNotMatch(stderr, /warning/);
+});

@@ -7,6 +7,7 @@ import { isLibrary } from '../program/packages.js';
 import { firstParameter } from '../program/parameter.js';
 import { BUNDLING, filesOf } from '../program/toolchain.js';
 import { parsed, within } from '../survey/syntax.js';
+import { offeredTo } from './computed.js';
 import { linkLibraries, withLoads } from './links.js';
 
 /** @typedef {import('../program/toolchain.js').Toolchain} Toolchain */
@@ -25,8 +26,8 @@ const isVisible = (node) =>
   node?.expressions?.length === 0 ||
   /^\.\.?\/[^./]/.test(node?.quasis?.[0].value.raw);
 
-/** @type {(tools: Toolchain, path: string, text: string) => string} Lets Node resolve computed names from this file. */
-function withComputedImports(tools, path, text) {
+/** @type {(tools: Toolchain, path: string, text: string, offer: typeof offeredTo) => string} Lets Node resolve computed names from this file. */
+function withComputedImports(tools, path, text, offer) {
   if (!/\b(import|require)\s*\((?!\s*['"][^'"]*['"]\s*\))|require\.resolve/.test(text)) return text;
   const hasOwnRequire = /\b(const|let|var|function) require\b/.test(text);
   const starts = within(parsed(tools, path, text)).flatMap((node) => {
@@ -37,7 +38,7 @@ function withComputedImports(tools, path, text) {
   });
   for (const start of starts.sort((one, other) => other - one))
     text = `${text.slice(0, start)}__manesMeta.${text.slice(start)}`;
-  return text;
+  return text.includes('__manesMeta.import') ? offer(path) + text : text;
 }
 
 /** @type {(name: string, otherwise: string) => string} */
@@ -61,8 +62,10 @@ function withMarks(tools, bundle) {
       }
       if (callee?.name === '__name')
         return [[start, callee.end, optional('__name', '(value) => value')]];
-      const isNote = callee?.object?.name === '__manes' && callee.property.name === 'note';
-      return isNote ? [[start, callee.object.end, optional('__manes', '{ note() {} }')]] : [];
+      const isNote =
+        callee?.object?.name === '__manes' && /^(note|steadyId)$/.test(callee.property.name);
+      const idle = '{ note() {}, steadyId: (_, id) => id }';
+      return isNote ? [[start, callee.object.end, optional('__manes', idle)]] : [];
     },
   );
   let [text, done] = ['', 0];
@@ -84,23 +87,27 @@ export async function bundleCode(tools, main, name, ownTools) {
     ...FOR_NODE,
     plugins: [linkLibraries(tools, structuredClone(links))],
   });
-  const { outputFiles, metafile } = await tools.esbuild.build({
-    ...FOR_NODE,
-    stdin: { contents: entry, resolveDir: process.cwd() },
-    define: {
-      'import.meta': '__manesMeta',
-      __dirname: '__manesMeta.dirname',
-      __filename: '__manesMeta.filename',
-      'require.main': '__manesMain',
-    },
-    sourcemap: 'inline',
-    plugins: [
-      linkLibraries(tools, links),
-      ownFiles(tools, main, ending, ownTools, (path, text) =>
-        withComputedImports(tools, path, text),
-      ),
-    ],
-  });
+  /** @param {typeof offeredTo} offer */
+  const build = (offer) =>
+    tools.esbuild.build({
+      ...FOR_NODE,
+      stdin: { contents: entry, resolveDir: process.cwd() },
+      define: {
+        'import.meta': '__manesMeta',
+        __dirname: '__manesMeta.dirname',
+        __filename: '__manesMeta.filename',
+        'require.main': '__manesMain',
+      },
+      sourcemap: 'inline',
+      plugins: [
+        linkLibraries(tools, links),
+        ownFiles(tools, main, ending, ownTools, (path, text) =>
+          withComputedImports(tools, path, text, offer),
+        ),
+      ],
+    });
+  // The offered files are a guess, so they must not fail the build.
+  const { outputFiles, metafile } = await build(offeredTo).catch(() => build(() => ''));
   const [{ text }] = outputFiles;
   const body = text.slice(0, text.lastIndexOf('//# sourceMappingURL='));
   const map = JSON.parse(Buffer.from(text.slice(text.lastIndexOf(',') + 1), 'base64').toString());

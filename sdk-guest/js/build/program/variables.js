@@ -1,13 +1,16 @@
 // Gives `program/kept/variables.js` access to the program's variables, which JavaScript cannot list.
 
-import { LOCAL } from '../../program/naming.js';
-import { around, isFunction, parsed, specifierOf, within } from '../survey/syntax.js';
+import { LOCAL, PRIVATE } from '../../program/naming.js';
+import { around, isFunction, keyOf, parsed, specifierOf, within } from '../survey/syntax.js';
 
 /** @typedef {import('../survey/syntax.js').Node} Node */
 
 /** @typedef {{ at: number, code: string, replaces?: number }} Edit */
 
 const HARMLESS = /^(Array|Map|Set|Date(\.now)?|Object\.freeze|(crypto\.)?randomUUID)$/;
+
+const ID = /(chat|conversation|session|thread)_?id$/i;
+const INVENTS = /random|uuid|nanoid|ulid|cuid|^v[147]$|^Date\b|(create|generate|make|new)\w*id$/i;
 
 /** A chat for the terminal also has its state in the variables of a function. */
 const READS_TERMINAL = /readline/;
@@ -88,12 +91,12 @@ function factoryEdits(statement, path, text) {
 const scopeOf = (owner) =>
   owner ? `${(owner.id ?? owner.key ?? owner.parent.id)?.name ?? ''}().` : '';
 
-/** @type {(prefix: string, declared: Array<[name: string, isConstant: boolean]>) => string} */
-const notesOf = (prefix, declared) =>
+/** @type {(prefix: string, declared: Array<[name: string, isConstant: boolean]>, isAsync?: boolean) => string} */
+const notesOf = (prefix, declared, isAsync = false) =>
   declared
     .map(([name, isConstant]) => {
-      const setter = isConstant ? '' : `, (__manesValue) => ${name} = __manesValue`;
-      return `;__manes.note(${JSON.stringify(prefix + name)}, () => ${name}${setter});`;
+      const setter = isConstant ? 'void 0' : `(__manesValue) => ${name} = __manesValue`;
+      return `;__manes.note(${JSON.stringify(prefix + name)}, () => ${name}, ${setter}, ${isAsync});`;
     })
     .join('');
 
@@ -113,15 +116,51 @@ function localEdits(block, path, noted) {
     .filter(({ declarations }) => declarations && (owner.async || declarations.some(makesObject)))
     .map((one) => {
       const others = declaredIn(one, false).filter(([name]) => !noted.get(one)?.includes(name));
-      return { at: one.end, code: notesOf(prefix, others) };
+      return { at: one.end, code: notesOf(prefix, others, owner.async) };
     });
   if (block !== owner.body || !owner.async || statements.length === 0) return edits;
   const given = [...(owner.kind === 'method' ? ['this'] : []), ...owner.params.flatMap(namesOf)];
   const code = notesOf(
     prefix,
     given.map((name) => [name, name === 'this']),
+    true,
   );
   return [...edits, { at: statements[0].start, code }];
+}
+
+/** @type {(node: Node) => Edit[]} Adds the method for `program/kept/private.js`. */
+function privateEdits({ type, body, parent, start }) {
+  if (type !== 'ClassBody' || parent.declare) return [];
+  const fields = /** @type {Node[]} */ (body)
+    .filter((member) => member.type === 'ClassPrivateProperty' && !member.static)
+    .map(({ key }) => `#${key.id.name}`)
+    .map(
+      (name) =>
+        `'${parent.id?.name ?? ''}${name}': { value: this.${name}, set: (value) => this.${name} = value }`,
+    );
+  const method = `[globalThis.Symbol.for('${PRIVATE}')]`;
+  const code = `${method}() { return { ...super${method}?.(), ${fields} }; }`;
+  return fields.length > 0 ? [{ at: start + 1, code }] : [];
+}
+
+/** @type {(node: Node, path: string, text: string) => Edit[]} Passes the invented id of a conversation to `program/kept/ids.js`. */
+function idEdits(node, path, text) {
+  if (!/^(VariableDeclarator|Assignment\w+|\w+Property)$/.test(node.type)) return [];
+  const [target, value] = [node.id ?? node.left ?? node, node.init ?? node.right ?? node.value];
+  const name = target.name ?? keyOf(target) ?? (target.key ?? target.property)?.id?.name;
+  if (!value || !ID.test(name) || node.parent.type === 'ObjectPattern') return [];
+  // An alternative, such as an argument of the command, must still count.
+  let made = value;
+  while (made.type === 'LogicalExpression') made = made.right;
+  const invents = within(made, (part) => !isFunction(part) && !part.test).some(
+    ({ callee }) => callee && INVENTS.test(text.slice(callee.start, callee.end)),
+  );
+  if (!invents) return [];
+  const place = JSON.stringify(`${path}:${scopeOf(around(node).find(isFunction))}${name}`);
+  return [
+    { at: made.start, code: `__manes.steadyId(${place}, (` },
+    { at: made.end, code: '))' },
+  ];
 }
 
 /**
@@ -154,9 +193,15 @@ export function withNotedVariables(tools, path, text) {
     const owner = around(statement).find(isFunction);
     const declared = declaredIn(statement.declaration ?? statement, Boolean(owner) && !isChat);
     noted.set(statement, [...new Map(declared).keys()]);
-    edits.push({ at: statement.end, code: notesOf(`${path}:${scopeOf(owner)}`, declared) });
+    edits.push({
+      at: statement.end,
+      code: notesOf(`${path}:${scopeOf(owner)}`, declared, owner?.async),
+    });
   }
   edits.push(...blocks.flatMap((block) => localEdits(block, path, noted)));
+  // Of two insertions at one place, the later one ends up first.
+  for (const node of within(program))
+    edits.push(...privateEdits(node), ...idEdits(node, path, text));
   for (const { at, code, replaces = 0 } of edits.sort((one, other) => other.at - one.at))
     text = text.slice(0, at) + code + text.slice(at + replaces);
   return text;

@@ -32,7 +32,8 @@ function hasState({ nodes }) {
     /^(Array|Object)Expression$/.test(value?.type) || /^(Map|Set)$/.test(value?.callee?.name);
   return nodes.some((node) => {
     const target = targetOf(node);
-    if (target?.object?.type === 'ThisExpression') return OF_CONVERSATION.test(keyOf(target) ?? '');
+    if (target?.object?.type === 'ThisExpression')
+      return OF_CONVERSATION.test(keyOf(target) ?? target.property.id?.name);
     const changer = target && around(node).find(isFunction);
     if (!changer) return false;
     const value = valueOf(target);

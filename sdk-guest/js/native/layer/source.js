@@ -1,12 +1,13 @@
 // The user's own code, which runs as one script in the copy of the project.
 
+import { existsSync } from 'node:fs';
 import Module, { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { dirname, join, relative } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { runInThisContext } from 'node:vm';
 import { placeholder } from '../../program/absent.js';
 import * as closures from '../../program/kept/closures.js';
-import { awaited, isScript, note, program } from '../../program/source.js';
+import { awaited, isScript, note, program, steadyId } from '../../program/source.js';
 import { library, load } from './libraries.js';
 
 export * from '../../program/source.js';
@@ -32,6 +33,17 @@ function importAt(filename) {
   return module.exports;
 }
 
+/** @type {Map<string, () => Promise<unknown>>} The files from `build/native/computed.js`. */
+const bundled = new Map();
+
+/** @type {(name: string, base: string) => (() => Promise<unknown>) | undefined} */
+function bundledAt(name, base) {
+  if (!/^(file:|[./])/.test(name)) return undefined;
+  const file = fileURLToPath(new URL(name, base));
+  const path = relative(ROOT, file);
+  return bundled.get(existsSync(file) ? path : path.replace(/(\.[jt]s)?$/, '.ts'));
+}
+
 /** @param {string} path From the project. Returns where the file is, and from where it finds its libraries. */
 export function placesOf(path) {
   const { neighbours = [] } = program;
@@ -51,7 +63,8 @@ function meta(path) {
     url,
     main: isScript() && path === program.source,
     require,
-    import: (/** @type {unknown[]} */ ...given) => importAt(installed)(...given),
+    import: (/** @type {unknown[]} */ ...given) =>
+      bundledAt(String(given[0]), url)?.() ?? importAt(installed)(...given),
     resolve: (/** @type {string} */ name) =>
       new URL(/^[./]/.test(name) ? name : require.resolve(name), url).href,
   };
@@ -65,6 +78,7 @@ export async function evaluate(own) {
   const { require } = meta(program.source);
   const link = {
     awaited,
+    bundled,
     closures,
     entry,
     library,
@@ -75,6 +89,7 @@ export async function evaluate(own) {
     placeholder,
     require,
     sdk,
+    steadyId,
   };
   await compiled()(link, {}, require);
   return link;

@@ -3,6 +3,7 @@
 import { loaded } from '../libraries.js';
 import { optionsOfClient } from './clients.js';
 import { factories, scopes } from './closures.js';
+import { accessOf } from './private.js';
 
 /** @typedef {Map<string, any>} Objects Those that the program makes at each start, by their paths. */
 
@@ -90,8 +91,8 @@ export function encoder(objects, promises) {
     const isBuiltIn = [Array, Date, Error, Map, Set].some((kind) => value instanceof kind);
     if (isBuiltIn || (prototypes ??= prototypesOf(objects)).get(name) !== prototype)
       throw new Error(`it holds an object of the type ${name}`);
-    // Nothing can read private fields.
-    if (/#[\w$]+\s*[=;]/.test(String(prototype.constructor)))
+    // Only the constructor can create private fields, and it may act.
+    if (accessOf(value) || /#[\w$]+\s*[=;]/.test(String(prototype.constructor)))
       throw new Error(`the class ${name} has private fields`);
     return ['object', name, ...flat(Object.entries(value))];
   }

@@ -4,6 +4,7 @@
 import { LOCAL } from '../naming.js';
 import { variables } from '../source.js';
 import { isObject } from './encoding.js';
+import { accessOf, privateFieldsOf } from './private.js';
 
 /**
  * A collection, the fields of an object, or the variables.
@@ -23,12 +24,15 @@ export function entriesOf(content) {
   if (content === variables) return new Map([...variables].map(([name, { get }]) => [name, get()]));
   if (isCollection(content))
     return new Map(content instanceof Map ? content : [...content].entries());
-  return new Map(
+  /** @type {Map<unknown, unknown>} */
+  const fields = new Map(
     Object.keys(content).map((name) => [
       name,
       Object.getOwnPropertyDescriptor(content, name)?.value,
     ]),
   );
+  for (const [name, { value }] of privateFieldsOf(content)) fields.set(name, value);
+  return fields;
 }
 
 /**
@@ -48,6 +52,8 @@ export function survey(withLibraries, most) {
   /** @type {Array<[path: string, isChanged: () => boolean, why: string]>} What cannot be kept. */
   const unseen = [];
   const [objects, seen] = [new Map(), new Set()];
+  /** @type {Map<string, unknown>} The private fields come last, so that an object keeps its public path. */
+  const hidden = new Map();
   let room = most;
 
   /** @type {(path: string, value: any, outer: Holder) => unknown} */
@@ -62,7 +68,7 @@ export function survey(withLibraries, most) {
     const holder = { content: value, before: entriesOf(value), isOwn };
     holders.set(path, holder);
     room -= holder.before.size;
-    if (kind !== value && classes.has(kind) && /#[\w$]+\.(add|push|set)\(/.test(String(kind)))
+    if (accessOf(value) && (isCollection(value) || privateFieldsOf(value).size === 0))
       unseen.push([path, () => true, 'its fields with # are private']);
   }
 
@@ -71,9 +77,14 @@ export function survey(withLibraries, most) {
     /** @type {Array<[string, Holder]>} */
     const queue = [['', { content: variables, before: roots, isOwn: true }]];
     for (const [outer, holder] of queue) {
+      const fields = privateFieldsOf(holder.content);
       for (const [key, value] of holder.before) {
         if (!isObject(value) || isObject(key) || seen.has(value) || room < 0) continue;
         const path = outer ? `${outer}.${String(key)}` : String(key);
+        if (fields.has(key)) {
+          hidden.set(path, value);
+          continue;
+        }
         seen.add(value);
         objects.set(path, value);
         try {
@@ -91,5 +102,6 @@ export function survey(withLibraries, most) {
   explore(lasting);
   // An object gets the path that is the likeliest to exist again. A caller notes it later than the function that made it.
   for (const root of [...before].reverse()) if (!lasting.has(root[0])) explore(new Map([root]));
+  for (const root of hidden) explore(new Map([root]));
   return { objects, holders, unseen };
 }

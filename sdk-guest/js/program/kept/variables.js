@@ -5,9 +5,13 @@ import { activation, warnOnce } from '../activation.js';
 import { atEnd } from '../ending.js';
 import { keptPrefix } from '../lending.js';
 import { LOCAL } from '../naming.js';
+import { told } from '../own/names.js';
 import { program, variables } from '../source.js';
 import { optionsOfClient } from './clients.js';
 import { decoder, encoder, setField } from './encoding.js';
+import { keepIds } from './ids.js';
+import { privateFieldsOf } from './private.js';
+import { leftBehind } from './rounds.js';
 import { entriesOf, isCollection, sizeOf, survey } from './survey.js';
 
 /** The most values that are watched: to keep them, and only for a warning. */
@@ -35,7 +39,9 @@ function digestOf(collection) {
 function changesOf(path, { content, before, isOwn }) {
   const now = entriesOf(content);
   const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
-    (key) => !Object.is(before.get(key), now.get(key)),
+    (key) =>
+      !Object.is(before.get(key), now.get(key)) &&
+      !(told.has(now.get(key)) && typeof before.get(key) === 'function'),
   );
   if (isCollection(content)) {
     if (changed.length === 0 || !(isOwn || Array.isArray(content))) return [];
@@ -53,6 +59,8 @@ function changesOf(path, { content, before, isOwn }) {
 /** @type {(content: any, change: Change) => unknown} */
 function apply(content, { key, value, kept }) {
   if (content === variables) return variables.get(key ?? '')?.set?.(value);
+  const field = privateFieldsOf(content).get(key);
+  if (field) return field.set(value);
   if (key !== undefined)
     return value === undefined ? delete content[key] : setField(content, key, value);
   if (Array.isArray(content)) return content.splice(kept ?? 0, content.length, ...value);
@@ -118,9 +126,9 @@ function encoded(encode, changes, losses) {
  * Repeats the changes of the earlier events, and keeps all changes at the end. Returns whether there were any.
  *
  * @param {boolean} withLibraries False for an entry whose state is lent.
- * @param {() => boolean} goesOn Whether the conversation continues after this event.
+ * @param {() => boolean} [goesOn] Whether a chat for the terminal continues after this event.
  */
-export function continueVariables(withLibraries, goesOn = () => true) {
+export function continueVariables(withLibraries, goesOn) {
   const prefix = keptPrefix('variables');
   if (!prefix) {
     if (activation.event?.thread && !program.usesMemory) warnOfGrowth();
@@ -136,15 +144,19 @@ export function continueVariables(withLibraries, goesOn = () => true) {
     warnOnce(`the program forgets the earlier turns, because it no longer has ${error.message}`);
   }
   const promises = new Map();
+  atEnd(() => keepIds(goesOn?.() ?? true));
   atEnd(
     /** @returns {unknown} */ function keep() {
-      if (!goesOn()) return store(prefix, undefined);
+      if (goesOn && !goesOn()) return store(prefix, undefined);
       const [encode, known] = [encoder(objects, promises), promises.size];
       /** @type {string[][]} */
       const losses = [];
-      const kept = [...holders].flatMap(([path, holder]) =>
-        encoded(encode, changesOf(path, holder), losses),
-      );
+      const over = goesOn ? leftBehind(holders, MOST) : new Set();
+      const kept = [...holders].flatMap(([path, holder]) => {
+        const changes = over.has(holder.content) ? [] : changesOf(path, holder);
+        const lasting = changes.filter(({ key }) => path || !over.has(key));
+        return encoded(encode, lasting, losses);
+      });
       if (promises.size > known) return Promise.resolve().then(keep);
       for (const [name, why] of losses) warnOfLoss(name, why);
       for (const [path, isChanged, why] of unseen) if (isChanged()) warnOfLoss(path, why);

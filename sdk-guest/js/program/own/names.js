@@ -4,6 +4,9 @@ import { covers } from '../../outside/shapes.js';
 import { warnOnce } from '../activation.js';
 import { program } from '../source.js';
 
+/** @type {WeakSet<any>} The methods of tools that pass notes and refusals to the model. Each event sets them anew. */
+export const told = new WeakSet();
+
 /** @type {Set<string>} The tools whose code asks the host. */
 export const seenNames = new Set();
 /** @type {Set<string>} The tools whose calls are judged in the model's answers. */

@@ -6,13 +6,11 @@ import { program } from '../source.js';
 import { claim } from './dispatched.js';
 import { exchange, resultOf } from './exchange.js';
 import { METHODS, named } from './methods.js';
-import { seenNames } from './names.js';
+import { seenNames, told } from './names.js';
 import { telling } from './telling.js';
 
 /** @type {WeakSet<Function>} The methods that ask the host. A copy of a tool has the same one. */
 const asking = new WeakSet();
-/** @type {WeakSet<Function>} The methods that pass notes and refusals to the model. */
-const told = new WeakSet();
 
 /** @type {<Value>(value: Value, key?: string) => Value} Changes a tool in place, so that the rule holds for each of its users. */
 export function noticeTool(value, key) {
