@@ -40,7 +40,10 @@ fn calls_are_judged_before_the_program_sees_them(source: &'static str) {
     assert_has(paid, "paid 0");
     assert_has(declined, "denied");
     assert_has(changed, "A person has changed");
-    project.replays("--program");
+    project.replays("");
+    // The tool's result varies, so the program has caught up only because it got the recorded one.
+    let again = project.manes("replay --program").arg(project.last_flow());
+    assert_has(again.exits(4).stdout, "recorded \"paid 0 at");
 
     assert_has(project.run("", steps), "403");
     let sent = project.server.requests();
