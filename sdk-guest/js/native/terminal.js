@@ -46,6 +46,7 @@ class Questions extends Interface {
 /** A chat that listens for data, but not for its end, gets what the user types. */
 class Input extends Readable {
   hasInterface = false;
+  isRaw = false;
   #hasTyped = false;
 
   constructor() {
@@ -62,7 +63,9 @@ class Input extends Readable {
   #type() {
     for (let line; this.#isChat() && (line = nextLine()) !== undefined;) {
       this.#hasTyped = true;
-      this.emit('data', this.readableEncoding ? `${line}\n` : Buffer.from(`${line}\n`));
+      // In raw mode, a terminal sends pasted text, and then a carriage return for Enter.
+      for (const keys of this.isRaw ? [line, '\r'] : [`${line}\n`])
+        this.emit('data', this.readableEncoding ? keys : Buffer.from(keys));
     }
   }
 
@@ -71,7 +74,7 @@ class Input extends Readable {
     if (stdout.isResult && !this.#hasTyped && !this.#isChat()) this.push(piped());
   }
 
-  setRawMode = () => this;
+  setRawMode = (/** @type {boolean} */ isRaw) => Object.assign(this, { isRaw });
 }
 
 export function hookTerminal() {
