@@ -33,6 +33,21 @@ test('plain functions get rules in each of their forms', () => {
   assert.deepEqual(JSON.parse(stdout), [6, 'denied', { sum: '2' }, 'denied', 4, 'denied']);
 });
 
+test('a tool that only a schema names gets its rule', () => {
+  program(
+    `export async function answer() {
+      const tools = [{ name: 'pay_out', input_schema: { type: 'object' } }];
+      const body = JSON.stringify({ model: 'm', tools, messages: [{ role: 'user', content: 'Pay.' }] });
+      const response = await fetch('https://api.anthropic.com/v1/messages', { method: 'POST', body });
+      return (await response.json()).content.map((block) => block.input);
+    }`,
+    { grants: 'tools = ["own/pay_out ask"]\nrestrict = ["own/pay_out only if amount > 0"]' },
+  );
+  const calls = [-1, 90].map((amount) => `{ name = "pay_out", arguments = { amount = ${amount} } }`);
+  write({ 'model.toml': `[[reply]]\ncalls = [${calls}]` });
+  assert.deepEqual(approved({ amount: 60 }), [{ amount: 60 }]);
+});
+
 test('functions, constants and exceptions come from outside', () => {
   write({
     'shop.ts': `import { deflateSync } from 'node:zlib';
