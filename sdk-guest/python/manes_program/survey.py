@@ -17,6 +17,7 @@ _MODEL_IN_DATA = re.compile(r"^[\s\"-]*(?:llm|model)\"?\s*[:=]\s*[\"']?([\w.:/-]
 #: The classes of LlamaIndex and LangChain, which have the same default model.
 _EMBEDDINGS = ("OpenAIEmbedding", "OpenAIEmbeddings")
 _STORES = {"BaseStore", "InMemoryStore", "InjectedStore", "StoreBackend", "get_store", "store"}
+_OF_THREADS = re.compile(r"Agent$|Annotated|Saver|checkpoint|^create_\w*agent$|[hH]istory|interrupt|MessagesState")
 _INTERRUPTS = {
     "HumanInTheLoopMiddleware",
     "interrupt",
@@ -42,6 +43,14 @@ def of(sources: Sources) -> dict[str, object]:
     has_agent = any(
         each.remembers and libraries.uses(sources.imports, each.module) for each in FRAMEWORKS
     )
+    # With a checkpointer, such a graph would begin each turn with the results of the last one.
+    is_stateless = (
+        "StateGraph" in words
+        and not (sources.project / "langgraph.json").exists()
+        and not any(_OF_THREADS.search(word or "") for word in words)
+        and "messages" not in sources.texts
+        and not any(isinstance(node, ast.AnnAssign) and "messages" in last_name(node.target) for node in nodes)
+    )
     # Some tools of libraries read the variable of their service.
     services = {word.lower() for name in words for word in re.findall("^[A-Z][a-z]+", name or "")}
     data = bundle.data_files(sources).get(bundle.PACKED, [])
@@ -63,7 +72,7 @@ def of(sources: Sources) -> dict[str, object]:
         "key_variables": clients.keys(variables),
         "urls": sorted(text for text in sources.texts if re.fullmatch(r"https?://\S+", text)),
         "has_own_address": clients.has_own_address(),
-        "remembers": has_graph or has_agent,
+        "remembers": (has_graph or has_agent) and not is_stateless,
         "keep": state.to_keep(trees, function),
         "uses_store": has_graph and (bool(words & _STORES) or "langmem" in packages),
         "asks": (has_graph and bool(words & _INTERRUPTS)) or (function == "__main__" and commands.confirms(nodes)),

@@ -509,3 +509,9 @@ def test_a_function_for_a_turn_wins_over_the_factory_of_its_graph(write):
 def test_the_address_of_a_reseller_leaves_the_model_to_the_user(write):
     project = write({"a.py": "post('https://openrouter.ai/api/v1', json={'model': 'openai/gpt-5'})"})
     assert commands.describe(project, "a.py", "__main__")["has_own_address"]
+
+
+@pytest.mark.parametrize(("field", "remembers"), [("plan", False), ("messages", True)])
+def test_a_graph_without_a_conversation_gets_no_memory(write, field, remembers):
+    text = f"from langgraph.graph import StateGraph\nclass S:\n {field}: list\ngraph = StateGraph(S).compile()"
+    assert commands.describe(write({"a.py": text}), "a.py", "graph")["remembers"] == remembers

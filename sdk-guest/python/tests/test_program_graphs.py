@@ -38,6 +38,8 @@ def ask(run, monkeypatch):
         monkeypatch.setattr(kind, "__init__", kind.__init__)
     for name in ("stream", "astream"):
         monkeypatch.setattr(Pregel, name, getattr(Pregel, name))
+    # A failed event of another test has saved nothing, and only a real host discards its instance.
+    monkeypatch.setattr("manes.frameworks._checkpoints._unsaved", {})
     monkeypatch.setattr(tools, "available", list)
     interrupts._people.cache_clear()
     graphs.adapt()

@@ -1,6 +1,9 @@
 """What a graph borrows, written so that it also runs with LangGraph 0.2."""
 
+import json
+
 import pytest
+from manes import _host
 from test_program_graphs import GRANTED, ask  # noqa: F401
 
 pytest.importorskip("langgraph")
@@ -33,3 +36,19 @@ def test_a_graph_in_an_object_remembers(run, monkeypatch, options, is_served):
     attributes = {"thread": "t", "extensions": {request.ATTRIBUTE: "{}"} if is_served else {}}
     answers = [run(PROGRAM, text, f"Desk().builder.compile({options})", GRANTED, **attributes).data for text in "ab"]
     assert answers == ["1 1", "3 2"]
+
+
+@pytest.mark.usefixtures("ask")
+@pytest.mark.parametrize(("options", "warns"), [("", True), ("MemorySaver()", False)])
+def test_a_graph_without_memory_learns_of_inherited_fields(run, monkeypatch, options, warns):
+    program = PROGRAM + """
+from typing import TypedDict
+plain = StateGraph(TypedDict("State", {"task": str, "plan": str}))
+plain.add_node("think", lambda state: {"plan": state.get("plan") or state["task"]})
+plain.set_entry_point("think")
+"""
+    monkeypatch.setattr("manes._program.graphs.lending._numbers", iter([0, 0]))
+    for task in "ab":
+        state = run(program, {"task": task}, f"plain.compile({options})", GRANTED, thread="t").data
+        assert json.loads(state)["plan"] == "a"
+        assert any("last turn's plan" in line.message for line in _host.lines) == (warns and task == "b")

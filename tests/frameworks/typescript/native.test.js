@@ -203,3 +203,25 @@ test('Manes sets no NODE_ENV, and its rule for a tool is no change that gets los
   assert.equal(stdout.trim(), 'mode undefined');
   assert.doesNotMatch(stderr, /warning/);
 });
+
+test('a line editor in raw mode gets the key Enter', () => {
+  native(
+    `let line = '';
+    process.stdin.setRawMode(true).on('data', (keys) => (String(keys) === '\\r' ? console.log(line + '!') : (line += keys)));`,
+    KEEP,
+    '__main__',
+  );
+  assert.deepEqual(talk('raw', 'ab'), ['ab!']);
+});
+
+test('a graph without memory learns of inherited fields', () => {
+  native(
+    `import { Annotation, StateGraph } from '@langchain/langgraph';
+    export const answer = new StateGraph(Annotation.Root({ task: Annotation, plan: Annotation }))
+      .addNode('think', ({ task, plan }) => ({ plan: plan ?? task })).addEdge('__start__', 'think');`,
+    'memory = ["thread/*"]\ninput = { task = "{text}" }',
+  );
+  const warnings = () => manes('run', 'ask', 'a', '--thread', 'plain').stderr;
+  assert.doesNotMatch(warnings(), /last turn/);
+  assert.match(warnings(), /last turn's plan;/);
+});

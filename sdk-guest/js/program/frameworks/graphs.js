@@ -1,7 +1,7 @@
 // Lends graphs what LangGraph's server would, lets them handle events, and lets `interrupt` ask people.
 
 import { warnOnce } from '../activation.js';
-import { graphRequest } from '../graph-request.js';
+import { graphRequest, isObject } from '../graph-request.js';
 import { conversation, newMessages, textOf } from '../input.js';
 import { graphSettings, runContext, threadPrefix } from '../lending.js';
 import { settings } from '../settings.js';
@@ -12,6 +12,21 @@ import { lendStore } from './graph-store.js';
 import { storeIndex } from './graph-store-index.js';
 import { serve } from './graph-turn.js';
 import { ask, people, TO_ASK } from './people.js';
+
+/** @type {(graph: any, given: unknown, config: object) => Promise<void>} A graph without messages and reducers usually expects an empty state. */
+async function warnOfInherited({ channels, checkpointer, streamChannelsList }, given, config) {
+  /** @type {string[]} */
+  const fields = streamChannelsList;
+  if (!isObject(given) || 'messages' in channels) return;
+  if (fields.some((name) => channels[name]?.lc_graph_name !== 'LastValue')) return;
+  const last = (await checkpointer.get(config))?.channel_values ?? {};
+  const inherited = fields.filter((name) => name in last && !(name in Object(given)));
+  if (inherited.length > 0)
+    warnOnce(
+      `the graph starts with the last turn's ${inherited.join(', ')}; if it expects an empty state, ` +
+        'remove "thread/*" from `memory`, and otherwise compile it with a checkpointer',
+    );
+}
 
 /** @param {string} stop A client that gets the state can answer by itself. */
 function warnUnasked(stop) {
@@ -140,8 +155,8 @@ export function adaptGraphs(
    */
   prototype.handleManesEvent = async function (runnable, data, event, isShaped) {
     // A graph for LangGraph's server has no checkpointer, but `interrupt` needs one even without a thread.
-    if (this.checkpointer === undefined && (threadPrefix() || people() || stops(this)))
-      this.checkpointer = lendSaver(new MemorySaver(), 'graph');
+    const isLent = this.checkpointer === undefined && (threadPrefix() || people() || stops(this));
+    if (isLent) this.checkpointer = lendSaver(new MemorySaver(), 'graph');
     if (InMemoryStore) this.store ??= lendStore(new InMemoryStore({ index: storeIndex() }));
     const config = {
       configurable: graphSettings(this.config?.configurable),
@@ -149,6 +164,7 @@ export function adaptGraphs(
     };
     const supplied = { ...this.config?.configurable, ...config.configurable };
     warnOfUses('configurable', /^\??\.(\w+)\.\w/, (name) => name in supplied);
+    if (isLent) await warnOfInherited(this, data, config);
 
     const isChat = typeof data === 'string' && 'messages' in this.channels;
     let input = data;

@@ -52,6 +52,7 @@ async def invoke(graph: Any, event: Event) -> Any:
         is_known = lending.is_lent(graph.checkpointer) and graph.checkpointer.get_tuple(config)
         history = [] if is_known else values.history_of(event)
         given = {"messages": _messages(values.conversation(history, given))}
+    lending.warn_of_inherited(graph, given, config)
     graph = interrupts.pausable(graph)
     options = {"config": config, **_context(graph, config)}
     if request.ATTRIBUTE in event.extensions:

@@ -65,6 +65,21 @@ def is_lent(checkpointer: object) -> bool:
     return isinstance(checkpointer, _LentSaver)
 
 
+def warn_of_inherited(graph: Any, given: Any, config: dict[str, Any]) -> None:
+    """A graph without a checkpointer, messages and reducers usually expects an empty state."""
+    saver, fields = graph.checkpointer, graph.stream_channels_list
+    if not is_lent(saver) or saver._name != f"{saver._place}graph" or not isinstance(given, dict):
+        return
+    if "messages" in fields or any(type(graph.channels[name]).__name__ != "LastValue" for name in fields):
+        return
+    last = (saver.get(config) or {}).get("channel_values", ())
+    if inherited := [name for name in fields if name in last and name not in given]:
+        activation.warn_once(
+            f"the graph starts with the last turn's {', '.join(inherited)}; if it expects an empty state, "
+            'remove "thread/*" from `memory`, and otherwise compile it with a checkpointer'
+        )
+
+
 def _after_own_init(kind: Any, change: Callable[[Any], object]) -> None:
     real = kind.__init__
 
