@@ -167,10 +167,7 @@ async fn a_timer_waits_live_and_not_in_replay() -> Result<()> {
 
 #[tokio::test]
 async fn timers_of_zero_and_of_maximal_length_do_no_harm() -> Result<()> {
-    let host = TestHost::script()
-        .limits("deadline_ms = 200")
-        .start_memory()
-        .await?;
+    let host = TestHost::script().start_memory().await?;
     let forever = u64::MAX / 1_000_000;
     let script = json!([
         ["sleep", 0],
@@ -179,6 +176,10 @@ async fn timers_of_zero_and_of_maximal_length_do_no_harm() -> Result<()> {
         ["poll", [format!("timer:{forever}"), "stdout"]]
     ]);
     view::done_activation(&host.run(&script).await?)?;
+    let host = TestHost::script()
+        .limits("deadline_ms = 200")
+        .start_memory()
+        .await?;
     view::ended_activation(
         &host.run(&json!([["sleep", forever]])).await?,
         "deadline",

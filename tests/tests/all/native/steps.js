@@ -1,7 +1,6 @@
 // Carries out the steps in its event, and returns their results. `steps.py` does the same.
 
 import { spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 
@@ -51,9 +50,9 @@ async function tcp(address) {
   const [host, port] = address.split(':');
   const stream = connect(Number(port), host);
   stream.write('GET /direct HTTP/1.1\r\nhost: direct\r\n\r\n');
-  const [data] = await once(stream, 'data');
-  stream.destroy();
-  return data.toString().slice(0, 12);
+  let text = '';
+  for await (const data of stream) if ((text += data).length >= 12) break;
+  return text.slice(0, 12);
 }
 
 export async function main(data) {

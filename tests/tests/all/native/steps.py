@@ -62,7 +62,7 @@ def tcp(address):
     host, port = address.split(":")
     with socket.create_connection((host, int(port))) as stream:
         stream.sendall(b"GET /direct HTTP/1.1\r\nhost: direct\r\n\r\n")
-        return stream.recv(12).decode()
+        return stream.makefile("rb").read(12).decode()
 
 
 def main(data):
