@@ -21,8 +21,7 @@ fn log(
     }
 }
 
-/// Writes the reason of a panic to standard error, then ends the attempt. WebAssembly does not tell a program where it is,
-/// so the message has no line.
+/// Writes the reason of a panic to standard error, then ends the attempt. The host finds the place in the table of lines.
 pub const panic = std.debug.FullPanic(struct {
     fn panic(message: []const u8, _: ?usize) noreturn {
         manes.writeStderr(message);

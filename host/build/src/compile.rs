@@ -10,6 +10,7 @@ mod zig;
 
 use crate::encode;
 use crate::language::Language;
+use crate::line_tables;
 use crate::sources::{BuildMethod, BuildTarget};
 use crate::toolchain::InstalledToolchain;
 use crate::world::{Imports, World};
@@ -171,6 +172,13 @@ pub(crate) async fn build_source(target: &BuildTarget, home: &Path) -> Result<()
         Language::C | Language::Cpp => c::build(&build, language).await,
         Language::Zig => zig::build(&build).await,
     }?;
+    let component = match language {
+        // Debug information that cannot be read does no harm, so it stays.
+        Language::Rust | Language::C | Language::Cpp | Language::Zig => {
+            line_tables::reduce(&component, &build.project).unwrap_or(component)
+        }
+        Language::Python | Language::JavaScript | Language::TypeScript | Language::Go => component,
+    };
     let component = encode::link_http(component, target.sends_whole)
         .context("cannot add the HTTP client to the component")?;
     write(&target.component, &component)

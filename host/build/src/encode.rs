@@ -5,7 +5,6 @@ use anyhow::{Context as _, Result};
 use manes_format::ids::Digest;
 use wac_graph::types::Package;
 use wac_graph::{CompositionGraph, EncodeOptions};
-use wasmparser::BinaryReader;
 use wit_component::ComponentEncoder;
 
 /// Implements `manes:http/client` with `wasi:http`. `just components` builds it from
@@ -48,34 +47,6 @@ pub(crate) fn encode(mut module: Vec<u8>, world: &World) -> Result<Vec<u8>> {
         .context("the module does not match its interfaces")?
         .adapter(PREVIEW_1, &adapter)?;
     encoder.encode()
-}
-
-/// Removes the sections with debug information from a core module. They contain absolute paths, so equal sources
-/// would not make equal components. The names of functions stay.
-///
-/// # Errors
-/// The module is invalid.
-pub(crate) fn without_debug_information(module: &[u8]) -> Result<Vec<u8>> {
-    /// Length of the magic number and the version.
-    const HEADER: usize = 8;
-    let mut kept = module
-        .get(..HEADER)
-        .context("the module is empty")?
-        .to_vec();
-    let mut reader = BinaryReader::new(module, 0);
-    reader.read_bytes(HEADER)?;
-    while !reader.eof() {
-        let start = reader.original_position();
-        let is_custom = reader.read_u8()? == 0;
-        let size = reader.read_var_u32()? as usize;
-        let content = reader.read_bytes(size)?;
-        let name = BinaryReader::new(content, 0).read_string();
-        if !(is_custom && name.is_ok_and(|name| name.starts_with(".debug_"))) {
-            let section = module.get(start..reader.original_position());
-            kept.extend_from_slice(section.unwrap_or_default());
-        }
-    }
-    Ok(kept)
 }
 
 /// Links the HTTP client into a component that imports it. Other components stay as they are.

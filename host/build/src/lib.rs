@@ -10,6 +10,7 @@ pub mod existing;
 pub mod imports;
 pub mod interpreters;
 pub mod language;
+mod line_tables;
 mod lock;
 pub mod project;
 pub mod rust_bindings;

@@ -78,7 +78,7 @@ pub(super) async fn build(build: &SourceBuild<'_>, language: Language) -> Result
     }
     let module = build.work.join("module.wasm");
     let mut link = compiler(build, program);
-    link.args(["-mexec-model=reactor", "-s", "-o"]);
+    link.args(["-mexec-model=reactor", "-o"]);
     link.arg(&module).args(inputs.into_iter().map(relative));
     run(link).await?;
     let module = std::fs::read(&module).context("the compiler made no module")?;
@@ -101,6 +101,8 @@ fn compiler(build: &SourceBuild<'_>, program: &str) -> Command {
     let mut command = build.tools.command("zig");
     command
         .args([program, "--target=wasm32-wasi", "-Os"])
+        // Zig can take an object from the build of another project, so that must not name its folder.
+        .args(["-gline-tables-only", "-fdebug-compilation-dir=."])
         .args(CHECKS)
         .args(["-I", LIBRARY])
         .current_dir(&build.project);

@@ -55,7 +55,7 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
     let mut compile = go(build);
     // The last two options make equal modules from equal sources.
     compile
-        .args(["build", "-buildmode=c-shared", "-ldflags=-s -w"])
+        .args(["build", "-buildmode=c-shared", "-ldflags=-w"])
         .args(["-trimpath", "-buildvcs=false", "-o"])
         .arg(&module)
         .arg(relative(&build.work, &build.project))

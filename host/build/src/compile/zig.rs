@@ -31,23 +31,30 @@ pub(super) async fn build(build: &SourceBuild<'_>) -> Result<Vec<u8>> {
     } else {
         "capability.zig"
     };
-    // The author's functions keep their names, for `manes replay ID --until CALL`.
+    // A function of the author loses its lines if it is inlined into a stripped module.
     command
         .args(["build-exe", "-target", "wasm32-freestanding"])
         .args(["-O", "safe", "-fno-entry", "-rdynamic"])
-        .args(["-fstrip", "--dep", "main", "--dep", "manes", "--dep", "wit"])
+        .args([
+            "-fno-strip",
+            "--dep",
+            "main",
+            "--dep",
+            "manes",
+            "--dep",
+            "wit",
+        ])
         .arg(module("root", &sdk.join(root)))
         .args(["-fno-strip", "--dep", "manes", "--dep", "wit"])
         .arg(module("main", build.source))
-        .args(["-fstrip", "--dep", "manes"])
+        .args(["-fno-strip", "--dep", "manes"])
         .arg(module("wit", Path::new(INTERFACES)))
-        .arg("-fstrip")
+        .arg("-fno-strip")
         .arg(module("manes", &sdk.join("manes.zig")))
         .arg(format!("-femit-bin={}", output.display()))
         .current_dir(&build.project);
     run(command).await?;
     let module = std::fs::read(&output).context("zig made no module")?;
-    let module = encode::without_debug_information(&module)?;
     encode::encode(
         module,
         &World::new(build.is_agent, Imports::All, build.interfaces().as_deref())?,
