@@ -25,6 +25,7 @@ manes_build.py interfaces PROJECT
 
 import gc
 import json
+import keyword
 import os
 import re
 import shutil
@@ -176,8 +177,8 @@ def _write_modules(project: Path, folder: Path, preferred: str) -> None:
 
 def _module(interface: str) -> str:
     """Returns the name of the module for an interface: `local:words/api` is `local.words.api`."""
-    name = interface.partition("@")[0].replace("-", "_")
-    return "capabilities." + re.sub("[:/]", ".", name)
+    parts = re.split("[:/]", interface.partition("@")[0].replace("-", "_"))
+    return ".".join(["capabilities", *(f"{part}_" if keyword.iskeyword(part) else part for part in parts)])
 
 
 def interfaces_of(project: Path) -> list[tuple[str, str]]:

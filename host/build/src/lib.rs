@@ -18,3 +18,5 @@ pub mod sdk;
 pub mod sources;
 pub mod toolchain;
 mod world;
+
+pub use world::{FIRST_WORLD, host_packages};

@@ -4,10 +4,13 @@
 use anyhow::{Context as _, Result};
 use std::path::Path;
 use wit_component::{StringEncoding, WitPrinter, embed_component_metadata};
-use wit_parser::{PackageId, Resolve, WorldId};
+use wit_parser::{PackageId, PackageName, Resolve, WorldId};
 
 /// Name of the world.
 pub(crate) const WORLD: &str = "component";
+
+/// The first world of a project without an SDK.
+pub const FIRST_WORLD: &str = include_str!("../templates/world.wit.in");
 
 /// The packages that all components can use. A package comes after the packages that it uses.
 const PACKAGES: [(&str, &str); 15] = [
@@ -236,6 +239,27 @@ impl World {
     pub(crate) fn json(&self) -> Result<String> {
         Ok(serde_json::to_string(&self.resolve)?)
     }
+}
+
+/// The WIT packages for a component that is built without an SDK: the name and the text of each.
+///
+/// # Errors
+/// A package is invalid.
+pub fn host_packages() -> Result<Vec<(PackageName, &'static str)>> {
+    let http = (
+        "wasi-http.wit",
+        include_str!("../../engine/wit/deps/http.wit"),
+    );
+    // Only the interpreters of the SDKs export `manes:program`.
+    let public = PACKAGES
+        .into_iter()
+        .filter(|(file, _)| *file != "program.wit");
+    let mut resolve = Resolve::default();
+    let packages = public.chain([http]).map(|(file, text)| {
+        let id = resolve.push_str(file, text)?;
+        Ok((resolve.packages.get(id).context(file)?.name.clone(), text))
+    });
+    packages.collect()
 }
 
 fn known_packages() -> Result<Resolve> {

@@ -324,11 +324,12 @@ pub(crate) enum CliCommand {
     #[command(after_help = "Example: manes replay 4bf9\n         \
             manes replay 4bf9 --agent proposer --component new.wasm")]
     Replay(ReplayArgs),
-    /// Import interfaces of other components into this project
+    /// Write the WIT interfaces of Manes or of other components into this project
     #[command(
-        after_help = "Writes the interfaces that FILE exports into wit/ beside the manifest, \
+        after_help = "`add` writes the interfaces that FILE exports into wit/ beside the manifest, \
             and shows how an agent calls them.\n\
-            Example: manes wit add ../words/target/wasm32-wasip2/release/words.wasm"
+            Example: manes wit add ../words/target/wasm32-wasip2/release/words.wasm\n         \
+            manes wit write"
     )]
     Wit(WitArgs),
     /// Run test cases: input events, scripted results of calls, expected events

@@ -156,6 +156,18 @@ pub(crate) struct WitArgs {
 pub(crate) enum WitCommand {
     /// Write the interfaces that a component exports into wit/
     Add(WitAddArgs),
+    /// Write the interfaces of Manes and WASI, for a component that is built without an SDK
+    Write(WitWriteArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct WitWriteArgs {
+    /// The folder for the files [default: wit/ beside the manifest]
+    #[arg(value_name = "FOLDER")]
+    pub(crate) folder: Option<PathBuf>,
+    /// Replace files in FOLDER/deps that differ from those of this version
+    #[arg(long)]
+    pub(crate) force: bool,
 }
 
 #[derive(Debug, Args)]

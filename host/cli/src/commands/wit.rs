@@ -1,12 +1,12 @@
-//! `manes wit add`: makes the interfaces that a component exports importable in this project.
+//! `manes wit`: writes the interfaces of the host, or those that a component exports, into a project.
 
-use crate::args::{Global, WitAddArgs, WitCommand};
+use crate::args::{Global, WitAddArgs, WitCommand, WitWriteArgs};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::{context, files, paths};
 use anyhow::Context as _;
 use manes_build::builder;
-use manes_build::imports::{InterfaceName, import_line};
+use manes_build::imports::{ImportLines, InterfaceName};
 use manes_build::language::Language;
 use manes_build::sources::{self, BuildTarget};
 use serde::Serialize;
@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use wit_component::WitPrinter;
 use wit_parser::decoding::{DecodedWasm, decode};
-use wit_parser::{InterfaceId, PackageId, Resolve, WorldItem};
+use wit_parser::{InterfaceId, PackageId, PackageName, Resolve, TypeDefKind, WorldItem};
 
 /// The file with all imports of the project, and the name of its world.
 const IMPORTS: &str = "imports.wit";
@@ -35,23 +35,126 @@ struct ImportableInterface {
 
 /// Adds interfaces to the project.
 pub(crate) async fn wit(global: &Global, command: WitCommand) -> anyhow::Result<CommandExit> {
-    let WitCommand::Add(args) = command;
+    match command {
+        WitCommand::Add(args) => add(global, args).await,
+        WitCommand::Write(args) => write(global, args),
+    }
+}
+
+/// Writes the packages of the host, and a first world if the folder contains none of the user's.
+fn write(global: &Global, args: WitWriteArgs) -> anyhow::Result<CommandExit> {
+    let folder = args
+        .folder
+        .unwrap_or_else(|| global.manifest.with_file_name("wit"));
+    refuse_folder_of_sdk(global, &folder)?;
+    let mut written = BTreeMap::new();
+    let mut differing = Vec::new();
+    for (name, text) in manes_build::host_packages()? {
+        // `manes wit add` may have written a part of the package.
+        let added = package_file(&name, false);
+        let is_added = std::fs::read_to_string(folder.join(&added))
+            .is_ok_and(|part| part.contains(&format!("package {name};")));
+        let path = package_file(&name, !is_added);
+        let file = folder.join(&path);
+        if !std::fs::read(&file).is_ok_and(|before| before == text.as_bytes()) {
+            differing.extend(file.symlink_metadata().map(|_| file.display().to_string()));
+            written.insert(path, text.to_owned());
+        }
+    }
+    if !differing.is_empty() && !args.force {
+        return Err(usage(format!(
+            "nothing was written, because these files differ from those of this version; add --force to replace them: {}",
+            differing.join(", ")
+        )));
+    }
+    let is_new = own_files(&folder)?.is_empty();
+    if is_new {
+        let imports = std::fs::read_to_string(folder.join(IMPORTS)).unwrap_or_default();
+        let package = if names_package(&imports) {
+            ""
+        } else {
+            "package local:component;\n\n"
+        };
+        written.insert(
+            "world.wit".into(),
+            [package, manes_build::FIRST_WORLD].concat(),
+        );
+    }
+    check(&folder, &written)?;
+    put(&folder, &written)?;
+    let paths: Vec<PathBuf> = written.keys().map(|path| folder.join(path)).collect();
+    if global.json {
+        print_line!("{}", serde_json::json!({ "files": paths }));
+    } else if paths.is_empty() {
+        print_note!("{} is up to date", folder.display());
+    } else {
+        for path in paths {
+            print_line!("{}", path.display());
+        }
+        if is_new {
+            print_note!(
+                "generate bindings for the world \"component\" with the tools of your language"
+            );
+        } else {
+            print_note!("the world of an agent needs this line: include manes:agent/agent@0.1.0;");
+        }
+    }
+    Ok(CommandExit::Done)
+}
+
+/// `manes build` takes every world in a project's folder `wit` as an addition to the SDK's own.
+fn refuse_folder_of_sdk(global: &Global, folder: &Path) -> anyhow::Result<()> {
+    let folder = std::path::absolute(folder)?;
+    let folder = folder.canonicalize().unwrap_or(folder);
+    if !global.manifest.exists() || !folder.ends_with("wit") {
+        return Ok(());
+    }
+    let project = folder
+        .parent()
+        .and_then(|project| project.canonicalize().ok());
+    for target in sources::targets(&context::manifest(global)?) {
+        if target.language().is_some()
+            && project.is_some()
+            && target.project.canonicalize().ok() == project
+        {
+            return Err(usage(format!(
+                "{} is built from this folder with an SDK, which brings its own WIT; name another folder, as in `manes wit write plain/wit`",
+                target.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The file of a package below `wit/`. The host's packages carry their version, because a capability can use another one.
+fn package_file(name: &PackageName, with_version: bool) -> PathBuf {
+    let version = name.version.as_ref().filter(|_| with_version);
+    let version = version
+        .map(|version| format!("-{version}"))
+        .unwrap_or_default();
+    format!("deps/{}-{}{version}/package.wit", name.namespace, name.name).into()
+}
+
+/// Makes the interfaces that a component exports importable.
+async fn add(global: &Global, args: WitAddArgs) -> anyhow::Result<CommandExit> {
     let callers = callers(global, args.caller.as_deref())?;
     let manifest_folder = global.manifest.parent().unwrap_or_else(|| Path::new(""));
     let project = callers.first().map(|caller| caller.project.as_path());
     let folder = project.unwrap_or(manifest_folder).join("wit");
     let (resolve, interfaces) = exported(&args)?;
-    let mut written = texts(&resolve, &interfaces)?;
+    let languages = callers.iter().filter_map(BuildTarget::language);
+    let languages: BTreeSet<Language> = languages.collect();
+    refuse_resources(&resolve, &interfaces, &languages)?;
+    let mut written = texts(&folder, &resolve, &interfaces)?;
     let imports = imports(&folder, &resolve, &interfaces)?;
     written.insert(PathBuf::from(IMPORTS), imports);
     check(&folder, &written)?;
     put(&folder, &written)?;
     builder::write_interfaces(&callers, &paths::home()?).await?;
-    let languages = callers.iter().filter_map(BuildTarget::language);
-    let languages: BTreeSet<Language> = languages.collect();
+    let mut lines = Vec::from_iter(languages.iter().copied().map(ImportLines::new));
     let added: Vec<ImportableInterface> = interfaces
         .iter()
-        .filter_map(|id| describe(&resolve, *id, &languages))
+        .filter_map(|id| describe(&resolve, *id, &mut lines))
         .collect();
     if global.json {
         let paths: Vec<PathBuf> = written.keys().map(|path| folder.join(path)).collect();
@@ -188,8 +291,38 @@ fn exported(args: &WitAddArgs) -> anyhow::Result<(Resolve, Vec<InterfaceId>)> {
     Ok((resolve, interfaces))
 }
 
+/// The files of such an interface would break every later build of the project.
+fn refuse_resources(
+    resolve: &Resolve,
+    interfaces: &[InterfaceId],
+    languages: &BTreeSet<Language>,
+) -> anyhow::Result<()> {
+    let lacking = [Language::Go, Language::Zig]
+        .into_iter()
+        .find(|language| languages.contains(language));
+    let interfaces = interfaces
+        .iter()
+        .filter_map(|id| resolve.interfaces.get(*id));
+    let resource = interfaces
+        .flat_map(|interface| &interface.types)
+        .find(|(_, id)| {
+            resolve
+                .types
+                .get(**id)
+                .is_some_and(|found| found.kind == TypeDefKind::Resource)
+        });
+    match lacking.zip(resource) {
+        Some((language, (name, _))) => Err(anyhow::anyhow!(
+            "the SDK for {} does not support resources, such as {name}, so nothing was written",
+            language.title()
+        )),
+        None => Ok(()),
+    }
+}
+
 /// The packages with these interfaces and their dependencies, as files below `wit/`.
 fn texts(
+    folder: &Path,
     resolve: &Resolve,
     interfaces: &[InterfaceId],
 ) -> anyhow::Result<BTreeMap<PathBuf, String>> {
@@ -210,13 +343,22 @@ fn texts(
         })
         .collect();
     let mut written = BTreeMap::new();
+    let of_host = manes_build::host_packages()?;
     for package in packages {
         let Some(name) = resolve.packages.get(package).map(|package| &package.name) else {
             continue;
         };
-        let path = Path::new("deps")
-            .join(format!("{}-{}", name.namespace, name.name))
-            .join("package.wit");
+        let path = package_file(name, false);
+        // A component contains only a part of a package that `manes wit write` has written as a whole.
+        let is_whole = of_host.iter().any(|(known, text)| {
+            known == name
+                && (folder.join(package_file(name, true)).is_file()
+                    || std::fs::read_to_string(folder.join(&path))
+                        .is_ok_and(|before| before == *text))
+        });
+        if is_whole {
+            continue;
+        }
         let mut printer = WitPrinter::default();
         printer.print(resolve, package, &[])?;
         written.insert(path, printer.output.to_string());
@@ -235,7 +377,7 @@ fn imports(folder: &Path, resolve: &Resolve, interfaces: &[InterfaceId]) -> anyh
     let mut names: BTreeMap<String, String> = existing
         .map(|name| (unversioned(name), name.to_owned()))
         .collect();
-    let package = if names_package(folder)? {
+    let package = if own_files(folder)?.iter().any(|text| names_package(text)) {
         ""
     } else {
         "package local:imports;\n\n"
@@ -273,31 +415,38 @@ fn imports_text<'a>(package: &str, names: impl Iterator<Item = &'a String>) -> S
     )
 }
 
-/// True if another WIT file in the folder already declares the package.
-fn names_package(folder: &Path) -> anyhow::Result<bool> {
-    let Ok(entries) = std::fs::read_dir(folder) else {
-        return Ok(false);
-    };
-    for entry in entries {
+/// The texts of the user's own WIT files in the folder.
+fn own_files(folder: &Path) -> anyhow::Result<Vec<String>> {
+    let mut texts = Vec::new();
+    for entry in std::fs::read_dir(folder).into_iter().flatten() {
         let path = entry?.path();
-        let is_other = path.extension().is_some_and(|extension| extension == "wit")
-            && !path.ends_with(IMPORTS);
-        if is_other
-            && std::fs::read_to_string(&path)?
-                .lines()
-                .any(|line| line.trim_start().starts_with("package "))
+        if path.extension().is_some_and(|extension| extension == "wit") && !path.ends_with(IMPORTS)
         {
-            return Ok(true);
+            let text = std::fs::read_to_string(&path);
+            texts.push(text.with_context(|| format!("failed to read {}", path.display()))?);
         }
     }
-    Ok(false)
+    Ok(texts)
+}
+
+fn names_package(text: &str) -> bool {
+    text.lines()
+        .any(|line| line.trim_start().starts_with("package "))
 }
 
 /// Checks that the folder is still valid WIT with the new files.
 fn check(folder: &Path, written: &BTreeMap<PathBuf, String>) -> anyhow::Result<()> {
     let scratch = tempfile::tempdir().context("failed to create a folder")?;
-    if folder.is_dir() {
-        files::copy(folder, scratch.path())?;
+    // The folder can be a whole project, of which only these files count.
+    for entry in std::fs::read_dir(folder).into_iter().flatten() {
+        let name = entry?.file_name();
+        let (path, copy) = (folder.join(&name), scratch.path().join(&name));
+        if name == "deps" {
+            files::copy(&path, &copy)?;
+        } else if path.extension().is_some_and(|extension| extension == "wit") {
+            std::fs::copy(&path, copy)
+                .with_context(|| format!("failed to read {}", path.display()))?;
+        }
     }
     put(scratch.path(), written)?;
     let parsed = Resolve::default().push_dir(scratch.path());
@@ -315,8 +464,12 @@ fn check(folder: &Path, written: &BTreeMap<PathBuf, String>) -> anyhow::Result<(
 }
 
 fn put(folder: &Path, written: &BTreeMap<PathBuf, String>) -> anyhow::Result<()> {
-    let project = folder.parent().unwrap_or_else(|| Path::new(""));
-    let name = Path::new(folder.file_name().unwrap_or_default());
+    let (project, name) = match folder.parent().zip(folder.file_name()) {
+        Some((project, name)) => (project, Path::new(name)),
+        None => (folder, Path::new("")),
+    };
+    std::fs::create_dir_all(project)
+        .with_context(|| format!("failed to create {}", project.display()))?;
     written.iter().try_for_each(|(path, text)| {
         files::write_into_project(project, &name.join(path), text.as_bytes())
     })
@@ -325,7 +478,7 @@ fn put(folder: &Path, written: &BTreeMap<PathBuf, String>) -> anyhow::Result<()>
 fn describe(
     resolve: &Resolve,
     id: InterfaceId,
-    languages: &BTreeSet<Language>,
+    languages: &mut [ImportLines],
 ) -> Option<ImportableInterface> {
     let interface = resolve.interfaces.get(id)?;
     let package = &resolve.packages.get(interface.package?)?.name;
@@ -337,8 +490,8 @@ fn describe(
         package: &package.name,
         interface: name,
     };
-    let import = languages.iter();
-    let import = import.map(|language| import_line(*language, name, &functions));
+    let import = languages.iter_mut();
+    let import = import.map(|lines| lines.line(name, &functions));
     Some(ImportableInterface {
         interface: resolve.id_of(id)?,
         import: import.collect(),

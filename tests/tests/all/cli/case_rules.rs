@@ -610,6 +610,34 @@ fn imports_that_were_edited_by_hand_are_left_alone() {
 }
 
 #[test]
+fn the_wit_of_the_host_is_written_without_losing_edits() {
+    let desk = desk("");
+    let wit = |arguments: &[&str]| Cmd::bare(&desk).arg("wit").args(arguments);
+    let file = |name: &str| desk.folder().join("wit").join(name);
+    let read = |name: &str| std::fs::read_to_string(file(name)).expect("a file");
+    wit(&["add"]).arg(component("table")).ok();
+    wit(&["write"]).ok();
+    wit(&["add"]).arg(component("echo")).ok();
+    // The command checks the whole folder, so the suggested imports must exist.
+    let world = read("world.wit").replace("// import", "import");
+    std::fs::write(file("world.wit"), &world).expect("written");
+    assert_eq!(wit(&["write"]).json(), json!({ "files": [] }));
+
+    let agent = "deps/manes-agent-0.1.0/package.wit";
+    let original = read(agent);
+    std::fs::write(file(agent), "// mine").expect("written");
+    wit(&["write"]).refuses(2, &[agent, "--force"]);
+    assert_eq!(read(agent), "// mine");
+    wit(&["write", "--force"]).ok();
+    assert_eq!((read(agent), read("world.wit")), (original, world));
+
+    let with_sdk = "[capability.words]\nsource = \"main.py\"\n";
+    std::fs::write(desk.folder().join("manes.toml"), with_sdk).expect("written");
+    wit(&["write"]).refuses(2, &["name another folder"]);
+    wit(&["write", "plain/wit"]).ok();
+}
+
+#[test]
 fn a_panic_is_shown_with_its_attempt_and_an_unknown_status_is_refused() {
     let desk = desk("");
     let script = event(&json!([["echo", "hi"], ["panic", "index out of range"]]));

@@ -235,6 +235,7 @@ fn every_shape_is_as_it_is_documented() {
         0,
         manes(&["wit", "add", &component("table").to_string_lossy()]),
     );
+    shown("manes wit write", 0, manes(&["wit", "write", "plain"]));
     manes(&["memory", "set", "shared/tea", "\"green\""]).ok();
     shown("manes memory", 0, manes(&["memory"]));
     manes(&["score", &flow, "0.5", "too long"]).ok();
