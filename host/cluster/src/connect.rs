@@ -1,6 +1,7 @@
 //! Connects to a NATS server, and opens the stream of a ledger.
 
 use crate::address::{Credentials, SharedAddress};
+use crate::reply_subject::OWN_INBOXES;
 use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind, PublishError};
 use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, StorageType, Stream};
 use async_nats::jetstream::{self, Context, ErrorCode};
@@ -197,6 +198,7 @@ fn options(credentials: &Credentials) -> Result<ConnectOptions, ConnectError> {
     };
     let mut options = ConnectOptions::new()
         .name("manes")
+        .custom_inbox_prefix(OWN_INBOXES)
         .connection_timeout(CONNECT_MAX)
         .request_timeout(Some(ANSWER_MAX))
         .ping_interval(Duration::from_secs(2));

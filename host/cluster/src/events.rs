@@ -26,7 +26,7 @@ const CONFIRM_MAX: Duration = Duration::from_secs(10);
 /// them.
 const PUBLISHED_BYTES_MAX: i64 = 1 << 30;
 /// Upper bound for the size of a message's headers.
-const HEADERS_BYTES: usize = 1024;
+pub(crate) const HEADERS_BYTES: usize = 1024;
 
 /// Messages of other programs that wait to become events.
 #[expect(missing_debug_implementations, reason = "the client's stream has none")]
@@ -86,13 +86,6 @@ impl IncomingEvents {
             let headers = message.headers.as_ref()?;
             Some(headers.get(name)?.as_str().to_owned())
         };
-        let headers = message.headers.iter().flat_map(HeaderMap::iter);
-        let headers = headers.filter_map(|(name, values)| {
-            Some((
-                name.to_string().to_ascii_lowercase(),
-                values.first()?.as_str().to_owned(),
-            ))
-        });
         let info = message.info().map_err(|error| failed(&*error))?;
         // The sequence numbers begin again if the stream is created again.
         let time = info.published.unix_timestamp_nanos();
@@ -106,7 +99,7 @@ impl IncomingEvents {
                 .to_owned(),
             id,
             content_type: header("Content-Type"),
-            headers: headers.collect(),
+            headers: headers_of(&message),
             data: message.payload.clone(),
             message,
         })
@@ -198,6 +191,18 @@ impl OutgoingEvents {
         let stored = sent.map_err(|error| failed(&error))?.await;
         stored.map(drop).map_err(|error| failed(&error))
     }
+}
+
+/// The headers of a message, by their names in lower case.
+pub(crate) fn headers_of(message: &async_nats::Message) -> BTreeMap<String, String> {
+    let headers = message.headers.iter().flat_map(HeaderMap::iter);
+    let headers = headers.filter_map(|(name, values)| {
+        Some((
+            name.to_string().to_ascii_lowercase(),
+            values.first()?.as_str().to_owned(),
+        ))
+    });
+    headers.collect()
 }
 
 fn failed(error: &dyn std::error::Error) -> ServerError {

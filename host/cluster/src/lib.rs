@@ -24,6 +24,7 @@
 //! | `presence` | which hosts are there, and whether the leader lives |
 //! | `handshake`, `peers` | authenticated and encrypted connections between hosts |
 //! | `events` | events as messages, for other programs |
+//! | `requests`, `reply_subject` | requests of other programs, and where their answers may go |
 //! | `simulated` | a server in memory, for tests |
 //!
 //! Invariants:
@@ -48,6 +49,8 @@ mod peers;
 mod piece;
 mod position;
 mod presence;
+mod reply_subject;
+mod requests;
 mod server;
 mod shared_ledger;
 pub mod simulated;
@@ -63,6 +66,8 @@ pub use follower::{ClusterError, CopyPlace};
 pub use identity::{HostIdentity, Term};
 pub use join::{JoinSnapshot, SnapshotDeployments};
 pub use peers::{PeerListener, PeerService};
+pub use reply_subject::ReplyPrefix;
+pub use requests::{IncomingRequest, IncomingRequests, Requester};
 pub use server::{HostInfo, HostObstacles, HostStatus, ServerError};
 pub use shared_ledger::SharedLedger;
 pub use standby::{StandbyObserver, StandbyStatus};

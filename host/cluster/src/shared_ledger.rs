@@ -9,6 +9,8 @@ use crate::identity::{HostIdentity, Resignation};
 use crate::join::SnapshotSource;
 use crate::nats::NatsServer;
 use crate::peers::{self, PeerListener, PeerService};
+use crate::reply_subject::ReplyPrefix;
+use crate::requests::IncomingRequests;
 use crate::server::{HostInfo, HostObstacles, HostStatus, LedgerServer, ServerError};
 use crate::standby::{self, StandbyObserver};
 use manes_format::ids::{LedgerId, PublicKey};
@@ -188,6 +190,17 @@ impl SharedLedger {
     /// The server did not answer, or this user may not use the stream of these messages.
     pub async fn incoming_events(&self) -> Result<IncomingEvents, ServerError> {
         IncomingEvents::open(&self.server).await
+    }
+
+    /// Receives the requests whose answers go below `_INBOX` or one of `reply_prefixes`. Only the leader may call this.
+    ///
+    /// # Errors
+    /// The client has stopped.
+    pub async fn incoming_requests(
+        &self,
+        reply_prefixes: Vec<ReplyPrefix>,
+    ) -> Result<IncomingRequests, ServerError> {
+        IncomingRequests::open(&self.server, reply_prefixes).await
     }
 
     /// Publishes events for other programs. Returns the number of the record from which the leader must
