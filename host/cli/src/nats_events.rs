@@ -1,21 +1,21 @@
 //! Exchanges events with other NATS programs, while this host leads a shared ledger.
 
+mod answer;
 mod delayed;
+mod message;
+pub(crate) mod requests;
 
-use crate::cloud_events::{self, ForeignEvent};
+use crate::cloud_events;
 use delayed::DelayedThreads;
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
-use manes_engine::content::event::{Event, EventContent, EventData, THREAD, USER};
+use manes_engine::content::event::Event;
 use manes_format::ids::{hash, hex};
 use manes_format::record::RecordKind;
 use manes_runtime::host::{Host, HostError, Submission};
-use serde_json::Value;
-use std::collections::BTreeMap;
+use message::{MessageEvent, PRINCIPAL};
 use std::convert::Infallible;
 use std::time::Duration;
 
-/// The principal of events from other programs.
-const PRINCIPAL: &str = "client/nats";
 /// Delay before a failed operation is repeated.
 const RETRY: Duration = Duration::from_secs(1);
 /// Number of records that are read at a time.
@@ -56,25 +56,18 @@ async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, Serve
 }
 
 async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads) {
-    let data = match String::from_utf8(event.data.to_vec()) {
-        Ok(text) => EventData::Text(text),
-        Err(bytes) => EventData::Bytes(bytes.into_bytes()),
-    };
-    let by_content = match &data {
-        EventData::Text(text) if serde_json::from_str::<Value>(text).is_ok() => "application/json",
-        EventData::Text(_) => "text/plain",
-        EventData::Bytes(_) => "application/octet-stream",
-    };
     let content_type = event.content_type.clone();
-    let mut content = EventContent {
-        content_type: content_type.unwrap_or_else(|| by_content.to_owned()),
-        data,
-        extensions: BTreeMap::new(),
-    };
-    let user = cloud_events::user(&event.headers, &content);
-    content
-        .extensions
-        .extend(user.map(|user| (USER.to_owned(), user)));
+    let MessageEvent {
+        id,
+        thread,
+        content,
+    } = MessageEvent::read(
+        host,
+        &event.topic,
+        content_type,
+        &event.headers,
+        &event.data,
+    );
     let submit = |id: &str, content| {
         host.submit(Submission {
             submitter: PRINCIPAL.to_owned(),
@@ -83,42 +76,19 @@ async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads)
             content,
         })
     };
-    let is_unpacked = event.topic.parse().is_ok_and(|topic| {
-        let manifest = host.manifest();
-        manifest
-            .cloudevents
-            .iter()
-            .any(|pattern| pattern.matches(&topic))
-    });
-    let foreign = ForeignEvent::read(&event.headers, &content);
-    let thread = foreign.as_ref().and_then(|foreign| {
-        let attributes = &foreign.content.extensions;
-        let name = attributes.get(THREAD).filter(|name| !name.is_empty())?;
-        Some(format!("{:?} {name}", attributes.get(USER)))
-    });
     if thread
         .as_ref()
         .is_some_and(|thread| !delayed.join(thread, &event.id))
     {
         return event.delay(RETRY).await;
     }
-    let submitted = match foreign {
+    let submitted = match id {
         None => submit(&event.id, content).await,
-        Some(foreign) => {
-            let content = if is_unpacked {
-                foreign.content
-            } else {
-                let mut extensions = foreign.content.extensions;
-                extensions.retain(|name, _| name == THREAD || name == USER);
-                EventContent {
-                    extensions,
-                    ..content
-                }
-            };
-            match submit(&foreign.id, content.clone()).await {
+        Some(id) => {
+            match submit(&id, content.clone()).await {
                 // The sender has used an id for two different events, and neither may be lost.
                 Err(HostError::Conflict { .. }) => {
-                    let parts = [foreign.id.as_bytes(), event.topic.as_bytes(), &event.data];
+                    let parts = [id.as_bytes(), event.topic.as_bytes(), &event.data];
                     submit(&hex(&hash("cloudevent", &parts)), content).await
                 }
                 submitted => submitted,

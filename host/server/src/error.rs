@@ -23,6 +23,12 @@ impl From<ApiError> for RouteError {
     }
 }
 
+impl From<RouteError> for ApiError {
+    fn from(error: RouteError) -> Self {
+        error.0
+    }
+}
+
 impl From<LedgerError> for RouteError {
     fn from(error: LedgerError) -> Self {
         let code = match &error {

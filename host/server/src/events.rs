@@ -316,7 +316,7 @@ fn reply(receipt: &SubmissionReceipt, outcome: Option<FlowOutcome>) -> SubmitRep
 
 /// How a wait for the end of a flow ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum WaitEnd {
+pub enum WaitEnd {
     Ended,
     /// The flow cannot continue without an answer of people.
     NeedsAnswer,
@@ -324,7 +324,10 @@ enum WaitEnd {
 }
 
 /// Waits for the end of the flow. Returns `None` if the request does not wait.
-async fn wait(
+///
+/// # Errors
+/// [`HostError::Stopped`].
+pub async fn wait(
     host: &Host,
     receipt: &SubmissionReceipt,
     wait_ms: Option<u64>,
@@ -450,7 +453,9 @@ fn check_recipient(topic: &Topic, to: &str, routes: &Routes) -> Result<(), Route
     Err(RouteError::new(ErrorCode::Refused, message))
 }
 
-pub(crate) fn random_id() -> String {
+/// An id for an event whose client has chosen none.
+#[must_use]
+pub fn random_id() -> String {
     let mut id = [0; 16];
     System::real().entropy.fill(&mut id);
     hex(&id)

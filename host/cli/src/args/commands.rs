@@ -115,6 +115,9 @@ pub(crate) struct UpArgs {
     /// Wait until the server of a shared ledger can be reached
     #[arg(long)]
     pub(crate) wait: bool,
+    /// Also answer NATS requests whose reply subjects are below this prefix, besides those below _INBOX
+    #[arg(long, value_name = "PREFIX")]
+    pub(crate) nats_reply_prefix: Vec<manes_cluster::ReplyPrefix>,
     /// Serve the dashboard on this port, and keep browsers signed in after a restart [default: any
     /// free port]
     #[arg(long, value_name = "PORT", conflicts_with = "no_dashboard")]

@@ -81,6 +81,15 @@ pub(super) async fn run(
         ),
         None => (None, None),
     };
+    let mut servers = Vec::new();
+    if let Some(shared) = &shared {
+        let incoming = shared
+            .incoming_requests(args.nats_reply_prefix.clone())
+            .await?;
+        servers.push(ClientServer::spawn(|stop| {
+            nats_events::requests::serve(host.clone(), incoming, stop)
+        }));
+    }
     // Another host may have taken over already. The steps below then stop this host.
     let begun = match &process.parts.role {
         Some(role) => {
@@ -92,7 +101,7 @@ pub(super) async fn run(
             host.begin().await
         }
     };
-    let mut servers = vec![ClientServer::start(listener, &api)];
+    servers.push(ClientServer::start(listener, &api));
     let listeners = listeners.into_iter();
     servers.extend(listeners.map(|(listener, routes)| ClientServer::start(listener, &routes)));
     let public_url = args

@@ -111,7 +111,7 @@ impl ClientServer {
         Self::spawn(|stop| socket::serve(listener, api.clone(), stop))
     }
 
-    fn spawn<F: Future<Output = ()> + Send + 'static>(
+    pub(super) fn spawn<F: Future<Output = ()> + Send + 'static>(
         serve: impl FnOnce(oneshot::Receiver<()>) -> F,
     ) -> Self {
         let (stop, stopping) = oneshot::channel();

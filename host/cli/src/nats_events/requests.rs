@@ -1,0 +1,163 @@
+//! Submits the requests of NATS clients as events, and answers them when their flows have ended.
+//!
+//! The ledger recognises a repeated id, so a new leader needs nothing from the old one.
+
+use super::answer::Answer;
+use super::message::{MessageEvent, PRINCIPAL};
+use manes_api::{ApiError, ErrorCode};
+use manes_cluster::{IncomingRequest, IncomingRequests};
+use manes_runtime::host::{Host, Submission, SubmissionReceipt};
+use manes_runtime::query;
+use manes_server::RouteError;
+use std::collections::HashMap;
+use std::sync::Arc;
+use tokio::sync::oneshot::{self, error::TryRecvError};
+use tokio::task::{JoinSet, spawn_blocking};
+
+/// Maximum number of requests that wait for their answers.
+const WAITING_MAX: usize = 1024;
+/// The longest wait for the end of a flow. NATS does not tell the host when a client gives up.
+const WAIT_MS_MAX: u64 = 300_000;
+
+/// Accepts requests until `stop` resolves, and returns when all of them are answered.
+pub(crate) async fn serve(
+    host: Arc<Host>,
+    mut incoming: IncomingRequests,
+    mut stop: oneshot::Receiver<()>,
+) {
+    let (mut waiting, mut threads) = (JoinSet::new(), ThreadOrder::default());
+    loop {
+        let next = tokio::select! {
+            next = incoming.next() => next,
+            _ = &mut stop, if !stop.is_terminated() => {
+                incoming.close().await;
+                continue;
+            }
+        };
+        let Some((request, requester)) = next else {
+            break;
+        };
+        while waiting.try_join_next().is_some() {}
+        let request = if waiting.len() < WAITING_MAX {
+            Request::read(&host, request, &mut threads)
+        } else {
+            let why = format!("{WAITING_MAX} requests wait for answers; repeat this one later");
+            Err(ApiError::new(ErrorCode::Busy, why))
+        };
+        match request {
+            Ok(request) => {
+                let host = host.clone();
+                waiting.spawn(async move { request.run(&host).await.send(requester).await });
+            }
+            Err(error) => Answer::refused(error).send(requester).await,
+        }
+    }
+    while waiting.join_next().await.is_some() {}
+    incoming.flush().await;
+}
+
+/// Lets the requests of a thread become events in the order of their arrival. It holds the end of each thread's last turn.
+#[derive(Default)]
+struct ThreadOrder(HashMap<String, oneshot::Receiver<()>>);
+
+/// A turn begins when the one before it is dropped.
+struct Turn {
+    before: Option<oneshot::Receiver<()>>,
+    _end: oneshot::Sender<()>,
+}
+
+impl ThreadOrder {
+    fn join(&mut self, thread: Option<String>) -> Turn {
+        self.0
+            .retain(|_, last| last.try_recv() == Err(TryRecvError::Empty));
+        let (end, ended) = oneshot::channel();
+        let before = thread.and_then(|thread| self.0.insert(thread, ended));
+        Turn { before, _end: end }
+    }
+}
+
+struct Request {
+    submission: Submission,
+    turn: Turn,
+    wait_ms: u64,
+}
+
+impl Request {
+    fn read(
+        host: &Host,
+        request: IncomingRequest,
+        threads: &mut ThreadOrder,
+    ) -> Result<Self, ApiError> {
+        let IncomingRequest {
+            topic,
+            headers,
+            data,
+        } = request;
+        let header = |name: &str| headers.get(name).cloned();
+        let malformed = |why| ApiError::new(ErrorCode::Malformed, why);
+        let wait_ms = header("manes-wait-ms").map_or(Ok(WAIT_MS_MAX), |text| text.parse());
+        let wait_ms =
+            wait_ms.map_err(|_| malformed("the header Manes-Wait-Ms needs a whole number"))?;
+        let id = header("nats-msg-id");
+        if id.as_ref().is_some_and(String::is_empty) {
+            return Err(malformed("the header Nats-Msg-Id is empty"));
+        }
+        let event = MessageEvent::read(host, &topic, header("content-type"), &headers, &data);
+        Ok(Self {
+            submission: Submission {
+                submitter: PRINCIPAL.to_owned(),
+                id: id.or(event.id).unwrap_or_else(manes_server::random_id),
+                topic,
+                content: event.content,
+            },
+            turn: threads.join(event.thread),
+            wait_ms: wait_ms.min(WAIT_MS_MAX),
+        })
+    }
+
+    async fn run(self, host: &Host) -> Answer {
+        match submit(host, self.submission, self.turn).await {
+            Ok(receipt) => outcome(host, receipt, self.wait_ms)
+                .await
+                .unwrap_or_else(|error| Answer::open(&receipt, Some(error.into()))),
+            Err(error) => Answer::refused(error.into()),
+        }
+    }
+}
+
+async fn submit(
+    host: &Host,
+    submission: Submission,
+    mut turn: Turn,
+) -> Result<SubmissionReceipt, RouteError> {
+    if let Some(before) = turn.before.take() {
+        let _dropped = before.await;
+    }
+    // The host itself refuses an invalid topic.
+    if let Ok(topic) = submission.topic.parse()
+        && host.routes().await?.subscribers(&topic).is_empty()
+    {
+        let why = format!("no agent subscribes to {topic}");
+        return Err(ApiError::new(ErrorCode::Refused, why).into());
+    }
+    Ok(host.submit(submission).await?)
+}
+
+async fn outcome(
+    host: &Host,
+    receipt: SubmissionReceipt,
+    wait_ms: u64,
+) -> Result<Answer, RouteError> {
+    let wait = manes_server::wait(host, &receipt, Some(wait_ms)).await?;
+    let ledger = host.ledger().clone();
+    let read = move || {
+        Ok(Answer::of(
+            &receipt,
+            query::gather(&ledger, receipt.flow)?,
+            wait,
+        ))
+    };
+    spawn_blocking(read)
+        .await
+        .map_err(|panic| ApiError::new(ErrorCode::Failed, panic.to_string()))?
+}
