@@ -12,6 +12,7 @@ mod erasing;
 mod faults;
 mod hosts;
 mod peers;
+mod requests;
 mod restore;
 pub(crate) mod server;
 mod versions;

@@ -271,6 +271,7 @@ pub(crate) struct NatsMessage {
     pub(crate) subject: String,
     pub(crate) reply: Option<String>,
     pub(crate) payload: Vec<u8>,
+    pub(crate) headers: String,
 }
 
 /// A client that uses the protocol of NATS directly.
@@ -293,6 +294,7 @@ impl NatsClient {
         self.publish_with(&[("Nats-Msg-Id", id)], subject, payload);
     }
 
+    /// A reply subject can follow the `subject`, after a space.
     pub(crate) fn publish_with(&mut self, headers: &[(&str, &str)], subject: &str, payload: &str) {
         let lines: Vec<String> = headers
             .iter()
@@ -366,6 +368,7 @@ impl NatsClient {
                 subject: words[1].to_owned(),
                 reply,
                 payload: message.split_off(headers),
+                headers: String::from_utf8_lossy(&message).into_owned(),
             };
         }
     }
