@@ -24,6 +24,7 @@ mod memory_writer;
 mod native;
 mod once;
 pub mod open_activations;
+mod open_handles;
 mod outages;
 mod people;
 mod prior_attempts;

@@ -4,22 +4,26 @@ use super::{Host, HostError, SubmissionReceipt};
 use crate::attempt_record::AttemptRecord;
 use crate::fork_plan::{ForkPlan, ForkPoint};
 use crate::forked;
+use crate::open_handles::{self, Holding};
 use crate::query;
 use manes_api::ForkRequest;
 use manes_engine::interface::{InterfaceFunction, find_function};
+use manes_engine::recorded::calls;
+use manes_engine::sandbox::component::CompiledComponent;
 use manes_engine::shared::inherited_tasks::key_in_fork;
 use manes_format::ids::{ActivationId, EventKey, FlowId};
 use manes_format::record::{Envelope, Record, RecordKind};
 use manes_ledger::{Entry, LedgerError};
 use manes_policy::classifier::TASKS;
 use manes_policy::function::{FunctionId, unversioned};
+use std::sync::Arc;
 
 impl Host {
     /// Runs an attempt again up to a call, with the recorded answers. This call gets the answer of the request, or
     /// is repeated. After it, the attempt continues live. It belongs to a new flow.
     ///
     /// # Errors
-    /// The activation has no such call, the answer does not fit it, or an agent is not in the manifest any more.
+    /// The activation has no such call or holds a handle there, the answer does not fit it, or an agent is not in the manifest any more.
     pub async fn fork(
         &self,
         activation: ActivationId,
@@ -41,6 +45,7 @@ impl Host {
                 return Err(cannot(format!("the manifest has no agent {agent}")));
             }
         }
+        self.check_handles(&plan.chosen).await.map_err(cannot)?;
         if let Some(answer) = answer
             && let Some(function) = self.function_of(plan.chosen.attempt, call).await?
         {
@@ -112,6 +117,41 @@ impl Host {
         })
     }
 
+    /// Refuses a call at which the agent holds a handle, which would not exist in the fork.
+    async fn check_handles(&self, point: &ForkPoint<'_>) -> Result<(), String> {
+        let ForkPoint { attempt, call, .. } = *point;
+        let component = self.component_of(attempt.agent()).await;
+        let holding = component
+            .zip(calls::whole(&attempt.calls).ok())
+            .and_then(|(component, calls)| open_handles::at_call(&calls, &component.imports, call));
+        let Some(Holding {
+            handle,
+            before,
+            after,
+        }) = holding
+        else {
+            return Ok(());
+        };
+        let after = after
+            .map(|after| format!(" or {after}"))
+            .unwrap_or_default();
+        Err(format!(
+            "at call {call} it holds an open handle of {}, which a fork cannot inherit; fork at call {before}{after} instead",
+            handle.resource
+        ))
+    }
+
+    /// The current component of an agent.
+    pub(super) async fn component_of(&self, agent: &str) -> Option<Arc<CompiledComponent>> {
+        self.registry
+            .lock()
+            .await
+            .components
+            .agents
+            .get(agent)
+            .cloned()
+    }
+
     /// The copy of an event in a new flow, which only `agent` handles. It begins a task of `owner`, if there is one. `None` if the
     /// event was erased.
     fn copy(
@@ -163,14 +203,7 @@ impl Host {
             .map(|entry| &entry.envelope);
         let envelope =
             envelopes.find(|envelope| envelope.call == Some(call) && envelope.parent.is_none());
-        let component = self
-            .registry
-            .lock()
-            .await
-            .components
-            .agents
-            .get(attempt.agent())
-            .cloned();
+        let component = self.component_of(attempt.agent()).await;
         Ok(envelope.zip(component).and_then(|(envelope, component)| {
             let imports = &component.imports;
             match &envelope.function {

@@ -152,3 +152,31 @@ fn an_impossible_fork_is_refused() {
         "{text}"
     );
 }
+
+#[test]
+fn a_fork_at_an_open_handle_is_refused_and_names_calls_that_work() {
+    let [script, echo] = ["script", "echo"].map(manes_tests::components::path);
+    let desk = Desk::new(&format!(
+        "[agent.a]\ncomponent = {script:?}\nsubscribe = ['do']\ncapabilities = ['fixture:echo/echo']\n\
+         [capability.echo]\ncomponent = {echo:?}\n"
+    ));
+    let _up = desk.up();
+    // The first counter is given away, and the others are lent and dropped.
+    let steps = r#"[["counter", 1, [2]], ["counters", [1, 2]], ["echo", "hi"]]"#;
+    let ran = Cmd::manes(&desk).args(["run", "do", steps]).json();
+    let at = |call| {
+        fork(
+            &desk,
+            ran["flow"].as_str().unwrap(),
+            &["--yes", "--call", call],
+        )
+    };
+    for (call, advice) in [("2", "1 or 4"), ("3", "1 or 4"), ("7", "4 or 8")] {
+        at(call).refuses(2, &["open handle", "counter", advice]);
+    }
+    let flows = Cmd::reading(&desk).arg("flows").json();
+    assert_eq!(flows.as_array().unwrap().len(), 1);
+    for call in ["1", "4", "8"] {
+        at(call).ok();
+    }
+}
