@@ -41,13 +41,14 @@ pub(crate) async fn answer(global: &Global, args: AnswerArgs) -> anyhow::Result<
     let request = request(letter, choice, &args)?;
     drop(reader);
     let host = HostClient::open(global).await?;
+    let limit = super::run::TimeLimit::begin(args.timeout);
     let waiting = Progress::begin("waiting for the flow to end");
-    let reply = host.decide(letter.activation, &request).await;
+    let mut reply = host.decide(letter.activation, &request).await;
     drop(waiting);
     if reply.is_ok() {
         super::run::warnings::print(global, &host, letter.flow).await;
     }
-    host.close().await?;
+    limit.close(host, reply.as_mut().ok()).await?;
     super::operator::print(global, letter.activation, &reply?)
 }
 

@@ -48,10 +48,11 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     };
     let host = HostClient::open(global).await?;
+    let limit = super::run::TimeLimit::begin(args.timeout);
     let waiting = Progress::begin("waiting for the flow to end");
-    let reply = host.fork(activation, &request).await;
+    let mut reply = host.fork(activation, &request).await;
     drop(waiting);
-    host.close().await?;
+    limit.close(host, reply.as_mut().ok()).await?;
     let reply = reply?;
     let outcome = super::run::outcome(&reply)?;
     super::run::print(global, reply.new, outcome)?;

@@ -59,10 +59,11 @@ pub(crate) async fn requeue(global: &Global, args: RequeueArgs) -> anyhow::Resul
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     };
     let host = HostClient::open(global).await?;
+    let limit = super::run::TimeLimit::begin(args.timeout);
     let waiting = Progress::begin("waiting for the flow to end");
-    let reply = host.requeue(activation, &request).await;
+    let mut reply = host.requeue(activation, &request).await;
     drop(waiting);
-    host.close().await?;
+    limit.close(host, reply.as_mut().ok()).await?;
     print(global, activation, &reply?)
 }
 

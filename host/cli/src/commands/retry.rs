@@ -48,10 +48,11 @@ pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<C
         print_note!("no dead letter matches");
     } else {
         let host = HostClient::open(global).await?;
+        let limit = super::run::TimeLimit::begin(args.timeout);
         let waiting = Progress::begin("waiting for the flows to end");
         let retried = run(&host, &letters, Duration::from_secs(args.timeout)).await;
         drop(waiting);
-        host.close().await?;
+        limit.close(host, None).await?;
         fates = retried?;
         let reader = context::reader(global)?;
         for letter in &letters {

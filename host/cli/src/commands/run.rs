@@ -2,7 +2,10 @@
 
 mod data;
 mod interrupt;
+mod time_limit;
 pub(super) mod warnings;
+
+pub(super) use time_limit::TimeLimit;
 
 use crate::args::{EmitArgs, EventArgs, Global, RunArgs};
 use crate::client::{Changing, HostClient, HostGone};
@@ -46,6 +49,7 @@ pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<Comman
         };
         last_words.send_replace(Some(format!("flow {id}… is still open, and {who} continues it; to stop it: manes{options} cancel {id}")));
     };
+    let limit = TimeLimit::begin(args.timeout);
     let waiting = Progress::begin("waiting for the flow to end");
     let answer = tokio::time::timeout(
         Duration::from_secs(args.timeout).saturating_add(ANSWER_DELAY_MAX),
@@ -74,7 +78,7 @@ pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<Comman
         )
     });
     drop(waiting);
-    let submitted = match submitted {
+    let mut submitted = match submitted {
         Ok(submitted) => submitted,
         Err(error) => {
             // If the host failed, closing it returns the reason. This error is only a consequence.
@@ -82,13 +86,22 @@ pub(crate) async fn run(global: &Global, args: RunArgs) -> anyhow::Result<Comman
             return Err(error);
         }
     };
-    let outcome = outcome(&submitted)?;
     warnings::print(global, &host, submitted.flow).await;
-    print(global, submitted.new, outcome)?;
-    let _others =
-        Progress::begin("waiting for attempts of other flows; Ctrl-C leaves them to the next host");
-    host.close().await?;
-    Ok(exit(outcome))
+    let first = outcome(&submitted)?;
+    let exit = exit(first);
+    if first.ended || first.needs_answer {
+        print(global, submitted.new, first)?;
+        let _others = Progress::begin(
+            "waiting for attempts of other flows; Ctrl-C leaves them to the next host",
+        );
+        limit.close(host, None).await?;
+    } else {
+        begun(submitted.flow);
+        let closed = limit.close(host, Some(&mut submitted)).await;
+        print(global, submitted.new, outcome(&submitted)?)?;
+        closed?;
+    }
+    Ok(exit)
 }
 
 /// Submits the event, and waits for the end of its flow.
@@ -373,7 +386,11 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
     };
     let repeated = if new { "" } else { " (submitted before)" };
     // An open flow cannot be replayed yet. The next host continues it.
-    let next = if outcome.ended { "replay" } else { "cancel" };
+    let next = if outcome.ended || flow.status != "open" {
+        "replay"
+    } else {
+        "cancel"
+    };
     print_note!(
         "flow {id}… {status}{denied}{repeated} · manes{options} flow {id} · manes{options} {next} {id}"
     );

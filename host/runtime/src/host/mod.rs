@@ -12,6 +12,7 @@ mod forget;
 mod forks;
 mod idle_threads;
 mod leading;
+mod leaving;
 mod loading;
 mod memory;
 mod operator;

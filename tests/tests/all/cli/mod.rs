@@ -36,5 +36,6 @@ mod steer;
 pub(crate) mod system;
 mod tampered;
 mod terminal;
+mod time_limit;
 mod up;
 mod watch;
