@@ -47,8 +47,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
         shared::wait_for_server(global).await?;
     }
     let manifest = context::manifest(global)?;
-    // A standby may lead much later, and then has to keep the agents of the last leader.
-    if args.watch && process.parts.role.is_none() {
+    if args.watch {
         process.starting = Some(StartingFiles::build(manifest).await?);
     } else {
         build::refresh(&manifest).await?;
@@ -66,6 +65,8 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
                 Ok(None) => break,
                 Ok(Some(host)) => {
                     if let Some(role) = &process.parts.role {
+                        // A host that has stood by keeps the agents of the last leader.
+                        process.starting.take_if(|_| role.history.has_seen_leader());
                         role.history.note_leader();
                     }
                     let ended = Box::pin(leading::run(

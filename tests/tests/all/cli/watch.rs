@@ -1,7 +1,8 @@
 //! `manes up --watch`: saved changes become active in the running host.
 
 use super::cmd::{Cmd, until};
-use super::desk::Desk;
+use super::desk::{Desk, Up};
+use crate::shared;
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
@@ -111,6 +112,12 @@ fn with_watch_saved_sources_are_built() {
 
 #[test]
 fn with_watch_an_edit_during_the_start_is_applied() {
+    edit_during_the_start(Cmd::manes);
+    let server = shared::server::NatsServer::start("");
+    edit_during_the_start(|desk| shared::manes(desk, &server.ledger("", "orders")));
+}
+
+fn edit_during_the_start(manes: impl Fn(&Desk) -> Cmd) {
     let desk = Desk::new("");
     let file = |name: &str| desk.folder().join(name);
     std::fs::write(file("script.wasm"), script()).expect("a file");
@@ -121,7 +128,7 @@ fn with_watch_an_edit_during_the_start_is_applied() {
         "[agent.a]\ncomponent = \"a.wasm\"\nsubscribe = [\"a.do\"]\n\
          build = \"cat script.wasm source > a.wasm && (cmp -s edited source || cp edited source)\"\n",
     );
-    let up = desk.up_with(&["--watch"]);
+    let up = Up::ready(manes(&desk).args(["up", "--watch"]));
     until("the edit", || {
         up.errors().contains("loaded: a").then_some(())
     });
