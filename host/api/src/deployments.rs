@@ -29,6 +29,9 @@ pub struct AgentWithComponent {
     pub component: Option<Digest>,
     /// Granted interfaces, with the capability that provides each.
     pub uses: BTreeMap<String, String>,
+    /// The interfaces that it waits for, because no loaded capability provides them.
+    #[serde(default)]
+    pub waits_for: Vec<String>,
     /// The lines of the manifest that grant something.
     #[serde(default)]
     pub grants: Vec<String>,
@@ -62,6 +65,9 @@ pub struct CapabilityWithComponent {
     pub component: Digest,
     /// Interfaces that the capability provides.
     pub exports: Vec<String>,
+    /// The interfaces that it waits for, because no loaded capability provides them.
+    #[serde(default)]
+    pub waits_for: Vec<String>,
     /// The lines of the manifest that grant something.
     #[serde(default)]
     pub grants: Vec<String>,

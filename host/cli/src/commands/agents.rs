@@ -34,6 +34,7 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
         agent,
         component,
         uses,
+        waits_for,
         budgets,
         grants: _,
     } in &deployed.agents
@@ -78,7 +79,11 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
             state(&agent.state),
             agent.subscribe.join(", "),
         ];
-        rows.push((cells, format!("{}  {work}{uses}", style.dim(&component))));
+        let waits = awaited(waits_for);
+        rows.push((
+            cells,
+            format!("{}  {work}{uses}{waits}", style.dim(&component)),
+        ));
         used.extend(budgets.iter().map(|budget| (agent.name.as_str(), budget)));
     }
     for capability in &deployed.capabilities {
@@ -89,9 +94,10 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
             ..
         } = capability;
         let provides = format!(
-            "provides {}  {}",
+            "provides {}  {}{}",
             exports.join(", "),
-            style.dim(&component.short())
+            style.dim(&component.short()),
+            awaited(&capability.waits_for)
         );
         rows.push((vec![style.name(name), state(&capability.state)], provides));
     }
@@ -107,6 +113,14 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
         print_note!("nothing is deployed");
     }
     Ok(CommandExit::Done)
+}
+
+/// The end of the line of an agent or capability that waits for these interfaces.
+pub(super) fn awaited(interfaces: &[String]) -> String {
+    match interfaces {
+        [] => String::new(),
+        _ => format!("  waits for {}", interfaces.join(", ")),
+    }
 }
 
 /// Prints what the calls and events of an agent wait for.

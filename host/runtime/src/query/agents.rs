@@ -12,6 +12,7 @@ use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
 use manes_policy::budget::BudgetUse;
+use manes_policy::host_package::HostPackage;
 use std::collections::{BTreeMap, HashMap};
 
 /// Lists the deployed agents and capabilities, and the load of each agent, from the ledger alone. The budgets are those at the time
@@ -72,6 +73,7 @@ pub fn deployed_with(
             grants: body.map(grants).unwrap_or_default(),
             budgets: budgets.collect(),
             uses,
+            waits_for: body.map(waits_for).unwrap_or_default(),
             agent,
         }
     };
@@ -89,6 +91,7 @@ pub fn deployed_with(
             .filter(|id| deploy::is_offered(id))
             .cloned()
             .collect(),
+        waits_for: waits_for(body),
         grants: grants(body),
     };
     Ok(DeploymentsView {
@@ -100,6 +103,16 @@ pub fn deployed_with(
             .map(capability)
             .collect(),
     })
+}
+
+/// The granted imports without a provider.
+fn waits_for(body: &DeploymentBody) -> Vec<String> {
+    let is_missing = |id: &&String| {
+        HostPackage::of(id).is_none()
+            && body.grants.grants_interface(id)
+            && !body.providers.contains_key(*id)
+    };
+    body.imports.keys().filter(is_missing).cloned().collect()
 }
 
 /// The lines of the manifest that grant something.

@@ -252,6 +252,26 @@ fn load_needs_a_running_host() {
 }
 
 #[test]
+fn a_waiting_agent_is_shown_with_the_interface_that_it_lacks() {
+    let desk = Desk::csv_without_table();
+    let up = Cmd::manes(&desk).arg("up").start();
+    until("the host", || {
+        up.errors().contains("stop with").then_some(())
+    });
+    let awaited = |text: String| -> Vec<String> {
+        text.lines()
+            .filter_map(|line| Some(line.split_once("waits for ")?.1.to_owned()))
+            .collect()
+    };
+    let listed = || awaited(Cmd::manes(&desk).arg("agents").ok().stdout);
+    let announced = awaited(up.errors());
+    assert_eq!(announced.len(), 3, "{}", up.errors());
+    assert_eq!(listed(), announced);
+    drop(up);
+    assert_eq!(listed(), announced);
+}
+
+#[test]
 fn load_sets_going_the_agents_that_waited_and_the_flow_that_waited() {
     let desk = Desk::csv_without_table();
     let up = desk.up();

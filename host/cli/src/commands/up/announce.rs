@@ -1,6 +1,7 @@
 //! The lines with which a host says that it is ready.
 
 use crate::args::Global;
+use crate::commands::agents::awaited;
 use crate::observers::ObserverLinks;
 use crate::output::{self, print_note};
 use crate::{paths, render};
@@ -39,21 +40,19 @@ pub(super) async fn announce(
         paths::ledger(global).display(),
         host.ledger().id().short()
     );
-    let agents = agents.iter().map(|agent| {
+    let mut rows = Vec::new();
+    for agent in &agents {
         let cells = ["agent", &agent.name, &agent.state].map(str::to_owned);
-        (cells.to_vec(), agent.subscribe.join(", "))
-    });
+        let waits = awaited(&host.waits_for(&agent.name).await);
+        rows.push((cells.to_vec(), agent.subscribe.join(", ") + &waits));
+    }
     let capabilities = capabilities.iter().map(|capability| {
-        let waits = if capability.waits_for.is_empty() {
-            String::new()
-        } else {
-            format!(" waits for {}", capability.waits_for.join(", "))
-        };
+        let waits = awaited(&capability.waits_for);
         let cells = ["provides", &capability.name, &capability.state].map(str::to_owned);
         let exports = capability.exports.join(", ");
         (cells.to_vec(), format!("{exports}{waits}"))
     });
-    for line in render::table(" ", [8, 16, 8], agents.chain(capabilities)) {
+    for line in render::table(" ", [8, 16, 8], rows.into_iter().chain(capabilities)) {
         print_note!("{line}");
     }
     if let Some(listen) = &links.listen {
