@@ -15,7 +15,8 @@ pub use native::{
     path_of, private_bytes, resident_bytes,
 };
 pub use process::{
-    helper_command, is_signal_ignored, limit_own_memory, machine_name, own_executable,
+    HELPER, helper_command, is_helper, is_signal_ignored, limit_own_memory, machine_name,
+    own_executable, replace_own_executable,
 };
 
 /// With this variable, a development build on Linux takes the fallbacks of other systems.

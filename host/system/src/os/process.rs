@@ -6,16 +6,45 @@ use std::ffi::CStr;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// The time between two measurements of a helper's memory, where the kernel does not limit it.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The variable that marks a process which a host has started for itself.
+pub const HELPER: &str = "MANES_HELPER";
+
+static REPLACED_EXECUTABLE: OnceLock<PathBuf> = OnceLock::new();
+
+/// Lets [`own_executable`] return `file`, for a process whose `main` cannot act as a helper.
+///
+/// # Errors
+/// Another file was chosen before.
+pub fn replace_own_executable(file: PathBuf) -> io::Result<()> {
+    match REPLACED_EXECUTABLE.get_or_init(|| file.clone()) {
+        chosen if *chosen == file => Ok(()),
+        other => Err(io::Error::other(format!(
+            "this process uses {}",
+            other.display()
+        ))),
+    }
+}
+
+/// True if this process was started by a [`helper_command`].
+#[must_use]
+pub fn is_helper() -> bool {
+    std::env::var_os(HELPER).is_some()
+}
 
 /// The running program. On Linux, the path leads to it even after its file was replaced.
 ///
 /// # Errors
 /// The operating system does not tell.
 pub fn own_executable() -> io::Result<PathBuf> {
+    if let Some(file) = REPLACED_EXECUTABLE.get() {
+        return Ok(file.clone());
+    }
     let running = Path::new("/proc/self/exe");
     if is_linux() && running.exists() {
         return Ok(running.to_owned());
@@ -29,6 +58,7 @@ pub fn helper_command(program: &Path) -> Command {
     let mut command = Command::new(program);
     command
         .env_clear()
+        .env(HELPER, "1")
         .envs(std::env::var_os(PORTABLE).map(|value| (PORTABLE, value)));
     command
 }

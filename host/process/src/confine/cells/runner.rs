@@ -105,6 +105,7 @@ fn start(plan: &Plan, socket: OwnedFd) -> Result<Pid, Failure> {
     let mut command = Command::new(program);
     command
         .args(arguments)
+        .env_remove(manes_system::os::HELPER)
         .envs(&plan.variables)
         .env("PWD", &plan.files.copy)
         .current_dir(&plan.files.copy);
