@@ -12,7 +12,9 @@ use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::history::CallHistory;
 use manes_format::ids::Digest;
 use manes_format::value::{FunctionType, Value};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
@@ -62,6 +64,23 @@ pub struct CallText {
     pub args: String,
     /// SHA-256 of the function and the encoded arguments.
     pub digest: Digest,
+}
+
+/// The call at which a replay has ended, with all its values.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LastCall {
+    /// `interface#function`.
+    pub function: String,
+    /// The tool, model, file or request that the call concerns, if any.
+    pub target: Option<String>,
+    /// The arguments by their names.
+    pub arguments: Json,
+    /// True if the record contains this call.
+    pub recorded: bool,
+    /// The recorded result.
+    pub result: Json,
+    /// The reason, if the call has ended the recorded attempt instead of returning.
+    pub ended: Option<String>,
 }
 
 /// The first difference between a replay and the records.
@@ -144,14 +163,18 @@ pub enum Strictness {
     WhatIf,
 }
 
+/// A local function, and whether its handle belongs to the base world. So a new line in the log takes no answer that was recorded
+/// for the stream of a file or a request.
+type LocalQueue = (FunctionId, bool);
+
 /// The recorded calls of one attempt, in order.
 #[derive(Debug, Clone)]
 pub struct ReplayCursor {
     strict: VecDeque<RecordedCall>,
-    local: BTreeMap<FunctionId, VecDeque<RecordedCall>>,
+    local: BTreeMap<LocalQueue, VecDeque<RecordedCall>>,
     /// The last answer of each local function. An additional call of the function gets the same
     /// answer.
-    last: BTreeMap<FunctionId, RecordedCall>,
+    last: BTreeMap<LocalQueue, RecordedCall>,
     strictness: Strictness,
     matched: u64,
     /// The data that the arguments of the next calls may repeat.
@@ -180,12 +203,12 @@ impl ReplayCursor {
             left_at_end: None,
         };
         for call in calls {
-            let outward =
-                writes_request_body(&call.function, first_handle_provider(&call.args).as_deref());
+            let owner = first_handle_provider(&call.args);
+            let outward = writes_request_body(&call.function, owner.as_deref());
             if strictness == Strictness::WhatIf && call.effect == Effect::Local && !outward {
                 cursor
                     .local
-                    .entry(call.function.clone())
+                    .entry((call.function.clone(), owner.as_deref() == Some(BASE)))
                     .or_default()
                     .push_back(call);
             } else {
@@ -235,18 +258,19 @@ impl ReplayCursor {
         args: &[Value],
     ) -> Result<RecordedCall, Box<Divergence>> {
         let encoded = encode_args(args);
-        // In a replay no capability states the effects of its functions. The records contain them.
-        let recorded_as_local =
-            !crate::classifier::has_entry(function) && self.local.contains_key(function);
         let owner = args
             .first()
             .and_then(Value::as_handle)
             .map(|handle| handle.provider.as_str());
+        let key = (function.clone(), owner == Some(BASE));
+        // In a replay no capability states the effects of its functions. The records contain them.
+        let recorded_as_local =
+            !crate::classifier::has_entry(function) && self.local.contains_key(&key);
         let local =
             (effect == Effect::Local || recorded_as_local) && !writes_request_body(function, owner);
         let per_function = self.strictness == Strictness::WhatIf && local;
         let queue = if per_function {
-            self.local.get_mut(function)
+            self.local.get_mut(&key)
         } else {
             Some(&mut self.strict)
         };
@@ -257,9 +281,9 @@ impl ReplayCursor {
             let _is_readable = call.expand(&self.history);
         }
         if per_function && !looks_up_setting(function) {
-            recorded = recorded.or_else(|| self.last.get(function).cloned());
+            recorded = recorded.or_else(|| self.last.get(&key).cloned());
             if let Some(call) = &recorded {
-                self.last.insert(function.clone(), call.clone());
+                self.last.insert(key, call.clone());
             }
         }
         match recorded {
@@ -295,6 +319,17 @@ impl ReplayCursor {
             expected,
             left: self.strict.len() as u64,
         })
+    }
+
+    /// Whether the recorded call with this number is the next one of `function`.
+    #[must_use]
+    pub fn is_next(&self, number: u64, function: &FunctionId) -> bool {
+        let mut next = self
+            .local
+            .values()
+            .chain([&self.strict])
+            .filter_map(VecDeque::front);
+        next.any(|call| call.number == number && call.function == *function)
     }
 
     /// Whether recorded calls are left.

@@ -17,6 +17,7 @@ pub mod host_package;
 pub mod idempotency;
 pub mod likeness;
 pub mod percent;
+pub mod stack;
 pub mod toml;
 pub mod topic;
 pub mod wildcard;
