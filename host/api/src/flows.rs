@@ -3,6 +3,7 @@
 use crate::QuestionView;
 use crate::ScoreView;
 use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_policy::stack::Frame;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -199,6 +200,9 @@ pub struct ActivationView {
     pub generation: u64,
     /// The last part of the standard error output.
     pub stderr: String,
+    /// The stack of the component at its failure, the innermost frame first.
+    #[serde(default)]
+    pub stack: Vec<Frame>,
     /// Size in bytes of the log text that exceeded the limit. The host dropped this text.
     #[serde(default)]
     pub log_cut: u64,

@@ -1,6 +1,7 @@
 //! Dead letters, and activations that wait for an answer of people.
 
 use manes_format::ids::{ActivationId, Digest, FlowId, PublicKey};
+use manes_policy::stack::Frame;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -41,6 +42,9 @@ pub struct DeadLetter {
     pub message: String,
     /// The last part of its standard error output.
     pub stderr: String,
+    /// The stack of the component at its failure, the innermost frame first.
+    #[serde(default)]
+    pub stack: Vec<Frame>,
     /// Index of the end record, or of the question.
     pub record: u64,
     /// The question for which the activation waits.

@@ -1,7 +1,9 @@
 //! Replays of recorded attempts.
 
+use crate::runs::RunResult;
 use manes_format::ids::{ActivationId, Digest};
-use manes_policy::cursor::Divergence;
+use manes_policy::cursor::{Divergence, LastCall};
+use manes_policy::stack::Frame;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -65,6 +67,21 @@ pub struct ReplayReport {
     /// first.
     #[serde(default)]
     pub backtrace: Vec<String>,
+    /// The same stack with files and lines, as far as the component tells them. For Python and JavaScript, it is the stack of the script.
+    #[serde(default)]
+    pub stack: Vec<Frame>,
+    /// The last part of this run's standard error output.
+    #[serde(default)]
+    pub stderr: String,
+    /// The call before which this run was stopped, or with which it has left the record.
+    #[serde(default)]
+    pub last_call: Option<LastCall>,
+    /// The failure of the recorded attempt, if another component has made all recorded calls without failing.
+    #[serde(default)]
+    pub past_failure: Option<String>,
+    /// The events that such a component would emit, if it has run to its end.
+    #[serde(default)]
+    pub would_emit: Vec<RunResult>,
     /// What was checked, if the agent is a native program.
     #[serde(default)]
     pub native: Option<NativeReplay>,

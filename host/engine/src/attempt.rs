@@ -17,15 +17,17 @@ use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, STDERR_TAIL_BYTES};
 use crate::provider::{GuestContext, GuestEnvironment, ProviderSet};
 use crate::recorded::bodies::EndBody;
 use crate::recorded::prior_calls::PriorCalls;
+use crate::sandbox::component::Backtrace;
 use crate::sandbox::guest;
 use crate::sandbox::store_data::{StoreData, limit_fuel_after_record};
 use crate::scheduling::quota::{QuotaShare, Quotas};
 use manes_format::record::EndStatus;
 use manes_policy::classifier::{CallFacts, Classification, Effect};
-use manes_policy::cursor::Divergence;
+use manes_policy::cursor::{Divergence, LastCall};
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, Evidence, denial_message};
+use manes_policy::stack::{Frame, with_place};
 use serde_json::Value as Json;
 use std::any::Any;
 use std::future::poll_fn;
@@ -33,7 +35,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
-use wasmtime::{FrameInfo, Store, WasmBacktrace};
+use wasmtime::Store;
 
 /// The step in which an error happened, in messages.
 const INSTANTIATION: &str = "instantiation";
@@ -83,8 +85,14 @@ pub struct AttemptResult {
     pub log_cut: u64,
     /// The reason that stopped the guest, if it was stopped.
     pub ended: Option<AbortReason>,
-    /// In a replay, the functions of the guest that were running when it was stopped, the innermost first.
+    /// The functions of the guest that were running when it was stopped, the innermost first.
     pub backtrace: Vec<String>,
+    /// The same in terms of its sources, as far as the component tells.
+    pub stack: Vec<Frame>,
+    /// In a replay that asks for it, the stack of the script that the guest interprets.
+    pub script_stack: Option<Vec<Frame>>,
+    /// In a replay, the call at which it was stopped or has left the record.
+    pub last_call: Option<Box<LastCall>>,
     /// The delay before the next attempt in milliseconds, if the guest asked for a retry.
     pub after_ms: Option<u64>,
     /// The memory of its events, which is a part of the quota that all agents share.
@@ -177,6 +185,9 @@ impl AttemptResult {
             log_cut: 0,
             ended: None,
             backtrace: Vec::new(),
+            stack: Vec::new(),
+            script_stack: None,
+            last_call: None,
             after_ms: None,
             memory: None,
             is_outdated: false,
@@ -200,6 +211,7 @@ impl AttemptResult {
             message: self.message.clone(),
             stderr: self.stderr.clone(),
             log_cut: self.log_cut,
+            stack: self.stack.clone(),
         }
         .encode()
     }
@@ -308,17 +320,13 @@ async fn handle(
                     ..AttemptResult::end(EndStatus::Retry, retry.reason)
                 }
             }
-            Some(Err(error)) => AttemptResult {
-                backtrace: match journal.is_replaying() {
-                    true => backtrace(&error),
-                    false => Vec::new(),
-                },
-                ..classify(&error, "handle", deployment)
-            },
+            Some(Err(error)) => Box::pin(failure(&error, deployment, journal)).await,
             None => deadline.passed(),
         };
     run.fuel = used(&store, deployment.limits.fuel);
     run.stderr = store.data().call_path.stderr_tail();
+    run.script_stack = store.data().call_path.script_stack();
+    run.last_call = store.data_mut().call_path.take_last_call();
     if journal.is_replaying()
         && let Some(program) = &mut store.data_mut().call_path.program
     {
@@ -440,18 +448,28 @@ fn call_path(deployment: &Deployment, attempt: u32, journal: &Journal) -> CallPa
         .driving(program)
 }
 
-/// The functions of the guest that were running, the innermost first.
-fn backtrace(error: &wasmtime::Error) -> Vec<String> {
-    let backtrace = error.downcast_ref::<WasmBacktrace>();
-    let frames = backtrace.map(WasmBacktrace::frames).unwrap_or_default();
-    // The adapters between a component and its imports have no names.
-    let has_names = frames.iter().any(|frame| frame.func_name().is_some());
-    let name = |frame: &FrameInfo| match frame.func_name() {
-        // Without the hash at the end of a Rust name.
-        Some(name) => Some(format!("{:#}", rustc_demangle::demangle(name))),
-        None => (!has_names).then(|| format!("function {}", frame.func_index())),
-    };
-    frames.iter().filter_map(name).collect()
+/// The result of a handler that has not returned, with the place at which it was.
+async fn failure(
+    error: &wasmtime::Error,
+    deployment: &Deployment,
+    journal: &Journal,
+) -> AttemptResult {
+    let mut run = classify(error, "handle", deployment);
+    if run.status == EndStatus::Interrupted && !journal.is_replaying() {
+        return run;
+    }
+    let backtrace = Backtrace::of(error);
+    run.backtrace = backtrace.names();
+    run.stack = backtrace.frames(&deployment.component).await;
+    match (&run.ended, run.status) {
+        // Other messages name their call, and a replay compares some of them.
+        (None, EndStatus::Trapped) => run.message = with_place(run.message, &run.stack),
+        (None | Some(AbortReason::Stopped), _) => {}
+        // Without lines, these would mostly be the functions of an interpreter.
+        _ if run.stack.iter().all(|frame| frame.line.is_none()) => run.stack.clear(),
+        _ => {}
+    }
+    run
 }
 
 /// Decides who is to blame for an error.

@@ -158,7 +158,7 @@ pub struct Manifest {
     /// Topics whose events are results. `manes run` prints them. They need no subscribers.
     #[schemars(extend("examples" = [["hello.greeted"]]))]
     pub results: Vec<Pattern>,
-    /// Topics on which [CloudEvents from NATS](cluster.md#cloudevents) lose their envelope, so that agents get only the
+    /// Topics on which [CloudEvents from NATS](nats.md#cloudevents) lose their envelope, so that agents get only the
     /// data.
     #[schemars(extend("examples" = [["shop.>"]]))]
     pub cloudevents: Vec<Pattern>,

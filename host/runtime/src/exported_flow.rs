@@ -154,10 +154,10 @@ fn body(block: &Block, first: u64, entry: &Entry) -> Option<(Salt, Vec<u8>)> {
 }
 
 /// The content of a flow file, in the form of a ledger that has only these records.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ExportedFlow {
     ledger: LedgerId,
-    entries: Vec<Entry>,
+    entries: Arc<[Entry]>,
     components: BTreeMap<Digest, Bytes>,
 }
 

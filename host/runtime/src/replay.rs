@@ -7,6 +7,7 @@
 //! emitted events, the end and its reason (`compare`), and the fuel if the engine is the same.
 
 mod compare;
+mod current;
 mod decisions;
 
 pub use manes_api::{FuelComparison, NativeReplay, ReplayReport};
@@ -16,12 +17,13 @@ use crate::attempt_record::{AttemptRecord, root_event};
 use crate::manifest::Manifest;
 use crate::undoing;
 use crate::unfinished;
-use compare::{compare, is_imposed};
+use compare::{compare, is_imposed, past_failure};
+use manes_api::RunResult;
 use manes_engine::abort::AbortReason;
 use manes_engine::attempt;
 use manes_engine::content::event::Event;
 use manes_engine::deploy::{self, Deployment, DeploymentBody};
-use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall};
+use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall, Stop};
 use manes_engine::limits::FUEL_AFTER_END;
 use manes_engine::provider::HostProviders;
 use manes_engine::provider::process::ProgramHost;
@@ -68,6 +70,9 @@ pub enum ReplayError {
     /// Its native program cannot run here.
     #[error("cannot run its program: {0}")]
     Program(String),
+    /// The project cannot provide the current form of its agent.
+    #[error("{0}")]
+    Current(String),
 }
 
 /// Replays attempts of one ledger. Compiles each component once.
@@ -83,6 +88,10 @@ pub struct Replayer {
     until: Option<u64>,
     /// The manifest and the home folder with which native programs run too.
     programs: Option<(Manifest, PathBuf)>,
+    /// The project whose agents run instead of the recorded ones.
+    current: Option<current::Project>,
+    /// True if the lines of the guests go to the log of this process.
+    logs: bool,
 }
 
 impl Replayer {
@@ -107,6 +116,8 @@ impl Replayer {
             replacement: instead,
             until: None,
             programs: None,
+            current: None,
+            logs: false,
         })
     }
 
@@ -126,6 +137,21 @@ impl Replayer {
             programs: Some((manifest, home)),
             ..self
         }
+    }
+
+    /// Runs the agents of this project, with their components, settings and limits, instead of the recorded ones.
+    #[must_use]
+    pub fn with_current(self, manifest: Manifest) -> Self {
+        Self {
+            current: Some(current::Project::new(manifest)),
+            ..self
+        }
+    }
+
+    /// Decides whether the guests write to the log of this process.
+    #[must_use]
+    pub fn logging(self, logs: bool) -> Self {
+        Self { logs, ..self }
     }
 
     fn native_host(&self, deployment: &Deployment) -> Result<Option<Arc<dyn ProgramHost>>, String> {
@@ -200,9 +226,12 @@ impl Replayer {
     ) -> Result<(ReplayReport, Vec<ObservedCall>), ReplayError> {
         let end = recorded.end.as_ref().ok_or(ReplayError::Open)?;
         let expected = recorded.status().ok_or(ReplayError::Open)?;
-        let (event, body) = inputs(recorded)?;
-        let loaded = self.load(records, body.component)?;
-        let strictness = if self.replacement.is_some() {
+        let (event, mut body) = inputs(recorded)?;
+        let loaded = match &mut self.current {
+            Some(project) => project.adopt(&self.wasm, &mut body)?,
+            None => self.load(records, body.component)?,
+        };
+        let strictness = if self.replacement.is_some() || self.current.is_some() {
             Strictness::WhatIf
         } else {
             Strictness::Exact
@@ -211,8 +240,8 @@ impl Replayer {
         let later = recorded.later_deployments.iter();
         let later = later.filter_map(DeploymentBody::of).map(|body| body.engine);
         let mut engines = later.chain([body.engine]);
-        let comparable =
-            self.replacement.is_none() && engines.all(|engine| engine == self.wasm.fingerprint());
+        let comparable = strictness == Strictness::Exact
+            && engines.all(|engine| engine == self.wasm.fingerprint());
         let envelope = &recorded.start.envelope;
         let grants = body.grants.clone();
         let recorded_deployment = Deployment::recorded(
@@ -234,8 +263,11 @@ impl Replayer {
                 .fuel
                 .min(recorded_fuel.saturating_add(FUEL_AFTER_END));
         }
+        if !self.logs {
+            limits.log_kib = 0;
+        }
         let left_at_end = limits.fuel.saturating_sub(recorded_fuel);
-        let deployment = Deployment {
+        let mut deployment = Deployment {
             limits,
             native: self
                 .native_host(&recorded_deployment)
@@ -258,17 +290,34 @@ impl Replayer {
             ..AttemptContext::default()
         };
         emitted_kept(recorded)?;
-        let recorded_calls = ReplayCursor::new(recorded.stored_calls()?, strictness);
+        let mut calls = recorded.stored_calls()?;
+        if self.current.is_some() {
+            calls.retain(|call| !current::reads_setting(call));
+        }
+        let recorded_calls = ReplayCursor::new(calls, strictness);
         let cursor = if imposed {
             recorded_calls.ended_by_host(left_at_end)
         } else {
             recorded_calls
         };
+        let stop = self.until.map(|call| Stop {
+            call,
+            counts_as_recorded: self.current.is_some(),
+            asks_script: false,
+        });
+        let asking = stop.map(|stop| {
+            Journal::replaying(subject.clone(), self.system.clone(), cursor.clone()).until(Some(
+                Stop {
+                    asks_script: true,
+                    ..stop
+                },
+            ))
+        });
         let journal = Journal::replaying(subject.clone(), self.system.clone(), cursor)
             .with_observer(observer.clone())
-            .until(self.until);
+            .until(stop);
         let attempt = u32::try_from(subject.attempt).unwrap_or(u32::MAX);
-        let run = attempt::run(
+        let mut run = attempt::run(
             &deployment,
             &event,
             attempt,
@@ -277,6 +326,27 @@ impl Replayer {
         )
         .await;
         let is_stopped = matches!(run.ended, Some(AbortReason::Stopped));
+        if let Some(asking) = asking.filter(|_| is_stopped) {
+            deployment.limits.log_kib = 0;
+            let asked = Box::pin(attempt::run(
+                &deployment,
+                &event,
+                attempt,
+                &asking,
+                PriorCalls::default(),
+            ))
+            .await;
+            run.stack = asked.script_stack.unwrap_or(run.stack);
+        }
+        let past_failure =
+            past_failure(recorded, &run, &journal).filter(|_| strictness == Strictness::WhatIf);
+        let would_emit = run.emitted.iter().filter(|_| past_failure.is_some());
+        let would_emit = would_emit
+            .map(|event| RunResult {
+                topic: event.topic.clone(),
+                data: Some(event.content.data.to_text()),
+            })
+            .collect();
         let asked = observer.take();
         // The depth at which the stack overflows differs by a frame from run to run.
         let exhausted = wasmtime::Trap::StackOverflow.to_string();
@@ -347,6 +417,11 @@ impl Replayer {
             used_fuel: run.fuel,
             stopped_before,
             backtrace: run.backtrace,
+            stack: run.stack,
+            stderr: run.stderr,
+            last_call: run.last_call.map(|call| *call),
+            past_failure,
+            would_emit,
             native,
         };
         Ok((verdict, asked))

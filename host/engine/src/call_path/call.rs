@@ -3,8 +3,9 @@
 use super::HandleTable;
 use super::approval::named;
 use super::boxed::boxed;
+use super::debug::Debugging;
 use super::open::OpenCalls;
-use super::perform::Begun;
+use super::perform::{Begun, UNRECORDED};
 use super::progress::Progress;
 use super::refuse::EqualCalls;
 use super::resources::Resources;
@@ -19,7 +20,7 @@ use crate::journal::scope::CallScope;
 use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent, StartedMark};
 use crate::limits::{LimitKey, Limits};
 use crate::provider::process::ProgramTurn;
-use crate::provider::{BASE, ProviderFailure, ProviderSet, is_capability};
+use crate::provider::{BASE, ProviderFailure, ProviderSet, WASI, is_capability};
 use crate::recorded::prior_calls::PriorCalls;
 use crate::scheduling::quota::QuotaShare;
 use manes_format::cbor::CborReader;
@@ -28,7 +29,9 @@ use manes_format::value::{Shape, Value};
 use manes_policy::classifier::{
     CallClassifier, CallFacts, Classification, Effect, TOOLS, body_fields,
 };
-use manes_policy::cursor::{CallText, Divergence, RecordedCall, RecordedOutcome, encode_args};
+use manes_policy::cursor::{
+    CallText, Divergence, RecordedCall, RecordedOutcome, ReplayCursor, encode_args,
+};
 use manes_policy::diff::Difference;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{Decision, EffectClaims, Evidence, Grants};
@@ -77,6 +80,7 @@ pub struct CallPath {
     pub(super) absence: Absence,
     pub(super) resources: Resources,
     pub(super) snippet: SnippetRole,
+    pub(super) debugging: Debugging,
     /// The native program that the guest drives.
     pub(crate) program: Option<Box<dyn ProgramTurn>>,
 }
@@ -122,6 +126,7 @@ impl CallPath {
             absence: Absence::default(),
             resources: Resources::default(),
             snippet: SnippetRole::None,
+            debugging: Debugging::default(),
             program: None,
         };
         path.with_active_grants(None)
@@ -200,14 +205,17 @@ impl CallPath {
         args: Vec<Value>,
     ) -> Result<Option<Value>, AbortReason> {
         self.number += 1;
-        if self.journal.stops_before(self.number) {
-            return Err(AbortReason::Stopped);
+        if let Some(asked_at) = self.debugging.asked_at {
+            return boxed(|| self.await_stack(asked_at, &function.id, args)).await;
         }
-        let form = CallForm::of(&function.id);
+        let (imported, form) = (function, CallForm::of(&function.id));
         let function = match form {
             CallForm::Start(started) => started,
             _ => function,
         };
+        if let Some(stop) = self.journal.stop_before(self.number, &function.id) {
+            return self.stop(stop, (imported, function), &args);
+        }
         // Checked before anything is copied: typed adapters accept arguments far above the limit.
         self.check_size("arguments", args.iter().map(Value::payload_bytes).sum())?;
         let mut copies = self.take_memory(&args)?;
@@ -241,7 +249,7 @@ impl CallPath {
         // between its intent and its outcome.
         let answer = match self.journal.recorded(&call, &function.signature, &args) {
             Err(AbortReason::Diverged(divergence))
-                if self.may_base_world_answer(&divergence, &call) =>
+                if self.may_answer_live(&divergence, &call, &args) =>
             {
                 JournalAnswer::Make
             }
@@ -249,7 +257,7 @@ impl CallPath {
                 let why = format!("cannot continue the attempt from its records: {divergence}");
                 return Err(AbortReason::Interrupted(why));
             }
-            answer => answer?,
+            answer => answer.inspect_err(|_| self.note_last_call(function, &args, None))?,
         };
         let is_live = match answer {
             JournalAnswer::Recorded(_) => false,
@@ -305,6 +313,7 @@ impl CallPath {
             JournalAnswer::Recorded(recorded) => {
                 self.take_recorded(&call, classification, &args, &recorded)?;
                 let outcome = self.replayed(function, &recorded)?;
+                boxed(|| self.repeat_output(&call, &args)).await;
                 self.recall(&function.id, &args, outcome.as_ref());
                 if let Some(outcome) = &outcome {
                     self.providers
@@ -462,12 +471,30 @@ impl CallPath {
         })))
     }
 
-    /// True if the base world may answer a call that the record does not have. That happens only in
-    /// a what-if replay, and only for clocks, random numbers and log lines, because these have no
-    /// effect outside.
-    fn may_base_world_answer(&self, divergence: &Divergence, call: &CallRecord<'_>) -> bool {
+    /// True if a provider may answer a call that the record lacks. That happens only in a what-if replay, and only for calls without
+    /// an effect outside: clocks, random numbers and log lines. After the last recorded call, an agent may also build a new request, so
+    /// that the report can name its address.
+    fn may_answer_live(
+        &self,
+        divergence: &Divergence,
+        call: &CallRecord<'_>,
+        args: &[Value],
+    ) -> bool {
+        let builds_request = || {
+            let mut is_new = true;
+            args.iter().for_each(|arg| {
+                arg.handles(&mut |handle| is_new &= handle.origin.call >= UNRECORDED)
+            });
+            is_new
+                && self.scope == CallScope::Agent
+                && (&*call.provider, call.function.unversioned()) == (WASI, "wasi:http/types")
+                && self.journal.with_cursor(ReplayCursor::has_more) == Some(false)
+        };
         let beyond = matches!(divergence, Divergence::Extra { .. });
-        beyond && call.effect == Effect::Local && call.provider == BASE && self.journal.is_what_if()
+        beyond
+            && call.effect == Effect::Local
+            && self.journal.is_what_if()
+            && (call.provider == BASE || builds_request())
     }
 
     /// The texts from which the arguments of a call may come.

@@ -24,6 +24,7 @@ mod admit;
 mod approval;
 mod boxed;
 mod call;
+mod debug;
 mod follow;
 mod handles;
 mod meter;

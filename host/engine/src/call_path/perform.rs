@@ -20,7 +20,7 @@ use manes_policy::grants::{Decision, denial_message_in, denied_value};
 use std::borrow::Cow;
 
 /// Marks the numbers of calls that are not in the record. They occur only in a what-if replay.
-const UNRECORDED: u64 = 1 << 63;
+pub(super) const UNRECORDED: u64 = 1 << 63;
 
 /// A call after its checks.
 pub(super) enum Begun<'a> {

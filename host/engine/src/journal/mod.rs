@@ -20,6 +20,7 @@ mod observer;
 mod pace;
 pub mod scope;
 mod served;
+mod stop;
 mod tasks;
 
 pub use body::unknown;
@@ -29,6 +30,7 @@ pub use call::{
 };
 pub use memory::{MemoryChange, MemoryChanges, Merge};
 pub use observer::{CallObserver, ObservedCall};
+pub use stop::Stop;
 
 use crate::abort::AbortReason;
 use crate::content::event::UNFINISHED;
@@ -151,8 +153,8 @@ pub struct Journal {
     mode: Arc<Mutex<JournalMode>>,
     /// Collects the calls of a replay, which compares the decisions about them.
     observer: Option<Arc<CallObserver>>,
-    /// In a replay, the number of the call before which the run stops.
-    until: Option<u64>,
+    /// In a replay, the call before which the run stops.
+    until: Option<Stop>,
 }
 
 impl Journal {
@@ -289,19 +291,6 @@ impl Journal {
             observer: None,
             until: None,
         }
-    }
-
-    /// Stops the run before the call with this number.
-    #[must_use]
-    pub const fn until(mut self, call: Option<u64>) -> Self {
-        self.until = call;
-        self
-    }
-
-    /// Whether the run has to stop before the call with this number.
-    #[must_use]
-    pub fn stops_before(&self, call: u64) -> bool {
-        self.until == Some(call)
     }
 
     /// Reports the agent's calls, and the decisions about them, to `observer`.

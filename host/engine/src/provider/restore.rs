@@ -21,21 +21,28 @@ pub struct PastCall {
     pub inner: Vec<RecordedCall>,
 }
 
-/// Makes the calls again, which must reach nothing outside. Returns false at the first outcome that differs.
-pub(crate) async fn redo(instance: &mut dyn Provider, calls: Vec<PastCall>) -> bool {
-    for past in calls {
-        let call = ProviderCall {
-            function: &past.function,
-            number: past.number,
-            agent_call: past.number,
+impl<'a> ProviderCall<'a> {
+    /// A call that reaches nothing outside, and gets no record.
+    pub(crate) fn local(function: &'a FunctionId, number: u64, args: Vec<Value>) -> Self {
+        Self {
+            function,
+            number,
+            agent_call: number,
             key: None,
             is_repeated: true,
             effect: Effect::Local,
             allowance: Allowance::default(),
             pass: None,
             pieces: None,
-            args: past.args,
-        };
+            args,
+        }
+    }
+}
+
+/// Makes the calls again, which must reach nothing outside. Returns false at the first outcome that differs.
+pub(crate) async fn redo(instance: &mut dyn Provider, calls: Vec<PastCall>) -> bool {
+    for past in calls {
+        let call = ProviderCall::local(&past.function, past.number, past.args);
         if instance.call(call).await.outcome.ok() != Some(past.outcome) {
             return false;
         }

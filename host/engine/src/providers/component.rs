@@ -27,6 +27,7 @@ use manes_policy::classifier::Effect;
 use manes_policy::cursor::{ReplayCursor, Strictness};
 use manes_policy::function::plain_name;
 use manes_policy::grants::{EffectClaims, Grants};
+use manes_policy::stack::with_place;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -231,6 +232,7 @@ impl ComponentCapability {
         let exports = self.component.functions.callable.clone();
         Ok(Box::new(CapabilityInstance {
             instance: ComponentInstance::new(&self.name, store, instance, exports),
+            component: self.component.clone(),
             blame,
         }))
     }
@@ -278,6 +280,7 @@ impl Blame {
 #[derive(Debug)]
 pub(super) struct CapabilityInstance {
     instance: ComponentInstance<StoreData>,
+    component: Arc<CompiledComponent>,
     blame: Blame,
 }
 
@@ -302,10 +305,17 @@ impl CapabilityInstance {
         // The calls of a capability end before the call that they serve.
         let closed = call_path.close(outcome.is_ok()).await;
         let outcome = closed.map_err(ProviderFailure::Ended).and(outcome);
+        let stack = match (&outcome, &self.instance.trapped) {
+            (Err(ProviderFailure::Trap(_)), Some(backtrace)) => {
+                Box::pin(backtrace.frames(&self.component)).await
+            }
+            _ => Vec::new(),
+        };
         outcome.map_err(|failure| match self.blame.assign(failure) {
             // The message goes into the caller's record, where the trap alone would not explain the
             // failure.
             ProviderFailure::Trap(message) => {
+                let message = with_place(message, &stack);
                 let stderr = self.stderr_tail();
                 match last_words(&stderr) {
                     Some(words) if let Some(thrown) = thrown_text(&words) => {

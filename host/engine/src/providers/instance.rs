@@ -3,6 +3,7 @@
 
 use crate::interface::Interface;
 use crate::provider::ProviderFailure;
+use crate::sandbox::component::Backtrace;
 use crate::sandbox::interpose::{
     AdapterVisitor, HandlePassing, TypedParams, TypedResult, adapter, from_val, to_val,
 };
@@ -22,8 +23,8 @@ pub struct ComponentInstance<T: 'static> {
     exports: Arc<BTreeMap<String, Interface>>,
     functions: HashMap<FunctionId, ExportedFunction<T>>,
     returned: ReturnedHandles,
-    /// True after a trap. The state of the instance may be inconsistent then.
-    trapped: bool,
+    /// Present after a trap. The state of the instance may be inconsistent then.
+    pub(super) trapped: Option<Backtrace>,
 }
 
 /// The resources that an instance returned, by the origin of the host's handle for each.
@@ -88,7 +89,7 @@ impl<T: Send> ComponentInstance<T> {
             exports,
             functions: HashMap::new(),
             returned,
-            trapped: false,
+            trapped: None,
         }
     }
 
@@ -114,13 +115,13 @@ impl<T: Send> ComponentInstance<T> {
         call: u64,
         args: Vec<Value>,
     ) -> Result<Option<Value>, ProviderFailure> {
-        if self.trapped {
+        if self.trapped.is_some() {
             return Err(ProviderFailure::Trap(
                 "the component trapped in an earlier call".into(),
             ));
         }
         let outcome = self.enter(function, call, args).await;
-        self.trapped = outcome.is_err();
+        self.trapped = outcome.as_ref().err().map(Backtrace::of);
         outcome.map_err(ProviderFailure::from)
     }
 

@@ -6,6 +6,7 @@ use manes_format::ids::{Digest, EventKey};
 use manes_format::record::Envelope;
 use manes_ledger::Entry;
 use manes_policy::grants::Approvers;
+use manes_policy::stack::Frame;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 
@@ -142,6 +143,8 @@ pub struct EndBody {
     pub stderr: String,
     /// The number of log bytes over the limit.
     pub log_cut: u64,
+    /// The guest's stack at its failure, the innermost frame first.
+    pub stack: Vec<Frame>,
 }
 
 impl EndBody {
@@ -155,6 +158,12 @@ impl EndBody {
         ];
         if self.log_cut > 0 {
             parts.push((text("log-cut"), Item::Uint(self.log_cut)));
+        }
+        if !self.stack.is_empty() {
+            parts.push((
+                text("stack"),
+                Item::from_json(&serde_json::json!(self.stack)),
+            ));
         }
         Item::Map(parts).to_bytes()
     }
@@ -177,6 +186,9 @@ impl EndBody {
         Self {
             message: text("message"),
             stderr: text("stderr"),
+            stack: part("stack")
+                .and_then(|stack| serde_json::from_value(stack.to_json()).ok())
+                .unwrap_or_default(),
             log_cut,
         }
     }

@@ -9,6 +9,7 @@ use crate::content::event::bindings::AgentIndices;
 use crate::content::native::BuiltProgram;
 use crate::content::own::BuiltTools;
 use crate::interface::{Interface, InterfaceFunction, add_started};
+use crate::sandbox::engine::lines::ModuleLines;
 use crate::sandbox::engine::{self, COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX, WasmEngine};
 use crate::sandbox::interpose::{self, shape};
 use crate::sandbox::store_data::StoreData;
@@ -26,10 +27,12 @@ mod comments;
 mod contract;
 mod functions;
 mod program;
+mod stack;
 
 pub use comments::{Comments, read_comments};
 pub(crate) use contract::interfaces as host_interfaces;
 pub use functions::{ExportedFunctions, FunctionTool};
+pub(crate) use stack::Backtrace;
 
 /// A compiled and linked component.
 pub struct CompiledComponent {
@@ -50,6 +53,8 @@ pub struct CompiledComponent {
     /// The number of the pool's instances that one of its instances counts as.
     pub(crate) pool_share: u32,
     pub(crate) program: Option<Program>,
+    /// Empty for a program, because the lines of its interpreter say nothing about it.
+    lines: Vec<ModuleLines>,
 }
 
 impl std::fmt::Debug for CompiledComponent {
@@ -122,6 +127,11 @@ impl CompiledComponent {
             pre,
             agent,
             pool_share: engine::pool_share(&component),
+            lines: if program.is_some() {
+                Vec::new()
+            } else {
+                ModuleLines::of(bytes, wasm.compiler())
+            },
             program,
         }))
     }

@@ -273,6 +273,7 @@ fn letter(end: &Record) -> DeadLetter {
         status: envelope.end_status().map_or("", EndStatus::name).to_owned(),
         message: body.message,
         stderr: body.stderr,
+        stack: body.stack,
         record: end.index,
         question: None,
         writes: Vec::new(),

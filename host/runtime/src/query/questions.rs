@@ -73,6 +73,7 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
         status: "waiting".to_owned(),
         message: format!("{} needs an approval", question.about),
         stderr: String::new(),
+        stack: Vec::new(),
         record: asked.index,
         question: Some(question),
     }

@@ -395,6 +395,7 @@ fn activation(attempt: &AttemptRecord, begin: u64) -> ActivationView {
             .map(manes_engine::content::time::rfc3339),
         generation: attempt.start.envelope.generation.unwrap_or_default(),
         stderr: body.stderr,
+        stack: body.stack,
         log_cut: body.log_cut,
         fuel: end.and_then(|end| end.envelope.fuel).unwrap_or_default(),
         elapsed_ns: end

@@ -57,6 +57,23 @@ pub(super) fn compare(
     compare_memory(recorded, journal).or_else(|| compare_emitted(recorded, event, run, journal))
 }
 
+/// The failure of the recorded guest, if the run has made all recorded calls and has then finished or wanted another call.
+pub(super) fn past_failure(
+    recorded: &AttemptRecord,
+    run: &AttemptResult,
+    journal: &Journal,
+) -> Option<String> {
+    let status = recorded.status()?;
+    // A replay does not impose deadlines and most limits, so any component would get past them.
+    let was_own = is_guests(status) || matches!(status, EndStatus::Trapped | EndStatus::OutOfFuel);
+    let goes_on = match &run.ended {
+        Some(AbortReason::Diverged(divergence)) => matches!(**divergence, Divergence::Extra { .. }),
+        _ => run.status == EndStatus::Done,
+    };
+    (was_own && goes_on && journal.next_unmatched_call().is_none())
+        .then(|| format!("{}: {}", status.name(), recorded.message()))
+}
+
 /// Compares the recorded changes of the memory with the changes that the replayed calls make. A change that changes
 /// nothing has no record. Versions and the sums of counters are not compared, because they depend on other attempts.
 fn compare_memory(recorded: &AttemptRecord, journal: &Journal) -> Option<Divergence> {

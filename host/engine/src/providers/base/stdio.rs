@@ -92,6 +92,16 @@ impl OutputStreams {
     }
 }
 
+/// A guest may end in the middle of a line.
+impl Drop for OutputStreams {
+    fn drop(&mut self) {
+        let line = std::mem::take(&mut self.partial);
+        if !line.is_empty() {
+            self.line(&line);
+        }
+    }
+}
+
 impl BaseInstance {
     fn input(&self, bytes: u64) -> Option<Vec<u8>> {
         self.command

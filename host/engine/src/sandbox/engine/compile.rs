@@ -61,6 +61,13 @@ impl Compiler {
             turn: Mutex::new(()),
         }))
     }
+
+    pub(super) fn program(&self) -> Option<&Path> {
+        match self {
+            Self::InProcess => None,
+            Self::Child(child) => Some(&child.program),
+        }
+    }
 }
 
 /// Compiles the component in `bytes`.

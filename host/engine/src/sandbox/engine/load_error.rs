@@ -104,6 +104,16 @@ pub enum LoadError {
         item: String,
         reason: String,
     },
+    /// The component was built for WASI 0.3.
+    #[error(
+        "the component uses {found} of WASI 0.3, but Manes runs WASI 0.2. Build it against the 0.2 interfaces, without `async func`, \
+         `stream` and `future`. In Rust, use the target wasm32-wasip2 with the crate wasip2 or wstd instead of wasip3; for Spin, use \
+         spin-sdk 5; in JavaScript, use `componentize-qjs --sync` or `jco componentize`"
+    )]
+    NewerWasi {
+        /// What gives the version away.
+        found: String,
+    },
     /// The component lacks an export that every agent or capability needs.
     #[error("it does not export {missing}; {help}")]
     Missing {
@@ -118,11 +128,8 @@ impl LoadError {
     /// The error for this message of wasmtime.
     pub(crate) fn invalid(message: String) -> Self {
         if message.contains("component model async") {
-            return Self::Unsupported {
-                item: "the component".to_owned(),
-                reason: "it was built for the async ABI, whose calls cannot be recorded; build it with synchronous \
-                         functions (for JavaScript: componentize-qjs --sync)"
-                    .to_owned(),
+            return Self::NewerWasi {
+                found: "the async ABI".to_owned(),
             };
         }
         Self::Invalid(message)

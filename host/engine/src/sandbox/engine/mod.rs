@@ -17,6 +17,7 @@
 //! wasmtime finds these pages with `pagemap_scan`, also if they are in swap or the kernel is moving them.
 
 mod compile;
+pub mod lines;
 mod load_error;
 mod structure;
 
@@ -29,6 +30,7 @@ use crate::scheduling::capacity::{Capacity, WORKING_INSTANCES};
 use crate::scheduling::quota::Quotas;
 use manes_format::ids::Digest;
 use std::hash::{Hash as _, Hasher};
+use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
@@ -65,6 +67,8 @@ const WARM_SLOTS: u32 = 32;
 const TABLES_PER_INSTANCE: u32 = 4;
 /// The maximum number of core instances in one component. Language runtimes have up to a dozen.
 const CORE_INSTANCES_MAX: u32 = 64;
+/// The most frames in the stack of a guest. A panic in Rust takes a dozen by itself.
+const FRAMES_MAX: usize = 48;
 
 /// The engine could not be created.
 #[derive(Debug, Error)]
@@ -216,6 +220,7 @@ fn config(cache: Option<&Path>, instances: Option<u32>) -> wasmtime::Result<Conf
     config.wasm_exceptions(false);
     config.wasm_memory64(false);
     config.memory_init_cow(true);
+    config.wasm_backtrace_max_frames(NonZeroUsize::new(FRAMES_MAX));
     if let Some(instances) = instances {
         config.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
         // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
