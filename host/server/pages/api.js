@@ -76,6 +76,9 @@ export function useToken(secret, isKept = false) {
 /** True if this browser may see all flows. */
 export const readsAll = () => !store.token || store.token.scopes.read || store.token.scopes.operate;
 
+/** True if the pages show one exported flow, without a host. */
+export const isExported = () => store.host.exported === true;
+
 async function signIn() {
   if (HAS_OWN_TOKEN) {
     if (!token) throw new LinkNeeded('');

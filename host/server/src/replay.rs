@@ -4,18 +4,18 @@ use crate::error::{RouteError, text};
 use crate::ids;
 use crate::json::Json;
 use crate::principal::Principal;
-use crate::state::HostState;
+use crate::state::{HostState, ProofThread};
 use axum::extract::{Path as UrlPath, State};
 use manes_api::{
     ApiError, ErrorCode, PolicyReply, PolicyRequest, ReplayReply, ReplayRequest, SkippedAttempt,
     SuggestedGrants,
 };
 use manes_engine::sandbox::engine::COMPONENT_BYTES_MAX;
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_ledger::Ledger;
 use manes_ledger::records::Records;
 use manes_runtime::attempt_record::AttemptRecord;
 use manes_runtime::grants;
-use manes_runtime::host::Host;
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query::{self, FlowRecord, NamedId};
 use manes_runtime::replay::Replayer;
@@ -40,23 +40,39 @@ pub(crate) async fn replay(
         "name a file of the host, which needs the Unix socket",
         |_| request.component.is_none(),
     )?;
+    replay_records(
+        &ledger.proofs,
+        host.engine().clone(),
+        host.ledger().clone(),
+        id,
+        request,
+    )
+    .await
+}
+
+pub(crate) async fn replay_records(
+    proofs: &ProofThread,
+    wasm: WasmEngine,
+    records: impl Records + Send + 'static,
+    id: String,
+    request: ReplayRequest,
+) -> Result<Json<ReplayReply>, RouteError> {
     let runtime = Handle::current();
-    let records: Arc<dyn Ledger> = host.ledger().clone();
     let replay = move || -> Result<_, RouteError> {
         let record = gather(&records, &id)?;
         let attempts = select_attempts(&record, request.agent.as_deref())?;
         let component = request.component.as_deref();
         let component = component.map(|path| read_component(path, &attempts));
         let component = component.transpose()?;
-        let mut replayer = replayer(&host, component.as_deref())?.until(request.until);
+        let mut replayer = replayer(&wasm, component.as_deref())?.until(request.until);
         let replayed = replay_attempts(&mut replayer, &records, &attempts, || {});
         Ok(Json(runtime.block_on(replayed)))
     };
-    ledger.proofs.run(replay).await?
+    proofs.run(replay).await?
 }
 
-fn replayer(host: &Host, component: Option<&[u8]>) -> Result<Replayer, RouteError> {
-    Replayer::new(host.engine().clone(), System::real(), component)
+fn replayer(wasm: &WasmEngine, component: Option<&[u8]>) -> Result<Replayer, RouteError> {
+    Replayer::new(wasm.clone(), System::real(), component)
         .map_err(|error| RouteError::new(ErrorCode::Unusable, text(&error)))
 }
 
@@ -107,7 +123,7 @@ pub(crate) async fn policy(
         let manifest = Manifest::parse(&manifest, &host.manifest().folder)
             .map_err(|error| RouteError::new(ErrorCode::Refused, error))?;
         let record = gather(&records, &id)?;
-        let mut replayer = replayer(&host, None)?;
+        let mut replayer = replayer(host.engine(), None)?;
         let replayed = grants::replay_flow(&mut replayer, &records, &record, || {});
         let replayed = runtime.block_on(replayed);
         Ok(Json(grants::compare(replayed, &manifest, agent.as_deref())))
@@ -124,7 +140,7 @@ pub(crate) async fn suggest(
     let records: Arc<dyn Ledger> = host.ledger().clone();
     let suggest = move || -> Result<_, RouteError> {
         let record = gather(&records, &id)?;
-        let mut replayer = replayer(&host, None)?;
+        let mut replayer = replayer(host.engine(), None)?;
         let replayed = grants::replay_flow(&mut replayer, &records, &record, || {});
         let replayed = runtime.block_on(replayed);
         let subject = subject(&records, &id)?;

@@ -194,6 +194,7 @@ impl Sight {
         for attempt in &mut flow.activations {
             attempt.calls.clear();
             attempt.stderr.clear();
+            attempt.stack.clear();
             if has_unstreamed && manifest.workflow.contains_key(&attempt.agent) {
                 attempt.question.iter_mut().for_each(hide_arguments);
             }
@@ -233,6 +234,7 @@ impl Sight {
                 ] {
                     text.clear();
                 }
+                letter.stack.clear();
                 if let Some(question) = &mut letter.question {
                     hide_arguments(question);
                     (question.about, question.people) = (REQUEST.to_owned(), json!({}));
