@@ -126,12 +126,15 @@ pub(crate) enum CliCommand {
         #[command(subcommand)]
         command: Option<TokenCommand>,
     },
-    /// Print a link to the dashboard of the running host
+    /// Print a link to the dashboard of the running host, or show an exported flow
     #[command(
         after_help = "`manes up` prints such a link too. Each link works once.\n\
             Example: manes dashboard"
     )]
-    Dashboard,
+    Dashboard {
+        /// A file that `manes export` wrote. This command then serves its pages until Ctrl-C, and needs no project
+        file: Option<PathBuf>,
+    },
     /// Show the imports and exports of a component, and the manifest lines that it needs
     #[command(after_help = "Example: manes inspect target/wasm32-wasip2/release/hello.wasm")]
     Inspect(InspectArgs),
@@ -322,6 +325,8 @@ pub(crate) enum CliCommand {
     Export(ExportArgs),
     /// Execute recorded attempts again from their records alone, and compare
     #[command(after_help = "Example: manes replay 4bf9\n         \
+            manes replay flow.manes --until 3\n         \
+            manes replay 4bf9 --current -v\n         \
             manes replay 4bf9 --agent proposer --component new.wasm")]
     Replay(ReplayArgs),
     /// Write the WIT interfaces of Manes or of other components into this project
@@ -387,6 +392,12 @@ pub(crate) enum CliCommand {
         /// The ending of the file's name
         #[arg(default_value = "pdf")]
         ending: String,
+    },
+    /// Print the places of instructions, by the debug information on standard input; a host starts this after a trap
+    #[command(hide = true)]
+    FindLines {
+        /// The addresses of the instructions
+        addresses: Vec<usize>,
     },
     /// Print a completion script for a shell
     #[command(after_help = "Example: manes completion bash > /etc/bash_completion.d/manes")]

@@ -140,3 +140,14 @@ pub(crate) async fn install(
     let installed = toolchain.install(home).await;
     installed.map_err(|error| coded(CommandExit::Failed, error.to_string()))
 }
+
+/// Like [`refresh`], for some agents. The other components of the project need not even exist.
+pub(crate) async fn refresh_agents(manifest: &Manifest, names: &[&str]) -> anyhow::Result<()> {
+    builder::write_own_components(manifest)?;
+    let mut targets = sources::outdated(manifest, &paths::home()?);
+    targets.retain(|target| names.contains(&target.name.as_str()));
+    match targets.is_empty() {
+        true => Ok(()),
+        false => build(manifest, targets).await,
+    }
+}

@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         return manes_process::run_cell();
     }
     let cli = invocation::parse();
-    let _log = log(cli.global.verbose, matches!(cli.command, CliCommand::Up(_)));
+    let _log = log(cli.global.verbose, &cli.command);
     let runtime = match tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -82,7 +82,10 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Emit(args) => commands::run::emit(global, args).await,
         CliCommand::Up(args) => commands::up::up(global, args).await,
         CliCommand::Token { command } => commands::token::token(global, command).await,
-        CliCommand::Dashboard => commands::dashboard::dashboard(global).await,
+        CliCommand::Dashboard { file: None } => commands::dashboard::dashboard(global).await,
+        CliCommand::Dashboard { file: Some(file) } => {
+            commands::dashboard::exported(global, &file).await
+        }
         CliCommand::Inspect(args) => commands::inspect::inspect(global, args).await,
         CliCommand::Load(args) => commands::load::load(global, args).await,
         CliCommand::Apply => commands::load::apply(global).await,
@@ -130,6 +133,10 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::ReadDocument { ending } => {
             Ok(manes_documents::serve_reader(&ending).map(|()| CommandExit::Done)?)
         }
+        CliCommand::FindLines { addresses } => {
+            Ok(manes_engine::sandbox::engine::lines::serve(&addresses)
+                .map(|()| CommandExit::Done)?)
+        }
         CliCommand::Schema => Ok(commands::completion::schema()),
         CliCommand::Mcp => commands::mcp::mcp(global).await,
         CliCommand::Tools(args) => commands::tools::tools(global, args).await,
@@ -147,12 +154,14 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
 /// A host writes diagnostics from a separate thread. If that thread cannot keep up, it drops lines:
 /// agents log too, and must not be able to block the host. Dropping the returned value writes the
 /// remaining lines.
-fn log(verbose: u8, host: bool) -> Option<WorkerGuard> {
+fn log(verbose: u8, command: &CliCommand) -> Option<WorkerGuard> {
+    let host = matches!(command, CliCommand::Up(_));
     // Other commands print how their flow ended. A host in the foreground has only its log.
     let default = match (verbose, host) {
         // The errors of the NATS client are repeated by the code that uses it.
         (0, false) => "error,manes::manifest=warn,async_nats=off",
         (0, true) => "warn,async_nats=off",
+        (1, _) if matches!(command, CliCommand::Replay(_)) => "info,guest=trace",
         (1, _) => "info",
         _ => "debug",
     };

@@ -8,10 +8,13 @@ use manes_api::ScoreView;
 use manes_engine::recorded::bodies::REFUSED;
 use manes_policy::budget::dollars;
 use manes_policy::classifier::PROCESS;
+use manes_policy::stack::{Frame, own_frames};
 use manes_runtime::query::{ActivationView, CallView, FlowView};
 
 /// Maximum number of lines shown from a failed activation's standard error. `--json` has all.
 const STDERR_LINES: usize = 6;
+/// Maximum number of frames shown from a stack.
+const STACK_LINES: usize = 16;
 /// Maximum width of a cell that widens its column.
 const CELL_WIDTH_MAX: usize = 64;
 /// Longest excerpt of data, in characters.
@@ -367,13 +370,42 @@ fn line(activation: &ActivationView, style: Style) -> String {
     )
 }
 
-/// The last lines that a component wrote to its standard error.
+/// The first line of the last traceback that a language has printed.
+fn traceback_start(lines: &[&str]) -> Option<usize> {
+    let is_frame = |line: &str| line.starts_with("    at ");
+    lines.array_windows().rposition(|[line, next]| {
+        ["Traceback (most recent", "panic: ", "fatal error: "]
+            .iter()
+            .any(|start| line.starts_with(start))
+            || line.contains(" panicked at ")
+            || (is_frame(next) && !is_frame(line))
+    })
+}
+
+/// The frames of a guest's own code. `--json` lists those of its libraries too.
+pub(crate) fn stack(stack: &[Frame]) -> Vec<String> {
+    let mut frames = own_frames(stack);
+    frames.dedup();
+    frames
+        .iter()
+        .take(STACK_LINES)
+        .map(|frame| format!("in      {}", plain(&frame.to_string())))
+        .collect()
+}
+
+/// Where a guest has failed, according to its standard error and its stack.
+pub(crate) fn place(stderr: &str, frames: &[Frame]) -> Vec<String> {
+    [last_stderr_lines(stderr), stack(frames)].concat()
+}
+
+/// The last lines that a component wrote to its standard error. A traceback stays whole.
 pub(crate) fn last_stderr_lines(stderr: &str) -> Vec<String> {
     let lines: Vec<&str> = stderr
         .lines()
         .filter(|line| !line.trim().is_empty())
         .collect();
     let last = lines.len().saturating_sub(STDERR_LINES);
+    let last = traceback_start(&lines).map_or(last, |start| start.min(last));
     lines
         .iter()
         .skip(last)
@@ -409,7 +441,10 @@ pub(crate) fn failure(message: &str, stderr: &str) -> String {
 /// The last lines of a failed activation's standard error, and a note if its log was cut.
 fn log_notes(activation: &ActivationView) -> impl Iterator<Item = String> {
     let failed = !matches!(activation.status.as_str(), "done" | "open" | "waiting");
-    let tail = last_stderr_lines(if failed { &activation.stderr } else { "" });
+    let tail = place(
+        if failed { &activation.stderr } else { "" },
+        &activation.stack,
+    );
     let cut = (activation.log_cut > 0).then(|| {
         format!(
             "log     {} above the limit were cut",

@@ -304,7 +304,7 @@ pub(crate) struct UnloadArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct FlowArgs {
-    /// Id of the flow; the first digits are enough
+    /// Id of the flow (the first digits are enough), or a file that `manes export` wrote
     pub(crate) id: String,
     /// Show every call
     #[arg(long)]
@@ -486,10 +486,13 @@ pub(crate) struct ReplayArgs {
     /// Run this component instead of the recorded one (what-if replay)
     #[arg(long, value_name = "FILE")]
     pub(crate) component: Option<PathBuf>,
+    /// Build the agents of this project, and run them with their current settings instead of the recorded ones
+    #[arg(long, conflicts_with_all = ["component", "policy"])]
+    pub(crate) current: bool,
     /// Judge the recorded calls by the grants of this manifest, and show which it would deny
     #[arg(long, value_name = "FILE", conflicts_with = "component")]
     pub(crate) policy: Option<PathBuf>,
-    /// Stop before this call of the agent, and show its fuel and its backtrace
+    /// Stop before this call of the agent, and show its arguments, its result and the agent's stack
     #[arg(long, value_name = "CALL", conflicts_with = "policy")]
     pub(crate) until: Option<u64>,
     /// Also run a native program against its record, with the libraries of this project

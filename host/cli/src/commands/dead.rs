@@ -161,4 +161,7 @@ pub(super) fn show(letter: &DeadLetter) {
     for line in letter.stderr.lines() {
         print_line!("stderr      {}", render::plain(line));
     }
+    for frame in &letter.stack {
+        print_line!("in          {}", render::plain(&frame.to_string()));
+    }
 }

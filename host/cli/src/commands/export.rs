@@ -2,7 +2,7 @@
 
 use super::verify::check_signed;
 use crate::args::{ExportArgs, Global};
-use crate::exit::{CommandExit, coded};
+use crate::exit::{CommandExit, coded, usage};
 use crate::{context, output};
 use anyhow::Context as _;
 use manes_format::flow_file::ProvenFlow;
@@ -56,4 +56,16 @@ pub(super) fn read(
         let message = format!("not verified: {}: {error}", path.display());
         coded(CommandExit::Unverified, message)
     })
+}
+
+/// The exported flow that an argument names. `None` if the argument is meant as an id.
+pub(super) fn named(argument: &str) -> anyhow::Result<Option<ProvenFlow>> {
+    let path = Path::new(argument);
+    match path.is_file() {
+        true => read(path, None, Vec::new()).map(Some),
+        false if argument.contains('/') || argument.ends_with(".manes") => {
+            Err(usage(format!("{argument} is neither an id nor a file")))
+        }
+        false => Ok(None),
+    }
 }

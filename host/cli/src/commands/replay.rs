@@ -1,29 +1,27 @@
 //! `manes replay`: executes recorded attempts again, from their records alone.
 
+mod report;
+
 use super::export;
 use crate::args::{Global, ReplayArgs};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, render};
-use manes_api::{FuelComparison, NativeReplay, ReplayReply, ReplayReport};
+use crate::{build, context, paths, render};
+use manes_api::{ReplayReply, ReplayReport};
 use manes_ledger::records::Records;
-use manes_policy::cursor::Divergence;
 use manes_runtime::exported_flow::ExportedFlow;
 use manes_runtime::replay::Replayer;
 use manes_server::replay;
 use manes_system::System;
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::HashMap;
 
 /// Replays each attempt, and compares it with its record.
 pub(crate) async fn replay(global: &Global, args: ReplayArgs) -> anyhow::Result<CommandExit> {
     if let Some(policy) = &args.policy {
         return super::grants::policy(global, &args.id, args.agent.as_deref(), policy).await;
     }
-    let file = Path::new(&args.id);
-    if file.is_file() {
-        let flow = export::read(file, None, Vec::new())?;
+    if let Some(flow) = export::named(&args.id)? {
         let id = flow.flow.to_string();
         return Box::pin(replay_from(global, &args, &ExportedFlow::from(flow), &id)).await;
     }
@@ -64,8 +62,16 @@ async fn replay_from(
         System::real(),
         other_component.as_deref(),
     )?
-    .until(args.until);
-    if args.program {
+    .until(args.until)
+    .logging(global.verbose > 0);
+    if args.current {
+        let manifest = context::manifest(global)?;
+        let agents: Vec<&str> = attempts.iter().map(|attempt| attempt.agent()).collect();
+        build::refresh_agents(&manifest, &agents).await?;
+        replayer = replayer.with_current(manifest);
+    }
+    // The current files of a native program matter only if it runs.
+    if args.program || (args.current && args.until.is_none()) {
         replayer = replayer.with_programs(context::manifest(global)?, paths::home()?);
     }
     let progress = Progress::with_parts("replaying", attempts.len());
@@ -85,102 +91,52 @@ async fn replay_from(
     if let Some(call) = args.until
         && !reports.iter().any(|report| report.stopped_before.is_some())
     {
+        if let Some(difference) = reports.iter().find_map(|report| report.difference.as_ref()) {
+            return Err(usage(format!(
+                "no attempt makes call {call}, because the run leaves the record at {}",
+                render::plain(difference)
+            )));
+        }
         let last = reports.iter().map(|report| report.calls).max();
         return Err(usage(format!(
             "no attempt makes call {call}; the last one is call {}",
             last.unwrap_or_default()
         )));
     }
-    print(global, &reports)?;
-    let identical = reports.iter().all(|report| report.identical);
-    Ok(match (identical, skipped.is_empty()) {
-        (false, _) => CommandExit::Diverged,
-        (true, false) => CommandExit::Failed,
-        (true, true) => CommandExit::Done,
+    match global.json {
+        true => print_line!("{}", serde_json::to_string(&reports)?),
+        false => report::print(&reports),
+    }
+    let exit = match reports.iter().all(|report| report.identical) {
+        _ if args.current => exit_with_current(&reports),
+        true => CommandExit::Done,
+        false => CommandExit::Diverged,
+    };
+    Ok(match exit {
+        CommandExit::Done if !skipped.is_empty() => CommandExit::Failed,
+        exit => exit,
     })
 }
 
-fn print(global: &Global, verdicts: &[ReplayReport]) -> anyhow::Result<()> {
-    if global.json {
-        print_line!("{}", serde_json::to_string(verdicts)?);
-        return Ok(());
-    }
-    if verdicts.is_empty() {
-        return Ok(());
-    }
-    let style = render::Style::stdout();
-    for verdict in verdicts {
-        if let (Some(divergence), Some(text)) = (&verdict.divergence, &verdict.difference) {
-            let text = render::plain(text);
-            // If the end itself differs, the text already names it.
-            let ended = verdict
-                .ended
-                .as_deref()
-                .filter(|_| !matches!(divergence, Divergence::End { .. }));
-            let ended = ended
-                .map(|end| format!("; the run ended as {}", render::plain(end)))
-                .unwrap_or_default();
-            print_line!(
-                "{} {}  {}  {text}{ended}",
-                style.bad("diverged"),
-                verdict.agent,
-                verdict.activation.short()
-            );
-        }
-    }
-    for stopped in verdicts {
-        let Some(call) = stopped.stopped_before else {
-            continue;
-        };
-        let fuel = stopped.used_fuel;
-        print_line!(
-            "{}  {}  before call {call}: {fuel} fuel used",
-            style.name(&stopped.agent),
-            stopped.activation.short()
-        );
-        for function in &stopped.backtrace {
-            print_line!("  {}", render::plain(function));
-        }
-    }
-    if verdicts
-        .iter()
-        .any(|verdict| verdict.stopped_before.is_some())
-    {
-        return Ok(());
-    }
-    let same = verdicts.iter().filter(|verdict| verdict.identical).count();
-    let calls: u64 = verdicts.iter().map(|verdict| verdict.calls).sum();
-    let equal = verdicts
-        .iter()
-        .all(|verdict| verdict.fuel == FuelComparison::Equal);
-    let fuel = if equal {
-        "equal fuel"
-    } else {
-        "same calls, fuel not comparable"
+/// The exit code of `--current`. A difference is the aim if the recorded attempt has failed, and an equal failure is no success.
+fn exit_with_current(reports: &[ReplayReport]) -> CommandExit {
+    let unfixed = || {
+        reports
+            .iter()
+            .filter(|report| report.past_failure.is_none())
     };
-    if same == verdicts.len() {
-        let number = render::count(same as u64, "activation");
-        print_line!(
-            "{}: {number}, {}, {fuel}",
-            style.good("identical"),
-            render::count(calls, "call")
-        );
-    } else {
-        print_line!("{same} of {} identical", verdicts.len());
-    }
-    let native = verdicts
+    let last: HashMap<_, _> = reports
         .iter()
-        .filter_map(|verdict| Some((&verdict.agent, verdict.native?)));
-    for (agent, checked) in BTreeMap::from_iter(native) {
-        let checked = match checked {
-            NativeReplay::Calls => {
-                "This has checked its recorded calls and their grants, but has not run the program; --program does"
-            }
-            NativeReplay::Program => {
-                "The program has run again, and its requests and its result were compared with the record"
-            }
-        };
-        print_line!("{} is a native program. {checked}.", render::plain(agent));
+        .map(|report| (report.activation, report))
+        .collect();
+    if unfixed().any(|report| !report.identical) {
+        CommandExit::Diverged
+    } else if last
+        .values()
+        .any(|report| report.ended.is_some() && report.past_failure.is_none())
+    {
+        CommandExit::Failed
+    } else {
+        CommandExit::Done
     }
-    Ok(())
 }

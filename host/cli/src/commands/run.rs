@@ -366,7 +366,7 @@ pub(super) fn print(global: &Global, new: bool, outcome: &FlowOutcome) -> anyhow
                 print_note!("  denied: {}", render::plain(denial));
             }
         }
-        for line in render::last_stderr_lines(&activation.stderr) {
+        for line in render::place(&activation.stderr, &activation.stack) {
             print_note!("  {line}");
         }
     }

@@ -1,0 +1,215 @@
+//! The results of a replay as text.
+
+use crate::output::print_line;
+use crate::render::{self, Style};
+use manes_api::{FuelComparison, NativeReplay, ReplayReport};
+use manes_policy::cursor::{Divergence, LastCall};
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+
+pub(super) fn print(reports: &[ReplayReport]) {
+    let style = Style::stdout();
+    let is_repeated = |report: &&ReplayReport| {
+        report.identical && report.past_failure.is_none() && report.stopped_before.is_none()
+    };
+    print_once(
+        reports
+            .iter()
+            .filter(|report| !is_repeated(report))
+            .map(|report| finding(report, style)),
+    );
+    if !reports.is_empty() && reports.iter().all(|report| report.stopped_before.is_none()) {
+        print_summary(reports, style);
+        print_once(
+            reports
+                .iter()
+                .filter(is_repeated)
+                .filter_map(|report| repeated_failure(report, style)),
+        );
+    }
+}
+
+/// The attempts of one event often say the same.
+fn print_once(findings: impl Iterator<Item = Vec<String>>) {
+    let mut findings: Vec<_> = findings.collect();
+    findings.dedup();
+    for lines in findings {
+        print_line!("{}", lines.join("\n  "));
+    }
+}
+
+/// The lines about a run that was stopped, or that differs from its record.
+fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
+    let who = format!(
+        "{}  {}",
+        style.name(&report.agent),
+        report.activation.short()
+    );
+    let mut lines = Vec::new();
+    if let (Some(text), None) = (&report.difference, &report.past_failure) {
+        // If the end itself differs, the text already names it.
+        let ended = report
+            .ended
+            .as_deref()
+            .filter(|_| !matches!(report.divergence, Some(Divergence::End { .. })));
+        let ended = ended
+            .map(|end| format!("; the run ended as {end}"))
+            .unwrap_or_default();
+        lines.push(format!(
+            "{} {who}  {}",
+            style.bad("diverged"),
+            render::plain(&format!("{text}{ended}"))
+        ));
+        lines.extend(
+            report
+                .ended
+                .iter()
+                .flat_map(|_| render::last_stderr_lines(&report.stderr)),
+        );
+    }
+    if let Some(failure) = &report.past_failure {
+        lines.push(format!(
+            "{} {who}  recorded {}",
+            style.good("got past the failure"),
+            render::plain(failure)
+        ));
+        match &report.last_call {
+            Some(next) => {
+                lines.push(
+                    "The record ends here. This is the call that the agent would make next:"
+                        .to_owned(),
+                );
+                lines.extend(call(next));
+            }
+            None => lines.push(format!(
+                "The agent now finishes, and would emit {}.",
+                render::count(report.would_emit.len() as u64, "event")
+            )),
+        }
+        let events = report.would_emit.iter().map(|event| {
+            format!(
+                "event   {}  {}",
+                event.topic,
+                event.data.as_deref().unwrap_or_default()
+            )
+        });
+        lines.extend(events.map(|line| render::plain(&line)));
+    }
+    if let Some(number) = report.stopped_before {
+        lines.push(format!(
+            "{who}  before call {number}: {} fuel used",
+            report.used_fuel
+        ));
+        lines.extend(
+            report
+                .last_call
+                .iter()
+                .flat_map(|last| call(last).chain([result(last)])),
+        );
+        if report.stack.is_empty() {
+            lines.extend(
+                report
+                    .backtrace
+                    .iter()
+                    .map(|function| render::plain(function)),
+            );
+        }
+    }
+    lines.extend(render::stack(&report.stack));
+    lines
+}
+
+fn repeated_failure(report: &ReplayReport, style: Style) -> Option<Vec<String>> {
+    let why = render::failure(report.ended.as_ref()?, &report.stderr);
+    let head = format!(
+        "{} {}  {}  {why}",
+        style.bad("fails again"),
+        style.name(&report.agent),
+        report.activation.short()
+    );
+    Some([vec![head], render::place(&report.stderr, &report.stack)].concat())
+}
+
+/// A call, with a line for each argument.
+fn call(call: &LastCall) -> impl Iterator<Item = String> {
+    let target = call
+        .target
+        .as_ref()
+        .map(|target| format!(" ({target})"))
+        .unwrap_or_default();
+    let arguments =
+        call.arguments
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(name, value)| match value {
+                Json::String(text) if text.starts_with(['{', '[']) => {
+                    format!("        {name} = {text}")
+                }
+                other => format!("        {name} = {other}"),
+            });
+    [format!("call    {}{target}", call.function)]
+        .into_iter()
+        .chain(arguments)
+        .map(|line| render::plain(&line))
+}
+
+fn result(call: &LastCall) -> String {
+    let result = match &call.ended {
+        _ if !call.recorded => "unknown, because the record lacks this call".to_owned(),
+        Some(ended) => format!("none, because the attempt ended as {ended}"),
+        None => call.result.to_string(),
+    };
+    format!("result  {}", render::plain(&result))
+}
+
+fn print_summary(reports: &[ReplayReport], style: Style) {
+    let same = reports.iter().filter(|report| report.identical).count();
+    let calls: u64 = reports.iter().map(|report| report.calls).sum();
+    let equal = reports
+        .iter()
+        .all(|report| report.fuel == FuelComparison::Equal);
+    let fuel = if equal {
+        "equal fuel"
+    } else {
+        "same calls, fuel not comparable"
+    };
+    let past = reports
+        .iter()
+        .filter(|report| report.past_failure.is_some())
+        .count();
+    if past > 0 {
+        let different = reports
+            .iter()
+            .filter(|report| !report.identical && report.past_failure.is_none())
+            .count();
+        print_line!(
+            "{} past the failure, {} identical, {different} diverged",
+            render::count(past as u64, "attempt"),
+            reports.len() - past - different
+        );
+    } else if same == reports.len() {
+        let number = render::count(same as u64, "activation");
+        print_line!(
+            "{}: {number}, {}, {fuel}",
+            style.good("identical"),
+            render::count(calls, "call")
+        );
+    } else {
+        print_line!("{same} of {} identical", reports.len());
+    }
+    let native = reports
+        .iter()
+        .filter_map(|report| Some((&report.agent, report.native?)));
+    for (agent, checked) in BTreeMap::from_iter(native) {
+        let checked = match checked {
+            NativeReplay::Calls => {
+                "This has checked its recorded calls and their grants, but has not run the program; --program does"
+            }
+            NativeReplay::Program => {
+                "The program has run again, and its requests and its result were compared with the record"
+            }
+        };
+        print_line!("{} is a native program. {checked}.", render::plain(agent));
+    }
+}
