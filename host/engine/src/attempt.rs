@@ -36,6 +36,7 @@ use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 use wasmtime::Store;
+use wasmtime::component::Instance;
 
 /// The step in which an error happened, in messages.
 const INSTANTIATION: &str = "instantiation";
@@ -272,24 +273,11 @@ async fn handle(
         Some(Err(error)) => return classify(&error, INSTANTIATION, deployment),
         None => return deadline.passed(),
     };
-    let handler = match &deployment.component.agent {
-        Some(agent) => agent.load(&mut store, &instance),
-        None => Agent::new(&mut store, &instance),
-    };
-    let handler = match handler {
-        Ok(handler) => handler,
-        Err(error) => return AttemptResult::end(EndStatus::Trapped, format!("{error:#}")),
-    };
     if let Err(error) = limit_fuel_after_record(&mut store) {
         return classify(&error, INSTANTIATION, deployment);
     }
-    let input = event.to_wit();
     let returned = {
-        let handle = pin!(
-            handler
-                .manes_agent_handler()
-                .call_handle(&mut store, &input)
-        );
+        let handle = pin!(call_handler(deployment, &mut store, &instance, event));
         deadline.run_until(computing.run(handle)).await
     };
     let closed = match &returned {
@@ -333,6 +321,25 @@ async fn handle(
         run.program = Some(Box::new(program.replay().await));
     }
     run
+}
+
+/// Gives the event to the handler of an agent or of a server.
+async fn call_handler(
+    deployment: &Deployment,
+    store: &mut Store<StoreData>,
+    instance: &Instance,
+    event: &Event,
+) -> wasmtime::Result<Result<Vec<Draft>, WitFailure>> {
+    let agent = match (deployment.server(), &deployment.component.agent) {
+        (Some(server), _) => return Box::pin(server.handle(store, instance, event)).await,
+        (None, Some(agent)) => agent.load(&mut *store, instance),
+        (None, None) => Agent::new(&mut *store, instance),
+    };
+    let agent = agent.map_err(|error| AbortReason::Guest(format!("{error:#}")))?;
+    agent
+        .manes_agent_handler()
+        .call_handle(store, &event.to_wit())
+        .await
 }
 
 /// True if the started calls have no part in this end of the guest: the attempt goes on without it, or a replay has
@@ -541,7 +548,8 @@ fn emit(
         Err(ended) => return AttemptResult::stopped(ended),
     };
     for Emitted { topic, content, .. } in &emitted {
-        if content.data.len() > EVENT_BYTES_MAX {
+        // `call_kib` has already limited the response of a server.
+        if content.data.len() > EVENT_BYTES_MAX && deployment.server().is_none() {
             let message = format!(
                 "an event on {topic} is too large: it has {} bytes, and the maximum is {EVENT_BYTES_MAX}, \
                  which no manifest changes; emit several smaller events, or write the data to a file \

@@ -4,11 +4,12 @@
 //! deployment record contains everything that defines the deployment: component, providers,
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
+use crate::content::http::{INCOMING_HANDLER, SERVE_SETTING};
 use crate::interface::Interface;
 use crate::limits::{Limits, Renewed};
 use crate::provider::process::ProgramHost;
 use crate::provider::{Capabilities, ComponentConfig, GrantedFolders, HostProviders};
-use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::component::{CompiledComponent, Server};
 use crate::sandbox::engine::LoadError;
 use crate::sandbox::engine::WasmEngine;
 use crate::scheduling::threads::{AgentLoad, AttemptComputeTime};
@@ -124,6 +125,14 @@ impl Deployment {
         self.config
             .get(SECTION_SETTING)
             .is_some_and(|kind| kind == "role")
+    }
+
+    /// The entry of its component, if it serves HTTP requests.
+    pub(crate) fn server(&self) -> Option<&Server> {
+        self.component
+            .server
+            .as_ref()
+            .filter(|_| self.config.contains_key(SERVE_SETTING))
     }
 
     /// The environment of its guests.
@@ -348,7 +357,7 @@ pub fn load_agent(wasm: &WasmEngine, bytes: &[u8]) -> Result<Arc<CompiledCompone
 
 /// Checks that a component is an agent.
 pub fn check_agent(loaded: &CompiledComponent) -> Result<(), LoadError> {
-    if loaded.export(HANDLER).is_none() {
+    if loaded.export(HANDLER).is_none() && loaded.server.is_none() {
         let help =
             "an agent exports it; with the Rust SDK, end the crate with `manes_sdk::agent!(Type);`";
         return Err(LoadError::Missing {
@@ -357,6 +366,30 @@ pub fn check_agent(loaded: &CompiledComponent) -> Result<(), LoadError> {
         });
     }
     Ok(())
+}
+
+/// Checks that an agent exports the handler that its settings ask for.
+pub fn check_handler(
+    loaded: &CompiledComponent,
+    config: &ComponentConfig,
+) -> Result<(), LoadError> {
+    let (handler, help) = match config.contains_key(SERVE_SETTING) {
+        true => (
+            INCOMING_HANDLER,
+            "`serve = true` is for a component that does",
+        ),
+        false => (
+            HANDLER,
+            "it is a wasi:http server, so add `serve = true` to its section",
+        ),
+    };
+    loaded
+        .export(handler)
+        .map(drop)
+        .ok_or_else(|| LoadError::Missing {
+            missing: handler.to_owned(),
+            help,
+        })
 }
 
 /// Checks that a component is a capability.

@@ -45,6 +45,7 @@ mod users;
 mod wait;
 
 pub use approval::change_arguments;
+pub(crate) use boxed::boxed;
 pub use call::CallPath;
 pub use handles::HandleTable;
 pub use meter::Meter;

@@ -1,6 +1,7 @@
 //! What agents, tools and models exchange, in the forms that the host reads and writes. Nothing here does I/O.
 
 pub mod event;
+pub mod http;
 pub mod json_text;
 pub mod memory_keys;
 pub mod native;

@@ -27,11 +27,13 @@ mod comments;
 mod contract;
 mod functions;
 mod program;
+mod server;
 mod stack;
 
 pub use comments::{Comments, read_comments};
 pub(crate) use contract::interfaces as host_interfaces;
 pub use functions::{ExportedFunctions, FunctionTool};
+pub(crate) use server::Server;
 pub(crate) use stack::Backtrace;
 
 /// A compiled and linked component.
@@ -50,6 +52,8 @@ pub struct CompiledComponent {
     pub pre: InstancePre<StoreData>,
     /// The positions of the agent's exports, if the component is an agent.
     pub agent: Option<AgentIndices>,
+    /// Present if the component exports the handler of `wasi:http`.
+    pub(crate) server: Option<Server>,
     /// The number of the pool's instances that one of its instances counts as.
     pub(crate) pool_share: u32,
     pub(crate) program: Option<Program>,
@@ -103,7 +107,8 @@ impl CompiledComponent {
             reason: "the host has no such function with this type; generate the bindings from the host's WIT".into(),
         })?;
         let mut linker = Linker::<StoreData>::new(engine);
-        interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
+        let resources =
+            interpose::link(&mut linker, engine, &component, &imports).map_err(invalid)?;
         let pre = linker.instantiate_pre(&component).map_err(invalid)?;
         let agent = AgentIndices::new(&pre).ok();
         let ty = component.component_type();
@@ -119,6 +124,7 @@ impl CompiledComponent {
             comments::embedded(bytes)
         };
         Ok(Arc::new(Self {
+            server: Server::of(wasm, &component, [&imports, &exports], resources),
             functions: ExportedFunctions::new(&exports, bare.collect(), &comments),
             digest,
             bytes: bytes.len(),
@@ -134,6 +140,14 @@ impl CompiledComponent {
             },
             program,
         }))
+    }
+
+    /// The interfaces of all calls that its records can contain.
+    #[must_use]
+    pub fn callable(&self) -> &BTreeMap<String, Interface> {
+        self.server
+            .as_ref()
+            .map_or(&self.imports, |server| &server.callable)
     }
 
     /// The exported interface with this compatible name.

@@ -47,6 +47,7 @@ pub async fn instantiate(
             call_path,
             meter,
             earlier_fuel: 0,
+            exchange: None,
         },
     );
     store.limiter(|guest| &mut guest.meter);

@@ -2,6 +2,7 @@
 
 pub mod component;
 pub mod engine;
+pub(crate) mod exchange;
 pub mod guest;
 pub mod interpose;
 pub mod store_data;

@@ -2,6 +2,7 @@
 
 use crate::call_path::{CallPath, Meter};
 use crate::limits::FUEL_AFTER_END;
+use crate::sandbox::exchange::Exchange;
 use wasmtime::{AsContextMut, Result};
 
 /// The data in the store of an agent or a capability.
@@ -13,6 +14,8 @@ pub struct StoreData {
     pub meter: Meter,
     /// The fuel that the guest had used before its last renewal.
     pub earlier_fuel: u64,
+    /// The request and the response, if the guest is a `wasi:http` server.
+    pub(crate) exchange: Option<Box<Exchange>>,
 }
 
 /// Fills the fuel up again if the guest's last call has made progress.

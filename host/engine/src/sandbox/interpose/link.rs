@@ -2,6 +2,7 @@
 
 use super::convert::{HandlePassing, from_val, to_val};
 use super::typed::{AdapterVisitor, TypedParams, TypedResult, adapter};
+use crate::call_path::boxed;
 use crate::interface::{Interface, InterfaceFunction, drop_function};
 use crate::sandbox::store_data::{StoreData, limit_fuel_after_record, renew_fuel};
 use manes_format::value::{Handle, Value};
@@ -16,7 +17,7 @@ use wasmtime::{Engine, Result, StoreContextMut, format_err};
 
 /// The names of resources and their numbers. wasmtime checks handles by this number.
 #[derive(Debug, Default)]
-struct ResourceTypes {
+pub(crate) struct ResourceTypes {
     names: Vec<String>,
 }
 
@@ -29,7 +30,7 @@ impl ResourceTypes {
     }
 
     /// Creates a resource in the guest's store that stands for `handle`.
-    fn make(
+    pub(crate) fn make(
         &self,
         store: &mut StoreContextMut<'_, StoreData>,
         handle: &Handle,
@@ -41,16 +42,16 @@ impl ResourceTypes {
     }
 }
 
-/// Adds all imports of `component` to `linker`.
+/// Adds all imports of `component` to `linker`, and returns the types of their resources.
 ///
 /// # Errors
 /// Fails if wasmtime reports an error, or if `imports` lacks a resource or function.
-pub fn link(
+pub(crate) fn link(
     linker: &mut Linker<StoreData>,
     engine: &Engine,
     component: &Component,
     imports: &BTreeMap<String, Interface>,
-) -> Result<()> {
+) -> Result<Arc<ResourceTypes>> {
     let mut kinds = ResourceTypes::default();
     for (_, name) in imports.values().flat_map(|interface| &interface.resources) {
         if kinds.number(name).is_none() {
@@ -117,7 +118,7 @@ pub fn link(
             }
         }
     }
-    Ok(())
+    Ok(kinds)
 }
 
 /// An imported function. Guests call it with typed values or through `Val`. Both ways lead to the
@@ -217,7 +218,15 @@ async fn pass(
     function: &InterfaceFunction,
     args: Vec<Value>,
 ) -> Result<Option<Value>> {
-    let outcome = store.data_mut().call_path.call(function, args).await?;
+    let StoreData {
+        call_path,
+        exchange,
+        ..
+    } = store.data_mut();
+    let outcome = match exchange {
+        Some(exchange) => boxed(|| exchange.call(call_path, function, args)).await?,
+        None => call_path.call(function, args).await?,
+    };
     renew_fuel(&mut *store)?;
     limit_fuel_after_record(store)?;
     Ok(outcome)

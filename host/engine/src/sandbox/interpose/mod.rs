@@ -9,5 +9,5 @@ pub mod shape;
 mod typed;
 
 pub use convert::{HandlePassing, from_val, to_val};
-pub use link::link;
+pub(crate) use link::{ResourceTypes, link};
 pub use typed::{AdapterVisitor, TypedParams, TypedResult, adapter};
