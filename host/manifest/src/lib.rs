@@ -334,6 +334,10 @@ pub struct AgentSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["cargo build --release --target wasm32-wasip2"]))]
     pub build: Option<String>,
+    /// Runs an ordinary [`wasi:http` component](http.md), which the front door serves below `/v1/http/TOPIC/`. Its responses are events
+    /// on TOPIC.done, and `attempts` is 1 unless you set it.
+    #[serde(default)]
+    pub serve: bool,
     /// Topics that the agent subscribes to.
     #[schemars(length(min = 1), extend("examples" = [["hello.asked"]]))]
     pub subscribe: Vec<Pattern>,
@@ -510,6 +514,7 @@ impl AgentSection {
             function: None,
             args: None,
             route: None,
+            serve: false,
             input: None,
             store: None,
             store_index: Vec::new(),
@@ -883,6 +888,15 @@ impl Manifest {
                 .agent_of(name)
                 .map(|section| (name.to_owned(), section)),
         );
+        for topic in self
+            .agent
+            .get(name)
+            .filter(|agent| agent.serve)
+            .iter()
+            .flat_map(|agent| &agent.subscribe)
+        {
+            add_result(&mut self.results, topic.as_str());
+        }
         self.capability.extend(
             other
                 .capability_of(name)

@@ -6,6 +6,7 @@ pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
 use super::{AgentSection, Manifest, ModelSection, add_result, dotenv};
+use manes_engine::content::http::SERVE_SETTING;
 use manes_engine::content::own;
 use manes_engine::deploy::VARIABLE_SETTINGS;
 use manes_engine::limits::LimitKey;
@@ -74,10 +75,31 @@ impl AgentSection {
             let why = "`function` is a name in the source file, such as \"answer\", or an expression, such as \"Agent().graph\", or \"__main__\" for a script";
             return Err(("function", why.to_owned()));
         }
+        self.publish_done()
+    }
+
+    /// Makes the agent a server. A client waits for it, so a failed request is not retried unless the section sets `attempts`.
+    fn add_server(&mut self, sets_attempts: bool) -> Result<(), Invalid> {
+        if self.function.is_some() {
+            return Err((
+                "serve",
+                "`serve` is for a wasi:http component; a web app in `function` needs `route`"
+                    .to_owned(),
+            ));
+        }
+        if !sets_attempts {
+            self.attempts = 1;
+        }
+        Arc::make_mut(&mut self.config).insert(SERVE_SETTING.to_owned(), "true".to_owned());
+        self.publish_done()
+    }
+
+    fn publish_done(&mut self) -> Result<(), Invalid> {
+        let key = if self.serve { "serve" } else { "function" };
         for topic in &self.subscribe {
             let done = format!("{topic}.done");
             let grant = done.parse().map_err(|_| {
-                ("subscribe", format!("the results of `function` are events on TOPIC.done, which {topic} would receive too; use `*` instead of `>`"))
+                ("subscribe", format!("the results of `{key}` are events on TOPIC.done, which {topic} would receive too; use `*` instead of `>`"))
             })?;
             // The manifest may have a grant with conditions for the topic.
             let is_granted = self
@@ -192,6 +214,14 @@ impl Manifest {
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
             agent.memory_is_default = memory.is_none();
             let at = |(key, why): Invalid| (["agent", name, key].map(str::to_owned), why);
+            if agent.serve {
+                agent.add_server(key("attempts").is_some()).map_err(at)?;
+            }
+            if agent.serve || agent.function.is_some() {
+                for topic in &agent.subscribe {
+                    add_result(&mut self.results, topic.as_str());
+                }
+            }
             let Some(function) = agent.function.clone() else {
                 let Some(key) = agent.key_of_program() else {
                     continue;
@@ -202,9 +232,6 @@ impl Manifest {
                 )));
             };
             agent.publish_results(&function).map_err(at)?;
-            for topic in &agent.subscribe {
-                add_result(&mut self.results, topic.as_str());
-            }
             // The program reads its usual variable, and sends what it finds there.
             for secret in &agent.secrets {
                 if let Some(variable) = self

@@ -4,6 +4,7 @@
 //! They may differ from the files on its own machine.
 
 use super::{AgentSection, CapabilitySection, Manifest};
+use manes_engine::content::http::SERVE_SETTING;
 use manes_engine::deploy::{AGENT, DeploymentBody, REMOVED};
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
@@ -154,6 +155,7 @@ fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {
         function: None,
         args: None,
         route: None,
+        serve: body.config.contains_key(SERVE_SETTING),
         input: None,
         store: None,
         store_index: Vec::new(),

@@ -2,6 +2,7 @@
 //! and the grants that it would need.
 
 use crate::manifest::text;
+use manes_engine::content::http::INCOMING_HANDLER;
 use manes_engine::deploy::{self, HANDLER};
 use manes_engine::interface::Interface;
 use manes_engine::provider::is_draft;
@@ -105,6 +106,16 @@ pub async fn inspect(
     let description = value.as_ref().map(AgentDescription::from_value);
     let role = match (loaded.export(HANDLER), deploy::check_capability(&loaded)) {
         (Some(_), _) => Some("agent"),
+        // Interpreters also export helpers of their own, outside of any package.
+        (None, _)
+            if loaded.export(INCOMING_HANDLER).is_some()
+                && !loaded
+                    .exports
+                    .keys()
+                    .any(|name| name.contains(':') && deploy::is_offered(name)) =>
+        {
+            Some("agent")
+        }
         (None, Ok(())) => Some("capability"),
         (None, Err(_)) => None,
     };
@@ -180,6 +191,9 @@ fn manifest(
         };
         out += &text::list("subscribe", &topics);
         out += &text::list("publish", &description.publishes);
+    } else if role == "agent" {
+        out += &text::list("subscribe", &[name]);
+        out += "serve = true\n";
     }
     let is_service = |name: &str| {
         let packages = [

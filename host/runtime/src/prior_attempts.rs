@@ -83,7 +83,7 @@ pub(crate) fn calls(
             have_written,
         });
     }
-    let imports = &deployment.component.imports;
+    let imports = deployment.component.callable();
     let grants = &deployment.grants;
     Ok(PriorCalls::new(
         attempts,

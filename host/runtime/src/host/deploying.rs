@@ -294,6 +294,14 @@ impl Host {
         let Some((section, loaded)) = parts else {
             return Ok(());
         };
+        manes_engine::deploy::check_handler(&loaded, &section.config).map_err(|source| {
+            HostError::Load {
+                role: super::prepared::Role::Agent,
+                name: name.to_owned(),
+                path: section.component.clone(),
+                source,
+            }
+        })?;
         let mut capabilities = Self::providers(plan, name);
         let agent = Agent {
             name,

@@ -121,9 +121,12 @@ impl Host {
     async fn check_handles(&self, point: &ForkPoint<'_>) -> Result<(), String> {
         let ForkPoint { attempt, call, .. } = *point;
         let component = self.component_of(attempt.agent()).await;
-        let holding = component
-            .zip(calls::whole(&attempt.calls).ok())
-            .and_then(|(component, calls)| open_handles::at_call(&calls, &component.imports, call));
+        let holding =
+            component
+                .zip(calls::whole(&attempt.calls).ok())
+                .and_then(|(component, calls)| {
+                    open_handles::at_call(&calls, component.callable(), call)
+                });
         let Some(Holding {
             handle,
             before,

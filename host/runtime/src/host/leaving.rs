@@ -47,6 +47,6 @@ impl Host {
         Ok(work.resumed < LEFT_MAX
             && !has_instance
             && !calls.iter().any(is_open_write)
-            && open_handles::at_call(&calls, &component.imports, u64::MAX).is_none())
+            && open_handles::at_call(&calls, component.callable(), u64::MAX).is_none())
     }
 }

@@ -275,7 +275,7 @@ impl RecordedTurn {
             .map(|entry| (Some(entry.leaf), entry.envelope.time_ns))
             .collect();
         for recorded in attempt.recorded_calls().map_err(|_| ERASED)? {
-            let function = find_function(&caller.component.imports, &recorded.function);
+            let function = find_function(caller.component.callable(), &recorded.function);
             let Some((function, args)) = function
                 .as_ref()
                 .and_then(|function| Some((function, recorded.arguments(&function.signature)?)))
