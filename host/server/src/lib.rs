@@ -40,6 +40,7 @@ pub mod replay;
 mod routes;
 mod runs;
 mod select;
+mod served;
 mod sight;
 pub mod signature;
 pub mod socket;

@@ -10,7 +10,8 @@ use crate::state::{HostState, LedgerFolders, LedgerState};
 use crate::versions;
 use crate::{
     dashboard, deployments, events, flow_stream, flows, host, keys, ledger, letters, memory,
-    model_text, principal, quality, records, replay, stream, tokens, usage, users, webhooks,
+    model_text, principal, quality, records, replay, served, stream, tokens, usage, users,
+    webhooks,
 };
 use axum::Router;
 use axum::handler::Handler;
@@ -391,7 +392,8 @@ pub fn host_api(host: Arc<Host>, folders: LedgerFolders) -> Router {
         ..LedgerState::new(host.ledger().clone(), folders)
     };
     let ledger_router = router(ledger_routes(), ledger.clone());
-    finished(ledger_router.merge(router(host_routes(), HostState::new(host, ledger))))
+    let state = HostState::new(host, ledger);
+    finished(ledger_router.merge(router(host_routes(), state.clone()))).merge(served::router(state))
 }
 
 /// The part of the API that needs only a ledger, for work on a ledger without a host.

@@ -8,7 +8,7 @@ use crate::error::RouteError;
 use crate::events::random_id;
 use crate::runs::retries::FORWARDED;
 use crate::runs::{openai, responses};
-use crate::webhooks;
+use crate::{served, webhooks};
 use axum::body::Body;
 use axum::response::Response;
 use http::request::Parts;
@@ -105,6 +105,10 @@ async fn forward(
 /// True if the request has one effect however often it arrives. An event without an id gets its random one here.
 fn make_repeatable(head: &mut Parts) -> bool {
     let path = head.uri.path();
+    // A component can write with any method, and can answer with the status 503 itself.
+    if path.starts_with(served::PATH) {
+        return false;
+    }
     if head.method != Method::POST || !SUBMISSIONS.contains(&path) {
         return head.method.is_safe() || path.starts_with(webhooks::PATH);
     }

@@ -3,7 +3,6 @@
 //! Open requests and the memory for bodies are quotas: a client may take more only while it holds no more than is left for others.
 
 use super::places::{KeptPlace, Place, Places};
-use crate::connection::REQUEST_BYTES_MAX;
 use crate::error::RouteError;
 use axum::body::Body;
 use bytes::Bytes;
@@ -22,7 +21,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// Time limit for a body to arrive.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest request of a chat client, which repeats the attachments of all its messages.
-const CHAT_BYTES_MAX: usize = 64 << 20;
+pub(super) const CHAT_BYTES_MAX: usize = 64 << 20;
 /// The memory for the bodies of all tokens.
 const BODIES_BYTES_MAX: u64 = 512 << 20;
 /// The memory for the bodies of all strangers, in steps.
@@ -113,23 +112,14 @@ impl Limits {
         &self,
         body: &mut Body,
         token: &TokenView,
-        has_files: bool,
+        most: usize,
     ) -> Result<(Bytes, Vec<QuotaShare>), RouteError> {
         let take = || {
             self.bodies_of_tokens
                 .take(&token.name, STEP_BYTES as u64)
                 .ok()
         };
-        read_body(
-            body,
-            if has_files {
-                CHAT_BYTES_MAX
-            } else {
-                REQUEST_BYTES_MAX
-            },
-            take,
-        )
-        .await
+        read_body(body, most, take).await
     }
 
     /// Reads the body of a stranger. Behind a proxy, strangers cannot be told apart, so the oldest unfinished body gives way to a

@@ -147,6 +147,7 @@ impl FrontDoor {
                         gateway: gateway.clone(),
                         place,
                         stopping: stopping.child_token(),
+                        is_secure: self.tls.is_some(),
                     };
                     clients.spawn(
                         connection.serve(stream, self.tls.as_mut().map(tls::Certificate::acceptor)),
@@ -193,6 +194,7 @@ struct Connection {
     gateway: Gateway,
     place: Arc<Place>,
     stopping: CancellationToken,
+    is_secure: bool,
 }
 
 impl Connection {
@@ -221,7 +223,13 @@ impl Connection {
         }
     }
 
-    fn dispatch(&self, request: Request<Body>) -> BoxFuture<'static, Response> {
+    fn dispatch(&self, mut request: Request<Body>) -> BoxFuture<'static, Response> {
+        if self.is_secure {
+            // A component learns its scheme from this, also behind the leader of another machine.
+            request
+                .headers_mut()
+                .insert("x-forwarded-proto", http::HeaderValue::from_static("https"));
+        }
         let probed = self.gateway.probe(request.uri().path());
         if let Some(answer) = probed.or_else(|| request::constant_answer(&request)) {
             return std::future::ready(answer).boxed();

@@ -1,14 +1,14 @@
 //! One request at the front door. Its token is checked before its body is read, and its answer ends with the token.
 
-use super::limits::{Admitted, Limits, check_shape};
+use super::limits::{Admitted, CHAT_BYTES_MAX, Limits, check_shape};
 use super::places::Place;
 use super::sign_in::{Issuers, SignedIn};
-use crate::connection::{call, failed};
+use crate::connection::{REQUEST_BYTES_MAX, call, failed};
 use crate::dashboard::{self, SignIn};
 use crate::error::RouteError;
 use crate::principal::Principal;
 use crate::runs::{Dialect, openai};
-use crate::{openapi, webhooks};
+use crate::{openapi, served, webhooks};
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
@@ -19,6 +19,7 @@ use http::{Method, Request, StatusCode};
 use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use manes_api::{ApiError, ErrorCode, Scopes, TokenView};
+use manes_engine::content::http::REQUEST_BODY_BYTES_MAX;
 use manes_engine::content::time::rfc3339;
 use manes_runtime::host::{Host, Token};
 use std::sync::Arc;
@@ -100,6 +101,11 @@ impl Entrance {
     ) -> Result<Response, RouteError> {
         let dialect = Dialect::of(head.uri.path());
         let secret = secret(&head.headers)?;
+        let hidden_from_guest = head
+            .uri
+            .path()
+            .starts_with(served::PATH)
+            .then(|| secret.to_owned());
         // No token of the host has a dot.
         let signed_in = match secret.contains('.') && !self.host.manifest().sign_in.is_empty() {
             true => Some(self.issuers.check(&self.host, secret).await?),
@@ -126,15 +132,23 @@ impl Entrance {
             Some(SignedIn { section, user, .. }) => client.signed_in(&section, user),
             None => client,
         });
-        let has_files = dialect.is_some_and(|dialect| dialect != Dialect::Native);
+        let most = match dialect {
+            _ if hidden_from_guest.is_some() => REQUEST_BODY_BYTES_MAX,
+            None | Some(Dialect::Native) => REQUEST_BYTES_MAX,
+            Some(_) => CHAT_BYTES_MAX,
+        };
         let answer = async {
-            let (body, memory) = self
-                .limits
-                .read_of_token(body, &token.view, has_files)
-                .await?;
-            check_shape(&body).map_err(|why| RouteError::new(ErrorCode::TooLarge, why))?;
+            let (body, memory) = self.limits.read_of_token(body, &token.view, most).await?;
+            match &hidden_from_guest {
+                Some(secret) => served::remove_credentials(&mut head, &body, secret)?,
+                None => {
+                    check_shape(&body).map_err(|why| RouteError::new(ErrorCode::TooLarge, why))?
+                }
+            }
             let _turn = match head.method {
-                Method::GET | Method::HEAD => queries.acquire().await.ok(),
+                Method::GET | Method::HEAD if hidden_from_guest.is_none() => {
+                    queries.acquire().await.ok()
+                }
                 _ => None,
             };
             Ok::<_, RouteError>((
@@ -238,7 +252,11 @@ pub(super) fn constant_answer(request: &Request<Body>) -> Option<Response> {
     if !path.starts_with("/v1/") {
         return Some(dashboard::page(path, SignIn::Token));
     }
-    (request.method() == Method::OPTIONS).then(|| preflight(request.headers()))
+    let is_for_guest = path.starts_with(served::PATH)
+        && !request
+            .headers()
+            .contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+    (request.method() == Method::OPTIONS && !is_for_guest).then(|| preflight(request.headers()))
 }
 
 /// True if the route needs no token.
