@@ -6,6 +6,7 @@
 
 pub(crate) mod package;
 pub(crate) mod program;
+mod python;
 
 use crate::language::Language;
 use crate::toolchain::Toolchain;
@@ -77,6 +78,8 @@ pub struct BuildTarget {
     pub project: PathBuf,
     /// The folders of other components' projects.
     others: Vec<PathBuf>,
+    /// The only folders outside its project that the compiler can read, if it is confined.
+    readable: Option<Vec<PathBuf>>,
 }
 
 /// How a component is built.
@@ -114,7 +117,10 @@ impl BuildTarget {
             }
             BuildMethod::Source(source) => project_of(source, &manifest.folder),
         };
+        let is_confined = files.function.is_none()
+            && files.source.and_then(Language::of_source) == Some(Language::Python);
         Some(Self {
+            readable: is_confined.then(|| python::import_folders(&project)),
             name: files.name.to_owned(),
             is_agent: files.is_agent,
             function: files.function.map(str::to_owned),
@@ -200,7 +206,7 @@ impl BuildTarget {
     }
 
     /// True if a change of the file can change the component. Besides its own project, a component can use sources of
-    /// the same language that belong to no other component.
+    /// the same language that belong to no other component, as far as its compiler can read them.
     fn depends_on(&self, file: &Path) -> bool {
         let Some(language) = self.language() else {
             return true;
@@ -218,8 +224,17 @@ impl BuildTarget {
         if language.is_test(file) {
             return false;
         }
-        let is_shared =
-            || language.is_source(file) && !self.others.iter().any(|other| is_inside(file, other));
+        let is_readable = |folders: &Vec<PathBuf>| {
+            let real = file.canonicalize();
+            real.is_ok_and(|real| folders.iter().any(|folder| real.starts_with(folder)))
+        };
+        let is_shared = || {
+            language.is_source(file)
+                && match &self.readable {
+                    Some(folders) => is_readable(folders),
+                    None => !self.others.iter().any(|other| is_inside(file, other)),
+                }
+        };
         (is_inside(file, &self.project) && language.can_read(file)) || is_shared()
     }
 }
@@ -622,12 +637,32 @@ mod tests {
         fs::remove_file(project.folder.path().join("a/helper.py")).unwrap();
         assert_eq!(project.outdated(), ["a"]);
         project.build();
-        // A module that both can import, and a component that another program replaced.
+        // Python can import a module outside its project only after an editable installation.
         project.write("shared/words.py", "1");
-        assert_eq!(project.outdated(), ["a", "b"]);
+        assert_eq!(project.outdated(), [""; 0]);
+        project.write(
+            "a/.venv/lib/python3.14/site-packages/words.pth",
+            "../../../../../shared\n",
+        );
         project.build();
+        project.write("notes.py", "1");
+        assert_eq!(project.outdated(), [""; 0]);
+        project.write("shared/words.py", "22");
+        assert_eq!(project.outdated(), ["a"]);
+        project.build();
+        // A component that another program replaced.
         project.write(".manes/build/b.wasm", "other");
         assert_eq!(project.outdated(), ["b"]);
+    }
+
+    #[test]
+    fn a_module_that_all_can_import_makes_all_outdated() {
+        let project = Project::new(
+            "[capability.a]\nsource = \"a/main.js\"\n[capability.b]\nsource = \"b/main.js\"\n",
+        );
+        project.build();
+        project.write("shared/words.js", "1");
+        assert_eq!(project.outdated(), ["a", "b"]);
     }
 
     #[test]

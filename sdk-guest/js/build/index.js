@@ -10,6 +10,7 @@
 //
 // Errors go to standard error, and the exit code is then 1.
 
+import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join, relative, resolve } from 'node:path';
@@ -32,10 +33,20 @@ async function build() {
   await writeFile(join(folder, 'bundle.js'), code);
 
   const witPath = join(folder, 'used.wit');
-  await writeFile(witPath, usedWorld(await readFile(join(folder, 'world.wit'), 'utf8'), imports));
+  const wit = usedWorld(await readFile(join(folder, 'world.wit'), 'utf8'), imports);
+  await writeFile(witPath, wit);
+
+  // No two snapshots of the engine are equal, so an unused file would seem to change the component.
+  const note = `${out}.digest`;
+  const inputs = JSON.stringify([code, wit, tools.resolve('componentize-qjs')]);
+  const digest = (bytes) => createHash('sha256').update(inputs).update(bytes).digest('hex');
+  const read = (file) => readFile(file).catch(() => '');
+  if (String(await read(note)) === digest(await read(out))) return;
+
   const options = { witPath, world: 'component', jsSource: code, sync: true };
   const { component } = await tools('componentize-qjs').componentize(options);
   await writeFile(out, component);
+  await writeFile(note, digest(component));
 }
 
 function entryText(main, interfaces) {
