@@ -12,7 +12,6 @@ use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::history::CallHistory;
 use manes_format::ids::Digest;
 use manes_format::value::{FunctionType, Value};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, VecDeque};
@@ -67,7 +66,8 @@ pub struct CallText {
 }
 
 /// The call at which a replay has ended, with all its values.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LastCall {
     /// `interface#function`.
     pub function: String,

@@ -1,6 +1,5 @@
 //! The stack of a guest, and which of its frames tells a developer where to look.
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -35,7 +34,8 @@ const LIBRARY_FUNCTIONS: [&str; 10] = [
 ];
 
 /// A function that was running.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Frame {
     /// Its name.
     pub function: String,
