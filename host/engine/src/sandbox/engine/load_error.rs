@@ -106,14 +106,11 @@ pub enum LoadError {
     },
     /// The component was built for WASI 0.3.
     #[error(
-        "the component uses {found} of WASI 0.3, but Manes runs WASI 0.2. Build it against the 0.2 interfaces, without `async func`, \
+        "the component uses the async ABI of WASI 0.3, but Manes runs WASI 0.2. Build it against the 0.2 interfaces, without `async func`, \
          `stream` and `future`. In Rust, use the target wasm32-wasip2 with the crate wasip2 or wstd instead of wasip3; for Spin, use \
          spin-sdk 5; in JavaScript, use `componentize-qjs --sync` or `jco componentize`"
     )]
-    NewerWasi {
-        /// What gives the version away.
-        found: String,
-    },
+    NewerWasi,
     /// The component lacks an export that every agent or capability needs.
     #[error("it does not export {missing}; {help}")]
     Missing {
@@ -128,9 +125,7 @@ impl LoadError {
     /// The error for this message of wasmtime.
     pub(crate) fn invalid(message: String) -> Self {
         if message.contains("component model async") {
-            return Self::NewerWasi {
-                found: "the async ABI".to_owned(),
-            };
+            return Self::NewerWasi;
         }
         Self::Invalid(message)
     }
