@@ -8,7 +8,7 @@ type Test = fn() -> Result<()>;
 #[test]
 fn every_fixture_has_its_test() -> Result<()> {
     // The tests are named by path, so that a removed test is a compiler error.
-    let tested: [(&str, Test); 14] = [
+    let tested: [(&str, Test); 15] = [
         (
             "ask",
             crate::tasks::the_outcomes_are_in_the_order_of_the_tasks,
@@ -45,6 +45,10 @@ fn every_fixture_has_its_test() -> Result<()> {
         ),
         ("shelf", || {
             crate::tools::a_toolbox_lists_its_tools_with_its_folders_and_one_that_fails_hides_no_other();
+            Ok(())
+        }),
+        ("site", || {
+            crate::front_door::served::a_request_is_a_flow_without_the_credentials_of_the_door();
             Ok(())
         }),
         (

@@ -13,6 +13,7 @@ mod protocols;
 mod retries;
 mod review;
 mod runs;
+pub(crate) mod served;
 mod tokens;
 mod transcripts;
 mod webhooks;
