@@ -13,6 +13,7 @@ pub(crate) mod cmd;
 mod compact;
 mod compile;
 mod control;
+mod debugging;
 pub(crate) mod desk;
 mod eval;
 mod follow;
