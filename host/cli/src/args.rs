@@ -383,22 +383,6 @@ pub(crate) enum CliCommand {
     /// Write the documentation pages that are generated from the code
     #[command(hide = true)]
     Reference(ReferenceArgs),
-    /// Compile the component on standard input into a cache; a host starts this for each component
-    #[command(hide = true)]
-    Compile(CompileArgs),
-    /// Print the passages of the file on standard input; a host starts this for the documents that it indexes
-    #[command(hide = true, alias = "read-pdf")]
-    ReadDocument {
-        /// The ending of the file's name
-        #[arg(default_value = "pdf")]
-        ending: String,
-    },
-    /// Print the places of instructions, by the debug information on standard input; a host starts this after a trap
-    #[command(hide = true)]
-    FindLines {
-        /// The addresses of the instructions
-        addresses: Vec<usize>,
-    },
     /// Print a completion script for a shell
     #[command(after_help = "Example: manes completion bash > /etc/bash_completion.d/manes")]
     Completion(CompletionArgs),

@@ -8,31 +8,27 @@ use crate::standby::{self, StandbyRole};
 use crate::{paths, private, shared};
 use manes_build::builder;
 use manes_cluster::SharedLedger;
-use manes_documents::DocumentsFactory;
 use manes_engine::provider::HostProviders;
 use manes_engine::providers::host_providers;
-use manes_engine::sandbox::engine::{Compiler, EngineError, WasmEngine};
+use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::LedgerId;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::{
     EmbeddedLedger, Ledger, LedgerOptions, LedgerReader, OpenError, RollbackPolicy,
 };
-use manes_llm::{EmbedderFactory, ModelFactory};
-use manes_mcp::McpFactory;
-use manes_openapi::OpenApiFactory;
-use manes_runtime::host::{Host, HostError, PreparedManifest, ProtectedFolders};
+use manes_runtime::host::{Host, PreparedManifest, ProtectedFolders};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::proving::CopyProver;
-use manes_runtime::versions::{self, Versions};
 use manes_runtime::workers::Worker;
-use manes_server::verification;
 use manes_system::System;
 use manes_system::disk::RealDisk;
-use std::num::NonZeroU32;
+use manes_wiring::Services;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
+
+pub(crate) use manes_wiring::with_manifest_line;
 
 /// Number of checks whether the copy of a shared ledger has the latest records.
 const COPY_CHECKS: u32 = 100;
@@ -125,32 +121,12 @@ pub(crate) fn missing_ledger_error(folder: &Path) -> anyhow::Error {
 
 /// An engine that caches compiled code in the home folder. Child processes compile the components.
 pub(crate) fn wasm() -> anyhow::Result<WasmEngine> {
-    engine(WasmEngine::new)
+    manes_wiring::engine(&paths::home()?, WasmEngine::new)
 }
 
 /// The same engine, for a command that runs at most one attempt at a time.
 pub(crate) fn small_wasm() -> anyhow::Result<WasmEngine> {
-    engine(WasmEngine::with_small_pool)
-}
-
-fn engine(
-    make: impl Fn(Option<&Path>) -> Result<WasmEngine, EngineError>,
-) -> anyhow::Result<WasmEngine> {
-    let cache = paths::home()?.join("cache");
-    manes_server::private::create_for_code(&cache)?;
-    let wasm = make(Some(&cache))?.with_compiler(Compiler::child(paths::own_executable()?, cache));
-    let Some(text) = std::env::var_os("MANES_MEMORY_MIB").filter(|text| !text.is_empty()) else {
-        return Ok(wasm);
-    };
-    let mib = text
-        .to_str()
-        .and_then(|text| text.parse::<NonZeroU32>().ok());
-    let mib = mib.ok_or_else(|| {
-        usage(format!(
-            "MANES_MEMORY_MIB is {text:?}; write a number of MiB, such as 4096"
-        ))
-    })?;
-    Ok(wasm.with_capacity(|capacity| capacity.with_memory(u64::from(mib.get()) << 20)))
+    manes_wiring::engine(&paths::home()?, WasmEngine::with_small_pool)
 }
 
 /// Reads the manifest.
@@ -186,12 +162,6 @@ pub(crate) fn worker(
     leaving: watch::Receiver<bool>,
 ) -> anyhow::Result<Arc<Worker>> {
     let prover = CopyProver::new(paths::ledger(global), paths::home()?, wasm.clone());
-    let Services {
-        models,
-        mcp,
-        apis,
-        documents,
-    } = services();
     let worker = Worker::new(
         shared::this_host().to_string(),
         wasm.clone(),
@@ -199,10 +169,7 @@ pub(crate) fn worker(
         leaving,
     )?
     .with_prover(Arc::new(prover))
-    .with_services(
-        global.manifest.clone(),
-        vec![models.clone(), mcp.clone(), apis.clone(), documents.clone()],
-    );
+    .with_services(global.manifest.clone(), services().all());
     Ok(Arc::new(worker))
 }
 
@@ -276,17 +243,14 @@ async fn start(
         Arc::new(ledger(global, RollbackPolicy::Refuse).await?)
     };
     drop(opening);
-    if let (Some(version), HostProject::Deployed) = (Versions::read(&ledger)?.active, project) {
-        let stored = versions::project(&ledger, &version.project)
-            .and_then(|stored| manifest.with_project(stored));
-        let mut stored =
-            stored.map_err(|why| usage(format!("cannot run version {}: {why}", version.number)))?;
+    if project == HostProject::Deployed
+        && let Some((number, mut stored)) = manes_wiring::deployed(&ledger, &manifest)?
+    {
         if taken_over.is_some() {
             stored.drop_missing_folders();
         }
         print_note!(
-            "running version {} from the ledger; changed files take effect with `manes deploy`",
-            version.number
+            "running version {number} from the ledger; changed files take effect with `manes deploy`"
         );
         manifest = Arc::new(stored);
     } else if let Some(shared) = taken_over {
@@ -306,14 +270,7 @@ async fn start(
         wasm,
         system,
         manifest.clone(),
-        prepared
-            .with_own(own)
-            .with_providers(providers)
-            .with_native(services().models.clone())
-            .with_embedders(Arc::new(EmbedderFactory))
-            .with_native(services().mcp.clone())
-            .with_native(services().apis.clone())
-            .with_native(services().documents.clone()),
+        services().add_to(prepared.with_own(own).with_providers(providers)),
     )
     .await;
     started.map_err(|error| with_manifest_line(&manifest, error))
@@ -325,45 +282,17 @@ pub(crate) fn providers(wasm: &WasmEngine) -> Arc<HostProviders> {
     Arc::new(host_providers(wasm))
 }
 
-/// The services outside that the manifests of this process use.
-#[derive(Debug)]
-pub(crate) struct Services {
-    pub(crate) models: Arc<ModelFactory>,
-    pub(crate) mcp: Arc<McpFactory>,
-    pub(crate) apis: Arc<OpenApiFactory>,
-    pub(crate) documents: Arc<DocumentsFactory>,
-}
-
 static SERVICES: OnceLock<Services> = OnceLock::new();
 
 /// The services of this process.
 pub(crate) fn services() -> &'static Services {
-    SERVICES.get_or_init(|| Services {
-        models: Arc::new(paths::home().map_or_else(
-            |_| ModelFactory::default(),
-            |home| ModelFactory::with_home(&home),
-        )),
-        mcp: Arc::new(paths::home().map(McpFactory::with_home).unwrap_or_default()),
-        apis: Arc::default(),
-        documents: Arc::new(DocumentsFactory {
-            home: paths::home().ok(),
-            program: paths::own_executable().unwrap_or_default(),
-        }),
-    })
+    SERVICES.get_or_init(|| Services::new(paths::home().ok().as_deref()))
 }
 
 /// Ends the programs that this process has started.
 pub(crate) async fn close_services() {
     if let Some(services) = SERVICES.get() {
-        services.mcp.close().await;
-    }
-}
-
-/// Adds the line of the manifest that an error is about.
-pub(crate) fn with_manifest_line(manifest: &Manifest, error: HostError) -> anyhow::Error {
-    match manes_server::with_manifest_line(manifest, &error) {
-        Some(text) => anyhow::Error::msg(text),
-        None => error.into(),
+        services.close().await;
     }
 }
 
@@ -377,7 +306,7 @@ pub(crate) async fn ledger(
     }
     let folder = paths::ledger(global);
     let home = paths::home()?;
-    check_not_shared(&folder)?;
+    manes_wiring::paths::check_not_shared(&home, &folder)?;
     let open = || {
         let options = LedgerOptions {
             accept,
@@ -396,32 +325,6 @@ pub(crate) async fn ledger(
     let ledger = ledger.map_err(|error| ledger_failure(&folder, error))?;
     private::remove_access_of_others(&folder);
     Ok(ledger)
-}
-
-/// Refuses to write a folder whose ledger is on a server, because the two would diverge.
-fn check_not_shared(folder: &Path) -> anyhow::Result<()> {
-    let (Ok(copies), Ok(folder)) = (paths::copies()?.canonicalize(), folder.canonicalize()) else {
-        return Ok(());
-    };
-    let name = |copy: &Path| copy.file_name().unwrap_or_default().display().to_string();
-    if folder.starts_with(&copies) {
-        return Err(usage(format!(
-            "{} is this machine's copy of a shared ledger; to write to the ledger, use --ledger \
-             nats://HOST:PORT/{}",
-            folder.display(),
-            name(&folder)
-        )));
-    }
-    let keystore = Keystore::new(&paths::home()?, Arc::new(RealDisk));
-    let written = verification::ledger_in_checkpoint(&folder).and_then(|id| keystore.folder(&id));
-    match written.filter(|written| written.starts_with(copies)) {
-        Some(written) => Err(usage(format!(
-            "the ledger in {} was copied to a server; use it with --ledger nats://HOST:PORT/{}",
-            folder.display(),
-            name(&written)
-        ))),
-        None => Ok(()),
-    }
 }
 
 /// Checks the first digits of an id. Four are required, so that an empty variable in a script never

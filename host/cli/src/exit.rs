@@ -93,6 +93,7 @@ pub(crate) fn of(error: &anyhow::Error) -> CommandExit {
     }
     match error.downcast_ref::<ErrorWithCode>() {
         Some(coded) => coded.exit,
+        None if error.is::<manes_wiring::Misconfigured>() => CommandExit::Usage,
         // A block changed after its host verified it.
         None if error.chain().any(is_damaged) => CommandExit::Unverified,
         None => CommandExit::Failed,

@@ -35,9 +35,9 @@ use std::process::ExitCode;
 use tracing_appender::non_blocking::WorkerGuard;
 
 fn main() -> ExitCode {
-    // Each turn of a native program starts this, so it comes before the costly parser of arguments.
-    if std::env::args_os().skip(1).eq([manes_process::RUNNER]) {
-        return manes_process::run_cell();
+    // Each turn of a native program starts a helper, so this comes before the costly parser of arguments.
+    if let Some(exit) = manes_wiring::helpers::run() {
+        return exit;
     }
     let cli = invocation::parse();
     let _log = log(cli.global.verbose, &cli.command);
@@ -129,14 +129,6 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         }
         CliCommand::Eval(args) => commands::test::eval::eval(global, &args).await,
         CliCommand::Reference(args) => commands::reference::reference(global, &args),
-        CliCommand::Compile(args) => Ok(commands::compile::compile(&args)),
-        CliCommand::ReadDocument { ending } => {
-            Ok(manes_documents::serve_reader(&ending).map(|()| CommandExit::Done)?)
-        }
-        CliCommand::FindLines { addresses } => {
-            Ok(manes_engine::sandbox::engine::lines::serve(&addresses)
-                .map(|()| CommandExit::Done)?)
-        }
         CliCommand::Schema => Ok(commands::completion::schema()),
         CliCommand::Mcp => commands::mcp::mcp(global).await,
         CliCommand::Tools(args) => commands::tools::tools(global, args).await,

@@ -6,8 +6,9 @@ use anyhow::Context as _;
 use manes_cluster::{AddressError, SharedAddress};
 use manes_ledger::LedgerOptions;
 use manes_runtime::manifest::text_file;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+
+pub(crate) use manes_wiring::paths::home;
 
 /// The ledger's folder: `--ledger`, else `ledger` in the manifest, else `.manes/ledger` beside the
 /// manifest. For a shared ledger, it is the folder of this host's copy.
@@ -18,7 +19,7 @@ pub(crate) fn ledger(global: &Global) -> PathBuf {
     global.ledger.clone().unwrap_or_else(|| {
         let manifest_folder = global.manifest.parent().unwrap_or_else(|| Path::new(""));
         let ledger = ledger_in_manifest(&global.manifest);
-        manifest_folder.join(ledger.unwrap_or_else(|| Path::new(".manes").join("ledger")))
+        manifest_folder.join(ledger.unwrap_or_else(|| manes_wiring::paths::LEDGER.into()))
     })
 }
 
@@ -61,36 +62,12 @@ fn ledger_in_manifest(manifest: &Path) -> Option<PathBuf> {
 
 /// The folder for this machine's copies of shared ledgers.
 pub(crate) fn copies() -> anyhow::Result<PathBuf> {
-    Ok(home()?.join("copies"))
-}
-
-/// The folder for private keys, stored heads, sockets and compiled code: `MANES_HOME`, else the
-/// user's data folder.
-pub(crate) fn home() -> anyhow::Result<PathBuf> {
-    let set = |name: &str| {
-        std::env::var_os(name)
-            .filter(|value| !value.is_empty())
-            .map(PathBuf::from)
-    };
-    set("MANES_HOME")
-        .or_else(|| set("XDG_DATA_HOME").map(|data| data.join("manes")))
-        .or_else(|| set("HOME").map(|home| home.join(".local").join("share").join("manes")))
-        .context("neither MANES_HOME nor HOME is set; set MANES_HOME to a folder for keys")
+    Ok(home()?.join(manes_wiring::paths::COPIES))
 }
 
 /// The control socket of the host that runs on a ledger; `None` if the ledger does not exist.
-///
-/// The socket is named after the folder's device and inode, not after its path: two containers can
-/// have different ledgers at the same path and share a home.
 pub(crate) fn control_socket(ledger: &Path) -> anyhow::Result<Option<PathBuf>> {
-    let Ok(found) = ledger.metadata() else {
-        return Ok(None);
-    };
-    Ok(Some(home()?.join("control").join(format!(
-        "{:x}-{:x}.sock",
-        found.dev(),
-        found.ino()
-    ))))
+    Ok(manes_wiring::paths::control_socket(&home()?, ledger))
 }
 
 /// The running program.

@@ -71,18 +71,30 @@ pub(crate) struct Checked {
 
 impl Checked {
     pub(crate) async fn record(self, host: &Arc<Host>) -> Result<Submitted, RouteError> {
-        let has_thread = self.submission.content.extensions.contains_key(THREAD);
-        let receipt = host.submit_turn(self.submission).await?;
-        if has_thread && host.manifest().chat.withdraw {
-            host.withdraw_before(receipt.flow).await?;
-            tokio::spawn(withdraw_later(host.clone(), receipt));
-        }
+        let receipt = submit_turn(host, self.submission).await?;
         let known = receipt.new.then(|| Subscriptions {
             results: host.manifest().results.clone(),
             routes: self.routes,
         });
         Ok(Submitted { receipt, known })
     }
+}
+
+/// Records an event. If the manifest says so, it withdraws the open questions of its thread.
+///
+/// # Errors
+/// As for [`Host::submit`].
+pub async fn submit_turn(
+    host: &Arc<Host>,
+    submission: Submission,
+) -> Result<SubmissionReceipt, HostError> {
+    let has_thread = submission.content.extensions.contains_key(THREAD);
+    let receipt = host.submit_turn(submission).await?;
+    if has_thread && host.manifest().chat.withdraw {
+        host.withdraw_before(receipt.flow).await?;
+        tokio::spawn(withdraw_later(host.clone(), receipt));
+    }
+    Ok(receipt)
 }
 
 /// An earlier turn that still runs may ask people after this message has arrived.

@@ -63,7 +63,7 @@ pub use dashboard::Dashboard;
 pub use door::limits::check_shape;
 pub use door::{DoorOptions, FrontDoor, Gateway, LeaderDoor, StandbyDoor, TlsFiles};
 pub use error::{RouteError, text, with_manifest_line};
-pub use events::{WaitEnd, random_id, wait};
+pub use events::{WaitEnd, random_id, submit_turn, wait};
 pub use exported::exported_api;
 pub use ids::{find, find_flow};
 pub use keys::keys;

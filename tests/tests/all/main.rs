@@ -18,6 +18,7 @@ mod csv;
 mod dashboard;
 mod divergence;
 mod docs;
+mod embed;
 mod files;
 #[cfg(target_os = "linux")]
 mod fresh_memory;

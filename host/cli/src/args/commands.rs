@@ -574,14 +574,6 @@ pub(crate) struct ExplainArgs {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct CompileArgs {
-    /// The folder for compiled code
-    pub(crate) cache: PathBuf,
-    /// Size of the component in bytes
-    pub(crate) bytes: usize,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct CompletionArgs {
     pub(crate) shell: clap_complete::Shell,
 }

@@ -4,7 +4,6 @@ pub(crate) mod agents;
 pub(crate) mod answer;
 pub(crate) mod backup;
 pub(crate) mod compact;
-pub(crate) mod compile;
 pub(crate) mod completion;
 pub(crate) mod copy;
 pub(crate) mod dashboard;

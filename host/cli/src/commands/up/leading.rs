@@ -14,15 +14,14 @@ use anyhow::Context as _;
 use manes_cluster::{RemoteListener, SharedLedger};
 use manes_ledger::{LedgerError, SharedLogError};
 use manes_runtime::host::Host;
-use manes_runtime::schedules;
+use manes_server::FrontDoor;
 use manes_server::socket::{self, ClientListener};
-use manes_server::{FrontDoor, notify};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::DuplexStream;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 
 /// Time limit for telling clients that the host has stopped.
 const FAREWELL: Duration = Duration::from_secs(1);
@@ -211,14 +210,7 @@ async fn background_work(
         }
     };
     // In a task of its own, so that signals never wait for it.
-    let mut tasks = JoinSet::new();
-    let submitting = host.clone();
-    tasks.spawn(async move { schedules::run(&submitting).await });
-    tasks.spawn(manes_runtime::retention::run(
-        host.clone(),
-        paths::ledger(global),
-    ));
-    tasks.spawn(notify::run(host.clone(), public_url));
+    let mut tasks = manes_wiring::duties(host, paths::ledger(global), public_url);
     let scheduled = async {
         let _stopped = tasks.join_next().await;
         std::future::pending().await

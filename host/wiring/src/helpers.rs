@@ -1,0 +1,37 @@
+//! The work for which a host starts its own executable again. Each of these processes reads untrusted input under its own limits, or
+//! confines a program.
+
+use manes_engine::sandbox::engine::{self, lines};
+use std::ffi::OsString;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::ExitCode;
+
+/// Does the work of a helper, if the arguments of this process ask for that.
+#[must_use]
+pub fn run() -> Option<ExitCode> {
+    let args: Vec<OsString> = std::env::args_os().skip(1).collect();
+    let (command, args) = args.split_first()?;
+    let number = |text: &OsString| text.to_str()?.parse::<usize>().ok();
+    let text = |error: std::io::Error| error.to_string();
+    let done = match (command.to_str()?, args) {
+        (manes_process::RUNNER, []) => return Some(manes_process::run_cell()),
+        ("compile", [cache, bytes]) => engine::serve(Path::new(cache), number(bytes)?),
+        (lines::COMMAND, addresses) => {
+            lines::serve(&addresses.iter().map(number).collect::<Option<Vec<_>>>()?).map_err(text)
+        }
+        ("read-document" | "read-pdf", []) => manes_documents::serve_reader("pdf").map_err(text),
+        ("read-document" | "read-pdf", [ending]) => {
+            manes_documents::serve_reader(ending.to_str()?).map_err(text)
+        }
+        _ => return None,
+    };
+    Some(done.map_or_else(
+        |why| {
+            // The host reads this, unless it is gone.
+            let _written = writeln!(std::io::stderr(), "{why}");
+            ExitCode::FAILURE
+        },
+        |()| ExitCode::SUCCESS,
+    ))
+}
