@@ -1,5 +1,7 @@
 // The ways in which a handler can fail, and the failure that the host gets for each of them.
 
+import { printStack, SHOW_STACK } from './stacks.js';
+
 /** The event cannot be handled. A later attempt would not help. */
 export class Reject extends Error {
   name = 'Reject';
@@ -48,6 +50,7 @@ export function call(host, ...args) {
     return host(...args);
   } catch (error) {
     const { tag, val } = error.payload ?? {};
+    if (val === SHOW_STACK) printStack();
     if (tag === 'conflict') throw new Conflict(val);
     throw tag ? new CallError(tag, val) : error;
   }

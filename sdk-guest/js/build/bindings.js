@@ -128,6 +128,7 @@ class Bindings {
     return {
       params: params.map(({ name, type }) => [camel(name), this.valueType(type)]),
       result: this.valueType(outcome ? outcome.ok : result) ?? undefined,
+      ...(outcome && { canFail: true }),
     };
   }
 

@@ -2,6 +2,7 @@
 //
 // The engine reads and returns a `u32` as a signed number, and stops at half of a surrogate pair.
 
+import { printStack, SHOW_STACK_ID } from '../stacks.js';
 import { argumentsOf, check, resultOf } from '../values.js';
 
 function toEngine(value, type, must) {
@@ -16,6 +17,7 @@ const fromEngine = (value, type) => (type === 'u32' ? value >>> 0 : value);
 export const imported = (name, types, call) =>
   function checked(...given) {
     const result = call.apply(this, argumentsOf(name, types, given, toEngine));
+    if (name === 'start' && types.result === 'u64' && result === SHOW_STACK_ID) printStack();
     return resultOf(name, types, result, fromEngine);
   };
 

@@ -2,9 +2,9 @@
 // `exportToolbox`, or `exportEffects` and `exportInterface`.
 
 import './globals.js'; // first, because the modules of the author may use them while they are loaded
-import { log } from '../index.js';
 import { dispatch } from '../dispatch.js';
 import { failure, isFailure } from '../errors.js';
+import { printTrace } from '../stacks.js';
 import { outputOf } from '../toolbox.js';
 import { exported } from './calls.js';
 import { received, sent } from './events.js';
@@ -22,7 +22,7 @@ export function exportAgent({ default: agent }) {
       try {
         return run(() => dispatch(agent, received(event))).map(sent);
       } catch (error) {
-        if (error instanceof Error && !isFailure(error)) log.debug(error.stack);
+        if (error instanceof Error && !isFailure(error)) printTrace(error);
         throw failure(error);
       }
     },
@@ -61,7 +61,7 @@ export function exportToolbox({ default: toolbox }) {
         try {
           return outputOf(run(() => toolbox.call(name, JSON.parse(given), key)));
         } catch (error) {
-          if (error instanceof Error && !isFailure(error)) log.debug(error.stack);
+          if (error instanceof Error && !isFailure(error)) printTrace(error);
           const { val } = failure(error);
           throw { tag: 'failed', val: val.reason ?? val };
         }
@@ -81,7 +81,17 @@ export function exportInterface(name, types, functions) {
   const calls = Object.entries(types).map(([key, signature]) => {
     if (typeof functions[key] !== 'function')
       throw new TypeError(`the module does not implement ${name}.${key}, which wit declares`);
-    const call = (...given) => run(() => functions[key](...given));
+    const call = (...given) => {
+      try {
+        return run(() => functions[key](...given));
+      } catch (error) {
+        if (signature.canFail || !(error instanceof Error)) throw error;
+        // The engine traps now. The host shows a thrown text in place of the engine's own message.
+        printTrace(error);
+        const { val } = failure(error);
+        throw val.reason ?? val;
+      }
+    };
     return [key, exported(`${name}.${key}`, signature, call)];
   });
   return Object.fromEntries([...classes, ...calls]);

@@ -19,7 +19,7 @@ export function installStackTraces() {
     if (message !== error.message) error.message = message;
     const frames = sites.filter((site) => !site.isNative() && site.getLineNumber()).map(frame);
     // The frames of the SDK are of no use to an author, if there are others.
-    const own = frames.filter((text) => !/\((\.manes\/|bundle:)/.test(text));
+    const own = frames.filter((text) => !/\(((\.\.\/)*\.manes\/|bundle:)/.test(text));
     return [`${error.name}: ${message}`, ...(own.length > 0 ? own : frames)].join('\n');
   };
 }

@@ -4,6 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { sent } from '../component/events.js';
 import { isFailure, Reject } from '../errors.js';
 import { log } from '../index.js';
+import { printTrace } from '../stacks.js';
 import { activation, warnOnce } from '../program/activation.js';
 import { lastSteps } from '../program/ending.js';
 import { described, failureOf } from '../program/failure.js';
@@ -108,7 +109,7 @@ export class Ending {
   fail(error) {
     if (this.#isStoring) return;
     if (error instanceof Error && !isFailure(error)) {
-      log.debug(String(error.stack));
+      printTrace(error);
       keepOwnFrames(error);
     }
     if (!this.#draft) this.report('err', failureOf(error));

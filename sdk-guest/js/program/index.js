@@ -5,6 +5,7 @@ import { received, sent } from '../component/events.js';
 import { isFailure, Reject } from '../errors.js';
 import { hasStored } from './frameworks/stored.js';
 import { log } from '../index.js';
+import { printTrace } from '../stacks.js';
 import { activation } from './activation.js';
 import { finishBackground } from './background.js';
 import { lastSteps } from './ending.js';
@@ -82,7 +83,7 @@ function handle(libraries, event) {
     const { extensions = {} } = activation;
     return [sent({ ...draft, extensions })];
   } catch (error) {
-    if (error instanceof Error && !isFailure(error)) log.debug(String(error.stack));
+    if (error instanceof Error && !isFailure(error)) printTrace(error);
     throw failureOf(error);
   } finally {
     stdout.flush();

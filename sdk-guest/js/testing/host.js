@@ -12,3 +12,6 @@ export function write(level, message, fields) {
   if (state.lines > state.linesBefore)
     logs.push({ level, message, fields: Object.fromEntries(fields) });
 }
+
+/** @param {string} text */
+export const writeError = (text) => write('error', text, []);

@@ -76,7 +76,7 @@ export {};
   );
   const order = { record: { orderId: 'u64' } };
   const state = { variant: { open: null, sent: order } };
-  const findFirst = { params: [['new', { option: state }]], result: order };
+  const findFirst = { params: [['new', { option: state }]], result: order, canFail: true };
   const text = JSON.stringify(findFirst);
   assert.ok(imports.includes(`imported('findFirst', ${text}, host.findFirst);`));
   assert.ok(imports.endsWith('export { delete_ as delete };\n'));

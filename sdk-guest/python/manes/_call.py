@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from manes import _failure
+from manes import _failure, _stacks
 
 #: True in a component and in a native program, and False in a unit test.
 HAS_HOST = sys.platform == "wasi" or "manes_native.interfaces" in sys.modules
@@ -62,4 +62,6 @@ def call(function: Callable[..., Any], *arguments: Any) -> Any:
         return function(*arguments)
     except Err as error:
         failure = _FAILURES[type(error.value).__name__]
+        if error.value.value == _stacks.SHOW_STACK:
+            _stacks.print_stack()
         raise failure(error.value.value) from None

@@ -20,7 +20,7 @@ class Call:
         host = _started.relay_calls
         if host is None:
             raise RuntimeError("a unit test has no host, so the functions of relay need a mock")
-        self._id: int = host.start(host.Request(model, host.Format[format.upper()], betas, body))
+        self._id: int = _started.start(host, host.Request(model, host.Format[format.upper()], betas, body))
         self.is_streamed = is_streamed
         self.is_open = True
 

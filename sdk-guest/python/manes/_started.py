@@ -6,6 +6,7 @@ interface is None. Its users then make the call that waits, which a test can rep
 
 from typing import TYPE_CHECKING, Any
 
+from manes import _stacks
 from manes._call import HAS_HOST, call, interface
 
 if TYPE_CHECKING:
@@ -29,6 +30,14 @@ relay_calls = _optional("relay_calls")
 waiting: "dict[int, asyncio.Future[None]]" = {}
 #: Calls that ``next`` has reported while no task awaited them, such as a stream between two reads.
 reported: set[int] = set()
+
+
+def start(functions: Any, *arguments: Any) -> int:
+    """Starts a call of an interface, and returns its id."""
+    call_id: int = functions.start(*arguments)
+    if call_id == _stacks.SHOW_STACK_ID:
+        _stacks.print_stack()
+    return call_id
 
 
 def report(call_id: int) -> None:
@@ -59,7 +68,7 @@ async def result(functions: Any, *arguments: Any) -> Any:
     """Makes a call with ``start`` and ``finish`` of an interface. Other tasks run in between."""
     import asyncio
 
-    call_id = functions.start(*arguments)
+    call_id = start(functions, *arguments)
     try:
         await ready(call_id)
     except asyncio.CancelledError:

@@ -74,7 +74,7 @@ def _start_all(calls: Sequence[tuple[str, dict[str, Any]]]) -> list[Callable[[],
     # A program that has replaced `call` gets all calls.
     if len(calls) == 1 or host is None or call is not _own_call:
         return [partial(call, name, arguments) for name, arguments in calls]
-    ids = [host.start(name, _data.write(arguments)) for name, arguments in calls]
+    ids = [_started.start(host, name, _data.write(arguments)) for name, arguments in calls]
     return [partial(lambda each: _output(_call(host.finish, each)), each) for each in ids]
 
 

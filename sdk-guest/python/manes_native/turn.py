@@ -7,6 +7,7 @@ from importlib.util import decode_source
 from pathlib import Path
 from typing import Any, NoReturn
 
+from manes import _stacks
 from manes._component import events
 from manes._failure import Retry
 from manes._program import activation, databases, entry, failures, kept, keyboard, keys, scripts, turn, withheld
@@ -39,7 +40,7 @@ def serve(plan: dict[str, Any], descriptor: int, notes: list[str]) -> NoReturn:
         if not channel.is_open():
             # The program has forked this process.
             raise
-        failure = failures.judge(error, activation.own_files)
+        failure = failures.report(error, activation.own_files)
         if isinstance(failure, Retry):
             end = {"Err": {"Retry": {"reason": str(failure), "after_ms": failure.delay_ms}}}
         else:
@@ -80,7 +81,7 @@ def _handle(plan: dict[str, Any]) -> list[object]:
 def _enter_project(plan: dict[str, Any], top: str) -> None:
     os.chdir(plan["project"])
     project = os.getcwd()
-    activation.root = f"{project}/"
+    activation.root = _stacks.root = f"{project}/"
     activation.own_files = _Below(f"{top}/", tuple(os.path.join(top, each, "") for each in plan["needs"]))
     turn.own_state.update(plan["own_state"])
     turn.required_ids = plan["required_ids"]

@@ -4,6 +4,7 @@ package failure
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -36,7 +37,11 @@ func Of(err error) error {
 	return err
 }
 
-// Panic describes a panic and its place in the source. Call it in the deferred function that recovers.
+// traceMax limits the stack of a panic, because the host keeps 4 KiB of standard error.
+const traceMax = 3000
+
+// Panic writes the stack of a panic to standard error, and describes the panic with its place in the source.
+// Call it in the deferred function that recovers.
 func Panic(reason any) error {
 	text := fmt.Sprint(reason)
 	if err, ok := reason.(error); ok {
@@ -48,16 +53,29 @@ func Panic(reason any) error {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		module = info.Main.Path
 	}
-	for {
-		frame, more := frames.Next()
+	trace, isPlaced := fmt.Sprintf("panic: %.400s\n", text), false
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
 		// The panic can come from a package that the author's code called.
-		rest, own := strings.CutPrefix(frame.Function, module)
-		own = own && module != "" && (rest[0] == '.' || rest[0] == '/')
-		if own || place == "" && !strings.HasPrefix(frame.Function, "runtime.") {
-			place = fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
+		own := module != "" && isIn(module, frame)
+		if !isPlaced && (own || place == "" && !isIn("runtime", frame)) {
+			place, isPlaced = fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line), own
 		}
-		if own || !more {
-			return fmt.Errorf("panic: %s (%s)", text, place)
+		// The SDK calls the author's code through this package.
+		if isPlaced && isIn("manes/abi", frame) {
+			break
+		}
+		if len(trace) < traceMax && (own || !isIn("runtime", frame) && !isIn("reflect", frame) && !isIn("manes", frame)) {
+			file := strings.TrimPrefix(frame.File, module+"/")
+			trace += fmt.Sprintf("    at %s (%s:%d)\n", frame.Function, file, frame.Line)
 		}
 	}
+	fmt.Fprint(os.Stderr, trace)
+	return fmt.Errorf("panic: %s (%s)", text, place)
+}
+
+// isIn reports whether a function belongs to a package, or to one below it.
+func isIn(path string, frame runtime.Frame) bool {
+	return strings.HasPrefix(frame.Function, path+".") || strings.HasPrefix(frame.Function, path+"/")
 }

@@ -17,3 +17,6 @@ export function config(key) {
 
 /** @type {(level: string, message: string, fields: string[][]) => void} */
 export const write = (level, message, fields) => send({ log: [pascal(level), message, fields] });
+
+/** @param {string} text */
+export const writeError = (text) => send({ stderr: text });

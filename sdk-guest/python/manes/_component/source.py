@@ -12,6 +12,7 @@ from typing import NoReturn, TypeVar
 
 import componentize_py_runtime as runtime
 
+from manes import _stacks
 from manes._component import archive
 
 _Kind = TypeVar("_Kind")
@@ -25,6 +26,7 @@ class Source:
         self._project = next(
             folder for folder in sys.path if os.path.isfile(os.path.join(folder, path))
         )
+        _stacks.root = f"{self._project}/"
 
     def load(self, kind: type[_Kind], hint: str = "") -> _Kind:
         """Imports the file, and returns the agent, capability or toolbox that it defines.
@@ -48,7 +50,8 @@ class Source:
         return next(iter(found.values()))
 
     def explain(self, error: Exception) -> str:
-        """Returns the type, the message and the place of a mistake of the author."""
+        """Prints the traceback of a mistake of the author, and returns its type, message and place."""
+        _stacks.print_traceback(error)
         text = f"{type(error).__name__}: {error}"
         if isinstance(error, ModuleNotFoundError):
             text += "; import it at the top of the file, because a component has no files"

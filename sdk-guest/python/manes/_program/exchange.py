@@ -95,7 +95,7 @@ def send(request: Request) -> Answer:
             return _of_model(route, relayed, relayed.read())
         if answer := _own_answer(request):
             return answer
-        call_id = _started.http_calls.start(_plain(request))
+        call_id = _started.start(_started.http_calls, _plain(request))
         if request.timeout is not None:
             _wait(call_id, request.timeout)
         return _of_server(call(_started.http_calls.finish, call_id))

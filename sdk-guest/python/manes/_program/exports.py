@@ -35,7 +35,7 @@ class Exports:
             result = entry.run(program["module"], program["function"], events.from_host(event))
             return [events.to_host(result)] if result else []
         except BaseException as error:
-            failure = failures.judge(error, program["texts"])
+            failure = failures.report(error, program["texts"])
         finally:
             for stream in (sys.stdout, sys.stderr):
                 stream.flush()

@@ -4,6 +4,7 @@ import os
 import traceback
 from collections.abc import Container, Iterator
 
+from manes import _stacks
 from manes._failure import Reject, Retry, Unavailable
 from manes._program import activation, settings
 from manes._program.exchange import ERROR_HEADER
@@ -14,6 +15,13 @@ _HINTS: dict[type[BaseException], str] = {
     EOFError: "the standard input of a script has only the data of the event; for a chat, add `args = []`",
 }
 _OF_STORES = ("aget", "aput", "asearch", "put", "search")
+
+
+def report(error: BaseException, own_files: Container[str]) -> Reject | Retry:
+    """Prints the traceback of an exception that the SDK does not define, and judges it."""
+    if not isinstance(error, Reject | Retry):
+        _stacks.print_traceback(error)
+    return judge(error, own_files)
 
 
 def judge(error: BaseException, own_files: Container[str]) -> Reject | Retry:
