@@ -23,11 +23,14 @@ use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
 use request::Address;
 use std::time::Duration;
+use tokio::time::sleep;
 
 /// The beginning of the addresses of components.
 pub(crate) const PATH: &str = "/v1/http/";
 /// The longest time for which a client waits.
 const WAIT_MAX: Duration = Duration::from_secs(300);
+/// The time after which a flow with several agents is first searched for its response.
+const FIRST_LOOK: Duration = Duration::from_millis(20);
 
 /// The route for all methods and paths of the components, which the OpenAPI file cannot describe.
 pub(crate) fn router(state: HostState) -> Router {
@@ -65,30 +68,43 @@ async fn serve(
         wait_ms: None,
     };
     let agent = server(&state.host.manifest(), topic)?;
+    let advice = match event.id {
+        Some(_) => "a request with the same Idempotency-Key waits for it again",
+        None => "GET /v1/flows/FLOW shows its response later",
+    };
     let submitted = events::record(&state.host, &client, event).await?;
     let (host, receipt) = (&state.host, submitted.receipt);
     let unfinished = |why: &str| {
-        let message = format!(
-            "flow {} {why}, and goes on; a request with the same Idempotency-Key waits for it again",
-            receipt.flow.short()
-        );
+        let message = format!("flow {} {why}, and goes on; {advice}", receipt.flow.short());
         (
             StatusCode::GATEWAY_TIMEOUT,
             RouteError::new(ErrorCode::TooSlow, message),
         )
             .into_response()
     };
-    let answer = async {
-        tokio::select! {
-            ended = host.flow_ended(&receipt) => ended?,
-            Ok(()) = host.flow_needs_answer(&receipt) => return Ok(unfinished("waits for people")),
-            () = tokio::time::sleep(WAIT_MAX) => return Ok(unfinished("has not ended in time")),
+    let look = || emitted(&state, &submitted, &agent, topic);
+    // Other agents can listen to the request or the response, and the client does not wait for them.
+    let early = async {
+        let mut pause = FIRST_LOOK;
+        loop {
+            sleep(pause).await;
+            if look().await.is_ok() {
+                break;
+            }
+            pause += pause / 2;
         }
-        response::for_client(
-            emitted(&state, submitted, agent, topic).await?,
-            &address,
-            &head,
-        )
+    };
+    let answer = async {
+        let open = tokio::select! {
+            ended = host.flow_ended(&receipt) => ended.map(|()| None)?,
+            () = early, if has_listeners(&submitted, topic) => None,
+            Ok(()) = host.flow_needs_answer(&receipt) => Some("waits for people"),
+            () = sleep(WAIT_MAX) => Some("has not ended in time"),
+        };
+        match (look().await, open) {
+            (Err(_), Some(why)) => Ok(unfinished(why)),
+            (response, _) => response::for_client(response?, &address, &head),
+        }
     };
     Ok(([("manes-flow", receipt.flow.to_string())], answer.await).into_response())
 }
@@ -111,14 +127,25 @@ fn server(manifest: &Manifest, topic: &Topic) -> Result<String, RouteError> {
     }
 }
 
-/// The response in a flow that has ended.
+/// True if the flow may involve other agents than its server.
+fn has_listeners(submitted: &Submitted, topic: &Topic) -> bool {
+    submitted.known.as_ref().is_none_or(|known| {
+        let of_response = response_topic(topic.as_ref())
+            .parse()
+            .map_or(0, |topic| known.routes.subscribers(&topic).len());
+        known.routes.subscribers(topic).len() + of_response > 1
+    })
+}
+
+/// The response among the durable records of a flow.
 async fn emitted(
     state: &HostState,
-    Submitted { receipt, known }: Submitted,
-    agent: String,
+    submitted: &Submitted,
+    agent: &str,
     topic: &Topic,
 ) -> Result<content::Response, RouteError> {
     let topic = response_topic(topic.as_ref());
+    let (receipt, known, agent) = (submitted.receipt, submitted.known.clone(), agent.to_owned());
     let read = move |ledger: &_| {
         let record = match known {
             Some(known) => query::gather_from(ledger, receipt.flow, receipt.index, known)?,

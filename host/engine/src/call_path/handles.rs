@@ -3,6 +3,7 @@
 
 use crate::abort::AbortReason;
 use crate::limits::LimitKey;
+use crate::provider::EXCHANGE;
 use manes_format::value::Handle;
 use wasmtime::Result;
 
@@ -34,9 +35,12 @@ impl HandleTable {
         self.all().find(|handle| handle.provider != provider)
     }
 
-    /// The live handles.
+    /// The live handles of providers. Those of an exchange are a part of the guest, which builds them again when it continues.
     pub fn all(&self) -> impl Iterator<Item = &Handle> {
-        self.slots.iter().flatten()
+        self.slots
+            .iter()
+            .flatten()
+            .filter(|handle| handle.provider != EXCHANGE)
     }
 
     /// The number of live handles.

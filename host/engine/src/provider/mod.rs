@@ -49,6 +49,8 @@ use std::sync::Arc;
 
 /// The name of the WASI provider.
 pub const WASI: &str = "wasi";
+/// Stands for the provider in the handles of a server's request and response. No section can have this name.
+pub(crate) const EXCHANGE: &str = ":exchange";
 
 /// The providers of the granted interfaces, by the compatible name of each interface.
 pub type Capabilities = BTreeMap<String, Arc<dyn ProviderFactory>>;

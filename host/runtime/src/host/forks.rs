@@ -208,7 +208,7 @@ impl Host {
             envelopes.find(|envelope| envelope.call == Some(call) && envelope.parent.is_none());
         let component = self.component_of(attempt.agent()).await;
         Ok(envelope.zip(component).and_then(|(envelope, component)| {
-            let imports = &component.imports;
+            let imports = component.callable();
             match &envelope.function {
                 Some(function) => find_function(imports, &FunctionId::parse(function)?),
                 // A wait names no function. It has a rule if it waits for a budget, and not for tasks.

@@ -252,7 +252,7 @@ impl PreparedManifest {
             .and_then(|digest| self.compiled.get(digest));
         let interfaces = loaded
             .into_iter()
-            .flat_map(|compiled| compiled.loaded.imports.values());
+            .flat_map(|compiled| compiled.loaded.callable().values());
         interfaces.flat_map(|interface| interface.functions.values())
     }
 

@@ -137,7 +137,7 @@ impl Caller<'_> {
         if kind == Kind::Host {
             return Call::new(kind, "", Json::Null);
         }
-        let names = find_function(&self.component.imports, function)
+        let names = find_function(self.component.callable(), function)
             .map(|found| found.signature.params)
             .unwrap_or_default();
         let named = args.iter().enumerate().map(|(place, value)| {

@@ -14,6 +14,18 @@ use manes_policy::topic::Topic;
 
 /// The headers in which the front door accepts a token.
 const CREDENTIALS: [&str; 2] = ["authorization", "x-api-key"];
+/// The beginnings of the headers that proxies and clients change with each try. They would make a repeated request a conflict.
+const OF_ONE_TRY: [&str; 9] = [
+    "x-request-id",
+    "traceparent",
+    "tracestate",
+    "baggage",
+    "sentry-trace",
+    "x-amzn-trace-id",
+    "x-b3-",
+    "cf-ray",
+    "x-stainless-retry",
+];
 const PREFIX: &str = "x-forwarded-prefix";
 /// The room for the header with the user, which the host adds later.
 const USER_BYTES: usize = 1024;
@@ -118,6 +130,9 @@ pub(super) async fn data(
         .chain([(PREFIX, address.prefix.as_bytes())])
         .map(|(name, value)| (name.to_owned(), Octets(value.to_vec())))
         .collect();
+    if head.headers.contains_key("idempotency-key") {
+        headers.retain(|(name, _)| !OF_ONE_TRY.iter().any(|start| name.starts_with(start)));
+    }
     // So a repeated request is the same event, also if it has come through another host.
     headers.sort_by(|(one, _), (other, _)| one.cmp(other));
     if fields_bytes(&headers) > HTTP_FIELDS_BYTES_MAX - USER_BYTES {

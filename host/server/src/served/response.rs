@@ -92,6 +92,11 @@ fn location(
             None => Ok(target.into()),
         };
     }
+    let site = if target.scheme() == *scheme {
+        String::new()
+    } else {
+        format!("{}://{authority}", target.scheme())
+    };
     // A component may have read the prefix from its request.
     let below = target
         .path()
@@ -101,7 +106,7 @@ fn location(
         text.map(|text| format!("{mark}{text}")).unwrap_or_default()
     };
     Ok(format!(
-        "{prefix}{}{}{}",
+        "{site}{prefix}{}{}{}",
         below.unwrap_or(target.path()),
         part('?', target.query()),
         part('#', target.fragment())

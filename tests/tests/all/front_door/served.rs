@@ -135,7 +135,12 @@ fn a_proxy_needs_its_grant_and_its_request_survives_an_approval_and_a_crash() {
         ("host", "shop.example"),
         ("x-own", "kept"),
     ];
-    app.send(&line, &headers, "49").json(504);
+    app.send(
+        &line,
+        &[&headers[..], &[("x-request-id", "1")]].concat(),
+        "49",
+    )
+    .json(504);
     assert!(bank.requests().is_empty());
     up.kill();
     let up = desk.up_with(&super::LISTEN);
@@ -151,6 +156,12 @@ fn a_proxy_needs_its_grant_and_its_request_survives_an_approval_and_a_crash() {
         (reply.status, &*reply.headers["content-type"]),
         (202, "application/json")
     );
+    let flow = manes(&desk, &format!("flow {}", reply.headers["manes-flow"])).json();
+    assert_eq!(
+        flow["activations"].as_array().unwrap().len(),
+        1,
+        "the attempt has continued: {flow}"
+    );
     assert_eq!(reply.text(), "paid 49");
     let [request] = &bank.requests()[..] else {
         panic!("not exactly one request")
@@ -162,6 +173,40 @@ fn a_proxy_needs_its_grant_and_its_request_survives_an_approval_and_a_crash() {
         ),
         ("kept", None)
     );
+}
+
+#[test]
+fn a_proxy_can_be_forked_tested_and_compared() {
+    let bank = Mock::new(|_| Reply {
+        headers: "x-z: 1\r\ncontent-length: 4\r\nx-a: 2\r\n".to_owned(),
+        ..Reply::json(200, "paid")
+    });
+    let address = bank.address.trim_start_matches("http://");
+    let desk = site(&format!("http = ['GET http://{address}/pay']"));
+    let ran = manes(&desk, &format!(r#"run site {{"path":"/proxy?{address}"}}"#)).json();
+    let flow = ran["flow"].as_str().unwrap();
+    manes(&desk, &format!("test --from {flow}")).ok();
+    manes(&desk, "test").ok();
+    let compared = manes(&desk, "eval --since 1d").ok().stdout;
+    assert!(!compared.contains("1 answered differently"), "{compared}");
+    assert_eq!(bank.requests().len(), 1);
+    assert!(
+        manes(&desk, &format!("fork {flow} --call 1 --yes"))
+            .ok()
+            .stdout
+            .contains("paid")
+    );
+}
+
+#[test]
+fn a_client_does_not_wait_for_an_agent_that_only_listens() {
+    let desk = site(&format!(
+        "[agent.audit]\ncomponent = {:?}\nsubscribe = ['site.done']",
+        components::path("greeter")
+    ));
+    let (_up, app) = start(&desk);
+    manes(&desk, "pause audit").ok();
+    assert_eq!(app.get("/v1/http/site/").status, 200);
 }
 
 #[test]

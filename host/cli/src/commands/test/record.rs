@@ -358,7 +358,7 @@ pub(super) fn function<'a>(
     call: &RecordedCall,
 ) -> Option<&'a InterfaceFunction> {
     loaded
-        .imports
+        .callable()
         .get(&call.function.interface)?
         .functions
         .get(&call.function.name)

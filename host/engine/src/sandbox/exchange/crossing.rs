@@ -3,10 +3,11 @@
 //! A few functions combine the resources of both, for example when a proxy passes on headers and a body. Each of them is made of
 //! simpler calls, so everything that enters or leaves the attempt is in the record, and no handle of an exchange is.
 
-use super::{Answer, Exchange, PROVIDER, fields, misuse, own};
+use super::{Answer, Exchange, fields, misuse, own};
 use crate::abort::AbortReason;
 use crate::call_path::CallPath;
 use crate::interface::{InterfaceFunction, find_function};
+use crate::provider::EXCHANGE;
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use wasmtime::Result;
@@ -80,7 +81,7 @@ impl Exchange {
     fn answer_own(&mut self, function: &FunctionId, args: &[Value]) -> Option<Answer> {
         let mut is_own = false;
         args.iter()
-            .for_each(|arg| arg.handles(&mut |handle| is_own |= handle.provider == PROVIDER));
+            .for_each(|arg| arg.handles(&mut |handle| is_own |= handle.provider == EXCHANGE));
         is_own.then(|| match NEEDED.contains(&function.interface.as_str()) {
             true => self.answer(&function.name, args),
             false => Err(AbortReason::Guest(format!("{function} cannot take a part of the server's request or response; pass its content"))),

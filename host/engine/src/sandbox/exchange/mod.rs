@@ -19,13 +19,11 @@ use crate::content::event::Event;
 use crate::content::http::{CONNECTION_HEADERS, Octets, Request, Response, USER_HEADER};
 use crate::interface::Interface;
 use crate::limits::Limits;
+use crate::provider::EXCHANGE;
 use fields::Fields;
 use manes_format::value::{Handle, Origin, Value};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-
-/// The provider in the handles of an exchange. No section can have this name.
-const PROVIDER: &str = ":exchange";
 
 /// The result of a function. `None` for a function without a result.
 type Answer = Result<Option<Value>, AbortReason>;
@@ -113,7 +111,7 @@ impl Draft {
 fn own(value: &Value) -> Option<u64> {
     value
         .as_handle()
-        .filter(|handle| handle.provider == PROVIDER)
+        .filter(|handle| handle.provider == EXCHANGE)
         .map(|handle| handle.origin.call)
 }
 
@@ -170,7 +168,7 @@ impl Exchange {
 
     fn handle(&mut self, resource: Resource) -> Handle {
         let handle = Handle {
-            provider: PROVIDER.to_owned(),
+            provider: EXCHANGE.to_owned(),
             resource: resource.name().to_owned(),
             origin: Origin {
                 call: self.calls,
@@ -186,11 +184,21 @@ impl Exchange {
         let sent = self
             .sent
             .ok_or("the server has returned without a response")?;
-        let draft = self.drafts.swap_remove(
+        let mut draft = self.drafts.swap_remove(
             sent.map_err(|error| format!("the server has answered with the error {error}"))?,
         );
         let (status, length) = (draft.response.status, draft.response.body.0.len());
-        match draft.announced_length() {
+        let announced = draft.announced_length();
+        // Tests and comparisons should find no difference between responses that mean the same.
+        draft
+            .response
+            .headers
+            .retain(|(name, _)| name != "content-length" || self.request.method == "HEAD");
+        draft
+            .response
+            .headers
+            .sort_by(|(one, _), (other, _)| one.cmp(other));
+        match announced {
             _ if status < 200 => Err(format!("the status {status} is no final response")),
             _ if self.request.method == "HEAD" || [204, 304].contains(&status) => {
                 Ok(draft.response)
