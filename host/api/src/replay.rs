@@ -49,6 +49,9 @@ pub struct ReplayReport {
     pub identical: bool,
     /// Status and message of this run, if it did not end with `done`.
     pub ended: Option<String>,
+    /// True if that end comes from the record, because the host or a capability caused it.
+    #[serde(default)]
+    pub ended_from_record: bool,
     /// Result of comparing the fuel.
     pub fuel: FuelComparison,
     /// The first difference.

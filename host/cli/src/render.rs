@@ -430,7 +430,12 @@ pub(crate) fn failure(message: &str, stderr: &str) -> String {
             let place = place.rsplit("panicked at ").next().unwrap_or_default();
             Some(format!("{place} {what}"))
         }
-        _ => lines().next_back().map(str::to_owned),
+        _ => {
+            let place = message
+                .split_once(" instruction executed")
+                .map_or("", |(_, place)| place);
+            lines().next_back().map(|line| format!("{line}{place}"))
+        }
     };
     match reason.filter(|_| is_panic) {
         Some(reason) => plain(&format!("the component panicked: {reason}")),
@@ -572,6 +577,7 @@ mod tests {
             format!("the component panicked: {}", c.trim())
         );
         assert_eq!(failure(trap, ""), trap);
+        assert!(failure(&format!("{trap} (in f)"), c).ends_with("pointer (in f)"));
         assert_eq!(failure("too late", c), "too late");
     }
 

@@ -17,10 +17,10 @@ use crate::attempt_record::{AttemptRecord, root_event};
 use crate::manifest::Manifest;
 use crate::undoing;
 use crate::unfinished;
-use compare::{compare, is_imposed, past_failure};
+use compare::{compare, fails_instead, is_imposed, past_failure};
 use manes_api::RunResult;
 use manes_engine::abort::AbortReason;
-use manes_engine::attempt;
+use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::content::event::Event;
 use manes_engine::deploy::{self, Deployment, DeploymentBody};
 use manes_engine::journal::{AttemptContext, CallObserver, Journal, ObservedCall, Stop};
@@ -40,6 +40,7 @@ use manes_ledger::records::Records;
 use manes_native::Purpose;
 use manes_own::{Agent, Machine};
 use manes_policy::cursor::{Divergence, ReplayCursor, Strictness};
+use manes_policy::stack::Frame;
 use manes_system::System;
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -252,7 +253,9 @@ impl Replayer {
         );
         let observer = Arc::new(CallObserver::default());
         let recorded_fuel = end.envelope.fuel.unwrap_or_default();
-        let imposed = is_imposed(recorded, expected);
+        // A project may have raised its fuel, which a replay counts by itself.
+        let imposed = is_imposed(recorded, expected)
+            && !(self.current.is_some() && expected == EndStatus::OutOfFuel);
         let mut limits = match undoing::is_marked(&recorded.start) {
             true => recorded_deployment.limits.for_undoing(),
             false => recorded_deployment.limits.clone(),
@@ -267,7 +270,7 @@ impl Replayer {
             limits.log_kib = 0;
         }
         let left_at_end = limits.fuel.saturating_sub(recorded_fuel);
-        let mut deployment = Deployment {
+        let deployment = Deployment {
             limits,
             native: self
                 .native_host(&recorded_deployment)
@@ -305,14 +308,7 @@ impl Replayer {
             counts_as_recorded: self.current.is_some(),
             asks_script: false,
         });
-        let asking = stop.map(|stop| {
-            Journal::replaying(subject.clone(), self.system.clone(), cursor.clone()).until(Some(
-                Stop {
-                    asks_script: true,
-                    ..stop
-                },
-            ))
-        });
+        let again = (stop.is_some() || strictness == Strictness::WhatIf).then(|| cursor.clone());
         let journal = Journal::replaying(subject.clone(), self.system.clone(), cursor)
             .with_observer(observer.clone())
             .until(stop);
@@ -326,18 +322,16 @@ impl Replayer {
         )
         .await;
         let is_stopped = matches!(run.ended, Some(AbortReason::Stopped));
-        if let Some(asking) = asking.filter(|_| is_stopped) {
-            deployment.limits.log_kib = 0;
-            let asked = Box::pin(attempt::run(
-                &deployment,
-                &event,
-                attempt,
-                &asking,
-                PriorCalls::default(),
-            ))
-            .await;
-            run.stack = asked.script_stack.unwrap_or(run.stack);
+        if let Some(cursor) = again
+            && let Some(stop) = last_stop(&run, stop)
+        {
+            let journal =
+                Journal::replaying(subject.clone(), self.system.clone(), cursor).until(Some(stop));
+            run.stack = script_stack(deployment, &event, attempt, &journal)
+                .await
+                .unwrap_or(run.stack);
         }
+        let imposed = imposed && !(self.current.is_some() && fails_instead(expected, &run));
         let past_failure =
             past_failure(recorded, &run, &journal).filter(|_| strictness == Strictness::WhatIf);
         let would_emit = run.emitted.iter().filter(|_| past_failure.is_some());
@@ -395,7 +389,7 @@ impl Replayer {
         let diverged = matches!(run.ended, Some(AbortReason::Diverged(_)));
         let stopped_before = self.until.filter(|_| is_stopped);
         let ended = match imposed {
-            _ if is_stopped => None,
+            _ if is_stopped || (self.current.is_some() && past_failure.is_some()) => None,
             // The replay stopped at the end of the record. The reason is in the record.
             true if divergence.is_none() => {
                 Some(format!("{}: {}", expected.name(), recorded.message()))
@@ -404,6 +398,9 @@ impl Replayer {
                 .then(|| format!("{}: {}", run.status.name(), run.message)),
         };
         let verdict = ReplayReport {
+            ended_from_record: ended.is_some()
+                && ((imposed && divergence.is_none() && run.status != expected)
+                    || matches!(run.ended, Some(AbortReason::Recorded { .. }))),
             ended,
             activation: subject.activation,
             agent: subject.agent,
@@ -426,6 +423,42 @@ impl Replayer {
         };
         Ok((verdict, asked))
     }
+}
+
+/// The stop at which a second run can ask a script for its stack, if `run` has ended at a call.
+fn last_stop(run: &AttemptResult, stop: Option<Stop>) -> Option<Stop> {
+    match run.ended.as_ref()? {
+        AbortReason::Stopped => stop.map(|stop| Stop {
+            asks_script: true,
+            ..stop
+        }),
+        AbortReason::Diverged(divergence) if let Divergence::Extra { call, .. } = **divergence => {
+            Some(Stop {
+                call,
+                counts_as_recorded: false,
+                asks_script: true,
+            })
+        }
+        _ => None,
+    }
+}
+
+async fn script_stack(
+    mut deployment: Deployment,
+    event: &Event,
+    attempt: u32,
+    journal: &Journal,
+) -> Option<Vec<Frame>> {
+    (deployment.limits.log_kib, deployment.native) = (0, None);
+    Box::pin(attempt::run(
+        &deployment,
+        event,
+        attempt,
+        journal,
+        PriorCalls::default(),
+    ))
+    .await
+    .script_stack
 }
 
 fn inputs(recorded: &AttemptRecord) -> Result<(Event, DeploymentBody), ReplayError> {

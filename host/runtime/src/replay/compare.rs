@@ -6,6 +6,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::attempt::AttemptResult;
 use manes_engine::content::event::Event;
 use manes_engine::journal::{Journal, Merge};
+use manes_engine::limits::LimitKey;
 use manes_engine::recorded::bodies::MemoryBody;
 use manes_engine::recorded::ends::ending;
 use manes_format::cbor::Item;
@@ -64,14 +65,27 @@ pub(super) fn past_failure(
     journal: &Journal,
 ) -> Option<String> {
     let status = recorded.status()?;
-    // A replay does not impose deadlines and most limits, so any component would get past them.
-    let was_own = is_guests(status) || matches!(status, EndStatus::Trapped | EndStatus::OutOfFuel);
+    // A replay enforces neither deadlines nor most limits, so any component would get past them.
+    let was_own = match status {
+        EndStatus::Trapped | EndStatus::OutOfFuel => true,
+        EndStatus::Limit => recorded.message().contains(LimitKey::MemoryMib.key()),
+        // The run computes much less, as after the removal of an endless loop.
+        EndStatus::Deadline => run.fuel < recorded.end.as_ref()?.envelope.fuel? / 2,
+        other => is_guests(other),
+    };
     let goes_on = match &run.ended {
         Some(AbortReason::Diverged(divergence)) => matches!(**divergence, Divergence::Extra { .. }),
         _ => run.status == EndStatus::Done,
     };
     (was_own && goes_on && journal.next_unmatched_call().is_none())
         .then(|| format!("{}: {}", status.name(), recorded.message()))
+}
+
+/// True if the guest fails by itself where the host had ended the recorded one at a limit.
+pub(super) fn fails_instead(expected: EndStatus, run: &AttemptResult) -> bool {
+    let has_failed =
+        is_guests(run.status) || (run.status == EndStatus::Trapped && run.ended.is_none());
+    has_failed && matches!(expected, EndStatus::Deadline | EndStatus::Limit)
 }
 
 /// Compares the recorded changes of the memory with the changes that the replayed calls make. A change that changes

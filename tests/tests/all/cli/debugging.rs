@@ -109,7 +109,11 @@ fn an_exported_failure_is_read_stepped_through_and_fixed() {
     );
     assert_prints(
         &replay("--current").ok(),
-        &["got past the failure", "would make next", "shop.example"],
+        &[
+            "got past the failure",
+            "would make this call next",
+            "shop.example",
+        ],
     );
     assert_prints(
         &replay("--component clerk.wasm").exits(4),
@@ -127,6 +131,37 @@ fn an_exported_failure_is_read_stepped_through_and_fixed() {
     desk.write_manifest(&AGENT.replace("agent.clerk", "agent.other"));
     replay("--current").refuses(1, &["no agent clerk"]);
     assert!(!desk.ledger().exists());
+}
+
+#[test]
+fn a_replay_tells_which_ends_of_the_host_it_can_check() {
+    for (limit, step, again, is_checked) in [
+        ("fuel = 5000000", json!(["spin"]), "fails again", true),
+        (
+            "deadline_ms = 500",
+            json!(["sleep", 100_000]),
+            "ends as recorded",
+            false,
+        ),
+    ] {
+        let desk = Desk::new(&format!(
+            "[agent.clerk]\ncomponent = 'clerk.wasm'\nsubscribe = ['go']\nlimits = {{ {limit} }}\n"
+        ));
+        build(&desk, &json!([step]));
+        let replay = format!(
+            "replay {} --current",
+            manes(&desk, "run go {} --json").exits(3).json()["flow"]
+                .as_str()
+                .unwrap()
+        );
+        assert_prints(&manes(&desk, &replay).exits(1), &[again]);
+        build(&desk, &json!([["panic", "a new fault"]]));
+        assert_prints(&manes(&desk, &replay).exits(4), &["a new fault"]);
+        if is_checked {
+            build(&desk, &json!([]));
+            assert_prints(&manes(&desk, &replay).ok(), &["got past the failure"]);
+        }
+    }
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
         match &report.last_call {
             Some(next) => {
                 lines.push(
-                    "The record ends here. This is the call that the agent would make next:"
+                    "The agent would make this call next. The record ends here, so the code behind it has not run; check that the failed line lies before it:"
                         .to_owned(),
                 );
                 lines.extend(call(next));
@@ -123,7 +123,11 @@ fn repeated_failure(report: &ReplayReport, style: Style) -> Option<Vec<String>> 
     let why = render::failure(report.ended.as_ref()?, &report.stderr);
     let head = format!(
         "{} {}  {}  {why}",
-        style.bad("fails again"),
+        style.bad(if report.ended_from_record {
+            "ends as recorded"
+        } else {
+            "fails again"
+        }),
         style.name(&report.agent),
         report.activation.short()
     );
