@@ -38,7 +38,11 @@ impl Answer {
     /// The request has neither started nor joined a flow.
     pub(super) const fn refused(error: ApiError) -> Self {
         Self {
-            status: Status::Refused,
+            // Such a host may have recorded the event, or its successor may be doing so.
+            status: match error.code {
+                ErrorCode::Stopping | ErrorCode::Failed => Status::Open,
+                _ => Status::Refused,
+            },
             flow: None,
             new: false,
             results: Vec::new(),

@@ -115,7 +115,7 @@ impl Request {
         })
     }
 
-    async fn run(self, host: &Host) -> Answer {
+    async fn run(self, host: &Arc<Host>) -> Answer {
         match submit(host, self.submission, self.turn).await {
             Ok(receipt) => outcome(host, receipt, self.wait_ms)
                 .await
@@ -126,7 +126,7 @@ impl Request {
 }
 
 async fn submit(
-    host: &Host,
+    host: &Arc<Host>,
     submission: Submission,
     mut turn: Turn,
 ) -> Result<SubmissionReceipt, RouteError> {
@@ -140,7 +140,7 @@ async fn submit(
         let why = format!("no agent subscribes to {topic}");
         return Err(ApiError::new(ErrorCode::Refused, why).into());
     }
-    Ok(host.submit(submission).await?)
+    Ok(manes_server::submit_turn(host, submission).await?)
 }
 
 async fn outcome(
