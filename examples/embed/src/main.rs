@@ -46,7 +46,7 @@ async fn run(helpers: Helpers) -> Result<()> {
 async fn order(host: &Host, item: &str) -> Result<Flow> {
     let flow = host.submit(Event::json("order.placed", item)?).await?;
     match host.wait(&flow).await? {
-        Outcome::Done(results) => {
+        Outcome::Done { results, .. } => {
             for result in results {
                 println!("{item} costs {} cents", result.parse::<u32>()?);
             }

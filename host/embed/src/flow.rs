@@ -113,12 +113,21 @@ impl Flow {
 #[non_exhaustive]
 #[must_use]
 pub enum Outcome {
-    /// The flow has ended with these results: its events on the topics in the manifest's `results`.
-    Done(Vec<Event>),
-    /// The flow has failed for this reason.
-    Failed(String),
+    /// The flow has ended.
+    #[non_exhaustive]
+    Done {
+        /// Its events on the topics in the manifest's `results`.
+        results: Vec<Event>,
+    },
+    /// The flow has failed.
+    #[non_exhaustive]
+    Failed {
+        /// The reason, for people.
+        reason: String,
+    },
     /// The flow waits for a person or a budget. `manes answer` lists the questions. You can wait for the flow again.
-    Waiting,
+    #[non_exhaustive]
+    Waiting {},
 }
 
 /// The comparison of a flow's record with another run of its agents.

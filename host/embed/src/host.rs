@@ -3,6 +3,7 @@
 use crate::error::Error;
 use crate::flow::{Event, Flow, Outcome, Replay};
 use anyhow::{Context as _, anyhow, bail};
+use manes_build::{builder, sources};
 use manes_engine::content::event as recorded;
 use manes_format::ids::FlowId;
 use manes_ledger::Ledger;
@@ -62,7 +63,7 @@ impl Host {
         }
     }
 
-    /// Loads the agent or capability `name` as the manifest's file describes it now, after building what has changed. It replaces a
+    /// Loads the agent or capability `name` as the manifest's file describes it now, and builds it if its sources have changed. It replaces a
     /// loaded one, whose running attempts keep the old component.
     ///
     /// # Errors
@@ -90,9 +91,14 @@ impl Host {
                 .as_deref()
                 .context("the manifest is no file")?,
         )?;
-        if component.is_none() {
-            manes_build::builder::refresh(&manifest, &self.home, |line| tracing::info!("{line}"))
-                .await?;
+        builder::write_own_components(&manifest)?;
+        let mut targets = sources::outdated(&manifest, &self.home);
+        targets.retain(|target| target.name == name && component.is_none());
+        if !targets.is_empty() {
+            builder::build(&manifest, &self.home, targets, |line| {
+                tracing::info!("{line}")
+            })
+            .await?;
         }
         self.host
             .load(&manifest, name, component)
@@ -139,7 +145,7 @@ impl Host {
     pub async fn wait(&self, Flow { receipt, .. }: &Flow) -> Result<Outcome, Error> {
         tokio::select! {
             ended = self.host.flow_ended(receipt) => ended.map_err(Error::of)?,
-            Ok(()) = self.host.flow_needs_answer(receipt) => return Ok(Outcome::Waiting),
+            Ok(()) = self.host.flow_needs_answer(receipt) => return Ok(Outcome::Waiting {}),
         }
         let flow = receipt.flow;
         self.read(move |ledger| outcome(ledger, flow)).await
@@ -225,7 +231,9 @@ fn outcome(ledger: &Arc<dyn Ledger>, flow: FlowId) -> anyhow::Result<Outcome> {
         .collect();
     Ok(query::end(flow, record, [0, 0])
         .error
-        .map_or(Outcome::Done(results), Outcome::Failed))
+        .map_or(Outcome::Done { results }, |reason| Outcome::Failed {
+            reason,
+        }))
 }
 
 impl Drop for Host {

@@ -89,7 +89,7 @@ async fn a_write_waits_for_its_approval_across_a_restart_and_happens_once() -> R
         .with_id("one");
     let first = start(&desk, prices()).await?;
     let flow = first.submit(event.clone()).await?;
-    assert!(matches!(first.wait(&flow).await?, Outcome::Waiting));
+    assert!(matches!(first.wait(&flow).await?, Outcome::Waiting { .. }));
     assert!(
         first
             .replay(flow.id())
@@ -115,7 +115,7 @@ async fn a_write_waits_for_its_approval_across_a_restart_and_happens_once() -> R
         ),
     )
     .ok();
-    let Outcome::Done(results) = host.wait(&flow).await? else {
+    let Outcome::Done { results, .. } = host.wait(&flow).await? else {
         panic!("no result")
     };
     assert_eq!(results[0].parse::<u32>()?, 200);
