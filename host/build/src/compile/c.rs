@@ -101,16 +101,13 @@ fn compiler(build: &SourceBuild<'_>, program: &str) -> Command {
     let mut command = build.tools.command("zig");
     command
         .args([program, "--target=wasm32-wasi", "-Os"])
-        // Zig can take an object from the build of another project, so that must not name its folder.
         .args(["-gline-tables-only", "-fdebug-compilation-dir=."])
         .args(CHECKS)
         .args(["-I", LIBRARY])
         .current_dir(&build.project);
-    for folder in [
-        build.sdk.join("c"),
-        build.sdk.join("cpp"),
-        build.work.clone(),
-    ] {
+    // The name of a lambda contains the path of its header.
+    let sdk = build.sdk.strip_prefix(&build.project).unwrap_or(&build.sdk);
+    for folder in [sdk.join("c"), sdk.join("cpp"), build.work.clone()] {
         command.arg("-I").arg(folder);
     }
     command

@@ -46,6 +46,43 @@ impl Project {
     fn path(&self, name: &str) -> PathBuf {
         self.folder.join(name)
     }
+
+    /// Adds a line that crashes for a name of four letters. Returns its place, as a stack shows it.
+    fn plant_crash(&self, language: &str, source: &str) -> String {
+        let crash = match language {
+            "rust" => "if ask.name.len() == 4 { std::process::abort() }",
+            "python" => "    assert len(ask.name) != 4",
+            "js" | "ts" => "if (name.length === 4) throw new RangeError('four');",
+            "go" => "if len(ask.Name) == 4 { panic(4) }",
+            "c" => "if (__builtin_strlen(name) == 4) __builtin_trap();",
+            "cpp" => "if (ask.name.size() == 4) __builtin_trap();",
+            _ => "if (ask.name.len == 4) @panic(\"four\");",
+        };
+        let text = std::fs::read_to_string(self.path(source)).expect("the source");
+        let mut lines = Vec::from_iter(text.lines());
+        let index = lines.iter().position(|line| line.contains("greeting "));
+        let index = index.expect("a line that logs");
+        lines.insert(index, crash);
+        std::fs::write(self.path(source), lines.join("\n")).expect("written");
+        let line = index + 1;
+        match language {
+            "python" => format!("File \"{source}\", line {line}, in greet"),
+            "js" | "ts" => format!("at <anonymous> ({source}:{line})"),
+            "go" => format!("hello.greet ({source}:{line})"),
+            _ => format!("{source}:{line}"),
+        }
+    }
+
+    #[track_caller]
+    fn assert_crashes_at(&self, place: &str) {
+        let component = std::fs::read(self.path(".manes/build/hello.wasm")).expect("a component");
+        let folder = self.folder.to_string_lossy();
+        assert!(
+            !String::from_utf8_lossy(&component).contains(&*folder),
+            "the component names its folder"
+        );
+        assert_says(&self.greet("Boom").exits(3), place);
+    }
 }
 
 fn assert_says(ran: &Ran, expected: &str) {
@@ -59,6 +96,7 @@ fn an_agent_runs_and_replays(language: &str, source: &str, tests: &str) {
     let Some(project) = Project::new(language, &["hello"]) else {
         return;
     };
+    let place = project.plant_crash(language, source);
     let first = project.greet("Ada").ok();
     assert_eq!(first.stdout, "{\"text\":\"Hello, Ada\"}\n");
     assert_says(&first, "building hello");
@@ -70,6 +108,19 @@ fn an_agent_runs_and_replays(language: &str, source: &str, tests: &str) {
     std::fs::write(project.path(".pytest_cache/x"), "1").expect("written");
     let second = project.greet("Ada").args(["--json"]).ok();
     assert!(!second.stderr.contains("building"), "{}", second.stderr);
+
+    // Python can read every file of its project while it is built.
+    if language != "python" {
+        let built = || {
+            Digest::of(
+                &std::fs::read(project.path(".manes/build/hello.wasm")).expect("a component"),
+            )
+        };
+        let before = built();
+        std::fs::write(project.path("notes.txt"), "unused").expect("written");
+        project.manes(&["build"]).ok();
+        assert_eq!(built(), before);
+    }
 
     let second = second.json();
     let flow = second["flow"].as_str().expect("a flow");
@@ -83,6 +134,7 @@ fn an_agent_runs_and_replays(language: &str, source: &str, tests: &str) {
     project
         .manes(&["run", "hello.greet", "{}"])
         .refuses(3, &["name"]);
+    project.assert_crashes_at(&place);
     assert_says(&project.manes(&["test"]).ok(), "1 passed, 0 failed");
     unit_tests(&project.folder, tests);
 }
@@ -206,6 +258,16 @@ fn zig() {
     an_agent_runs_and_replays("zig", "main.zig", tests);
     a_capability_builds("zig", tests);
     a_toolbox_has_tools("zig", tests);
+}
+
+#[test]
+fn a_crash_in_rust_shows_its_line() {
+    let Some(project) = Project::new("rust", &["hello"]) else {
+        return;
+    };
+    let place = project.plant_crash("rust", "src/lib.rs");
+    project.manes(&["build"]).ok();
+    project.assert_crashes_at(&place);
 }
 
 #[test]
