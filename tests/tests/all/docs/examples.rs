@@ -162,7 +162,9 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 15] = [
+const PAGES_RUN_IN_ORDER: [&str; 17] = [
+    "docs/capabilities.md",
+    "docs/components.md",
     "docs/workflows.md",
     "examples/refund/README.md",
     "examples/research/README.md",

@@ -357,6 +357,16 @@ fn the_first_five_minutes_are_as_the_readme_says() {
     run_page("README.md");
 }
 
+#[test]
+fn an_agent_needs_no_sdk() {
+    run_page("docs/components.md");
+}
+
+#[test]
+fn a_capability_is_written_loaded_and_swapped() {
+    run_page_with_languages("docs/capabilities.md", &Desk::new(""));
+}
+
 /// One test for each page, so that they run at the same time.
 mod the_page_of_a_language_does_what_it_says {
     macro_rules! pages {
@@ -370,7 +380,6 @@ mod the_page_of_a_language_does_what_it_says {
     }
 
     pages! {
-        overview: "README.md",
         c: "c.md",
         cpp: "cpp.md",
         go: "go.md",
