@@ -20,6 +20,11 @@ demo: dev setup
     cd guests && cargo build --release --locked --target {{wasm}} --package desk --package files --package bank
     python3 examples/desk/demo.py
 
+# Load a capability into a running host, replace it under load, and replay. NATS_URL puts the ledger on NATS.
+hot-load: dev
+    for language in zig js; do target/debug/manes setup $language; done
+    MANES=target/debug/manes python3 examples/hot-load/demo.py
+
 # Build the host for development: `target/debug/manes` and `target/debug/manes-verify`.
 dev:
     cargo build {{workspace}} {{programs}}

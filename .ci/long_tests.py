@@ -28,12 +28,12 @@ GROUPS = {
         "sdk-guest/(python|js|providers)|host/(build|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
     ),
     "native": ("test(/^native::/)", "sdk-guest/js/|host/(native|process)/|guests/agents/driver/"),
-    "cli": ("test(/^(cli|docs)::/)", "host/(cli|manifest|build)/|docs/tutorial|tests/.*/docs/"),
+    "cli": ("test(/^(cli|docs)::/)", "host/(cli|manifest|build)/|docs/(tutorial|components|capabilities)|tests/.*/docs/"),
     "csv": ("test(/^csv::/)", "guests/|sdk-guest/rust/|examples/csv"),
     "bad_week": ("test(/^bad_week::/)", "host/(runtime|llm|native)/|tests/week/"),
     "go": ("test(/^languages::projects::(sdk_)?go$/)", f"{BUILD}|sdk-guest/go/"),
     "c": ("test(/^languages::projects::(sdk_)?(c|cpp|zig)$/)", f"{BUILD}|sdk-guest/(c|cpp|zig)/"),
-    "languages": ("test(/^languages::/)", f"{BUILD}|sdk-guest/|tests/languages/"),
+    "languages": ("test(/^languages::/)", f"{BUILD}|sdk-guest/|tests/languages/|examples/hot-load/"),
     "other": ("all()", "host/(engine|runtime)/|tests/.*/(call_path|capabilities)/"),
 }
 # These parts of tests/frameworks stand for the others when common code changes.

@@ -7,6 +7,7 @@
 //! needs a network. Where it is missing, its tests are skipped, unless
 //! `MANES_TEST_LANGUAGES` is set.
 
+mod hot_load;
 mod overlap;
 mod projects;
 pub(crate) mod tools;
