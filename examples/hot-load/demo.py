@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Loads a capability into a running host, replaces it under load, and replays every flow.
+"""Loads a capability into a running host, replaces it under load, and replays flows from before and after.
 
 MANES names the binary, unless that is in PATH. With NATS_URL, a new ledger on that server takes the place of a folder.
 """
@@ -30,6 +30,8 @@ CENTS = {"tea": 300, "bun": 250, "jam": 450}
 CLIENTS = 8
 #: The least number of orders before the swap, and after it.
 ORDERS = 100
+#: Replays run one at a time and with a low priority, so the demo takes a sample.
+REPLAY_EVERY = 20
 WAIT_MS = 120_000
 
 
@@ -177,11 +179,12 @@ def audit(host: Host, orders: list[Order], began: float, ended: float) -> None:
 
 
 def replay(host: Host, orders: list[Order]) -> None:
+    check({billed_version(host, order) for order in orders} == {1, 2}, "the sample lacks a version")
     manes("unload", "prices", "--force")
     for order in orders:
         reports = host.ask(f"flows/{order.flow}/replay", {})["reports"]
         check([report["identical"] for report in reports] == [True, True], f"flow {order.flow} replays as {reports}")
-    say("replay", f"all {len(orders)} flows are identical, although the capability is unloaded")
+    say("replay", f"{len(orders)} flows of both versions are identical, although the capability is unloaded")
 
 
 def main() -> None:
@@ -199,7 +202,7 @@ def main() -> None:
         first = load(host)
         orders, began, ended = swap_under_load(host)
         audit(host, [first, *orders], began, ended)
-        replay(host, [first, *orders])
+        replay(host, [first, *orders][::REPLAY_EVERY])
     print(f"All checks passed. To see a flow: cd {folder} && manes flow {orders[-1].flow[:8]}")
 
 
