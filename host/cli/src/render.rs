@@ -5,6 +5,7 @@ use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
 use console::{Alignment, measure_text_width, pad_str};
 use manes_api::ScoreView;
+use manes_engine::abort::explained;
 use manes_engine::recorded::bodies::REFUSED;
 use manes_policy::budget::dollars;
 use manes_policy::classifier::PROCESS;
@@ -413,34 +414,9 @@ pub(crate) fn last_stderr_lines(stderr: &str) -> Vec<String> {
         .collect()
 }
 
-/// Why an attempt failed. After a panic, the component itself has written the reason to its standard error.
+/// Why an attempt failed, for one line.
 pub(crate) fn failure(message: &str, stderr: &str) -> String {
-    let lines = || {
-        stderr
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.is_empty())
-    };
-    let is_panic = message.contains("`unreachable` instruction");
-    let in_rust = lines()
-        .skip_while(|line| !line.contains("panicked at "))
-        .collect::<Vec<_>>();
-    let reason = match in_rust.as_slice() {
-        [place, what, ..] => {
-            let place = place.rsplit("panicked at ").next().unwrap_or_default();
-            Some(format!("{place} {what}"))
-        }
-        _ => {
-            let place = message
-                .split_once(" instruction executed")
-                .map_or("", |(_, place)| place);
-            lines().next_back().map(|line| format!("{line}{place}"))
-        }
-    };
-    match reason.filter(|_| is_panic) {
-        Some(reason) => plain(&format!("the component panicked: {reason}")),
-        None => plain(message),
-    }
+    plain(&explained(message, stderr))
 }
 
 /// The last lines of a failed activation's standard error, and a note if its log was cut.

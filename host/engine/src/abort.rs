@@ -192,3 +192,34 @@ pub fn trap_text(error: &wasmtime::Error) -> String {
         .downcast_ref::<wasmtime::Trap>()
         .map_or_else(|| error.root_cause().to_string(), ToString::to_string)
 }
+
+/// Why an attempt failed. After a panic, the component itself has written the reason to its standard error.
+#[must_use]
+pub fn explained(message: &str, stderr: &str) -> String {
+    let lines = || {
+        stderr
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty())
+    };
+    let is_panic = message.contains("`unreachable` instruction");
+    let in_rust = lines()
+        .skip_while(|line| !line.contains("panicked at "))
+        .collect::<Vec<_>>();
+    let reason = match in_rust.as_slice() {
+        [place, what, ..] => {
+            let place = place.rsplit("panicked at ").next().unwrap_or_default();
+            Some(format!("{place} {what}"))
+        }
+        _ => {
+            let place = message
+                .split_once(" instruction executed")
+                .map_or("", |(_, place)| place);
+            lines().next_back().map(|line| format!("{line}{place}"))
+        }
+    };
+    match reason.filter(|_| is_panic) {
+        Some(reason) => format!("the component panicked: {reason}"),
+        None => message.to_owned(),
+    }
+}

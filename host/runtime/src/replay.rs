@@ -313,6 +313,9 @@ impl Replayer {
             .with_observer(observer.clone())
             .until(stop);
         let attempt = u32::try_from(subject.attempt).unwrap_or(u32::MAX);
+        if self.logs {
+            tracing::info!(target: "replay", agent = %subject.agent, "attempt {attempt} of activation {}", subject.activation.short());
+        }
         let mut run = attempt::run(
             &deployment,
             &event,

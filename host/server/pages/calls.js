@@ -47,7 +47,7 @@ export function callSummary(call) {
   }
   if (call.said) return { asked: '', answered: brief(call.said.text || call.said.tools.join('  '), 70) };
   const shown = (isTool(call) ? args.slice(1) : args ?? []).filter((arg) => isTelling(arg) && !arg['@']);
-  const answered = status === 'open' ? 'running…' : isTelling(result) ? brief(result, 70) : '';
+  const answered = status === 'open' ? 'running…' : isTelling(result) ? brief((isTool(call) && result.text) || result, 70) : '';
   return { asked: shown.map((arg) => brief(arg, 44)).join('  '), answered };
 }
 

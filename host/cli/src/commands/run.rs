@@ -151,10 +151,12 @@ async fn show_retries(
                 .iter()
                 .filter(|end| end.next_step.as_deref() == Some("retry"))
             {
-                let message = end
-                    .body
-                    .as_ref()
-                    .and_then(|body| body.get("message")?.as_str());
+                let text = |key: &str| {
+                    end.body
+                        .as_ref()
+                        .and_then(|body| body.get(key)?.as_str())
+                        .unwrap_or_default()
+                };
                 let agent = end.agent.as_deref().unwrap_or_default();
                 let next = match end.rule.as_deref() {
                     Some(UNDO) => "will undo its steps",
@@ -162,7 +164,7 @@ async fn show_retries(
                 };
                 let line = format!(
                     "{agent} {next}: {}",
-                    render::plain(message.unwrap_or_default())
+                    render::failure(text("message"), text("stderr"))
                 );
                 if shown.insert(line.clone()) {
                     waiting.note(&line);

@@ -2,7 +2,7 @@
 
 use crate::activation::emitted_event;
 use crate::attempt_record::AttemptRecord;
-use manes_engine::abort::AbortReason;
+use manes_engine::abort::{AbortReason, explained};
 use manes_engine::attempt::AttemptResult;
 use manes_engine::content::event::Event;
 use manes_engine::journal::{Journal, Merge};
@@ -77,8 +77,13 @@ pub(super) fn past_failure(
         Some(AbortReason::Diverged(divergence)) => matches!(**divergence, Divergence::Extra { .. }),
         _ => run.status == EndStatus::Done,
     };
-    (was_own && goes_on && journal.next_unmatched_call().is_none())
-        .then(|| format!("{}: {}", status.name(), recorded.message()))
+    (was_own && goes_on && journal.next_unmatched_call().is_none()).then(|| {
+        format!(
+            "{}: {}",
+            status.name(),
+            explained(&recorded.message(), &recorded.stderr())
+        )
+    })
 }
 
 /// True if the guest fails by itself where the host had ended the recorded one at a limit.

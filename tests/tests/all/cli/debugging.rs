@@ -120,7 +120,10 @@ fn an_exported_failure_is_read_stepped_through_and_fixed() {
         &["got past the failure"],
     );
     build(&desk, &json!([["echo", "A7"], ["emit", "done", "paid"]]));
-    assert_prints(&replay("--current").ok(), &["now finishes", "done  paid"]);
+    assert_prints(
+        &replay("--current").ok(),
+        &["no order", "now finishes", "done  paid"],
+    );
 
     // A build that avoids the recorded answer proves nothing.
     build(&desk, &json!([["emit", "done", "paid"]]));
@@ -190,7 +193,6 @@ fn the_dashboard_shows_an_exported_flow_without_a_project() {
     assert_eq!(browser.text(".io").matches("A7").count(), 2);
     browser.click("Replay up to this call");
     browser.until("document.querySelector('.state .trace li')");
-    browser.js("document.querySelector('.where').open = true");
     check_accessibility(&mut browser, "exported");
     check_console(&mut browser);
     dashboard.signal("INT");

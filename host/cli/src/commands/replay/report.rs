@@ -6,6 +6,7 @@ use manes_api::{FuelComparison, NativeReplay, ReplayReport};
 use manes_policy::cursor::{Divergence, LastCall};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
+use std::iter::once;
 
 pub(super) fn print(reports: &[ReplayReport]) {
     let style = Style::stdout();
@@ -69,7 +70,7 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
     }
     if let Some(failure) = &report.past_failure {
         lines.push(format!(
-            "{} {who}  recorded {}",
+            "{}: {who}\n  was     {}",
             style.good("got past the failure"),
             render::plain(failure)
         ));
@@ -104,7 +105,7 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
             report
                 .last_call
                 .iter()
-                .flat_map(|last| call(last).chain([result(last)])),
+                .flat_map(|last| call(last).chain(result(last))),
         );
         if report.stack.is_empty() {
             lines.extend(
@@ -122,7 +123,7 @@ fn finding(report: &ReplayReport, style: Style) -> Vec<String> {
 fn repeated_failure(report: &ReplayReport, style: Style) -> Option<Vec<String>> {
     let why = render::failure(report.ended.as_ref()?, &report.stderr);
     let head = format!(
-        "{} {}  {}  {why}",
+        "{}: {}  {}  {why}",
         style.bad(if report.ended_from_record {
             "ends as recorded"
         } else {
@@ -141,30 +142,46 @@ fn call(call: &LastCall) -> impl Iterator<Item = String> {
         .as_ref()
         .map(|target| format!(" ({target})"))
         .unwrap_or_default();
-    let arguments =
-        call.arguments
-            .as_object()
-            .into_iter()
-            .flatten()
-            .map(|(name, value)| match value {
-                Json::String(text) if text.starts_with(['{', '[']) => {
-                    format!("        {name} = {text}")
-                }
-                other => format!("        {name} = {other}"),
-            });
+    let arguments = call
+        .arguments
+        .as_object()
+        .into_iter()
+        .flatten()
+        .flat_map(|(name, value)| fields(name, value));
     [format!("call    {}{target}", call.function)]
         .into_iter()
         .chain(arguments)
         .map(|line| render::plain(&line))
 }
 
-fn result(call: &LastCall) -> String {
-    let result = match &call.ended {
-        _ if !call.recorded => "unknown, because the record lacks this call".to_owned(),
-        Some(ended) => format!("none, because the attempt ended as {ended}"),
-        None => call.result.to_string(),
+fn result(call: &LastCall) -> Vec<String> {
+    let lines = match (&call.ended, &call.result) {
+        _ if !call.recorded => {
+            vec!["result  unknown, because the record lacks this call".to_owned()]
+        }
+        (Some(ended), _) => vec![format!(
+            "result  none, because the attempt ended as {ended}"
+        )],
+        (None, Json::Object(parts)) => once("result".to_owned())
+            .chain(parts.iter().flat_map(|(name, value)| fields(name, value)))
+            .collect(),
+        (None, value) => vec![format!("result  {value}")],
     };
-    format!("result  {}", render::plain(&result))
+    lines.iter().map(|line| render::plain(line)).collect()
+}
+
+/// A line for each field of a value. JSON inside a text is not quoted again.
+fn fields(path: &str, value: &Json) -> Vec<String> {
+    match value {
+        Json::Object(parts) => parts
+            .iter()
+            .flat_map(|(name, part)| fields(&format!("{path}.{name}"), part))
+            .collect(),
+        Json::String(text) if text.starts_with(['{', '[']) => {
+            vec![format!("        {path} = {text}")]
+        }
+        other => vec![format!("        {path} = {other}")],
+    }
 }
 
 fn print_summary(reports: &[ReplayReport], style: Style) {

@@ -15,6 +15,18 @@ impl BaseInstance {
         let level = level.as_str().unwrap_or("info");
         let message = message.as_str().unwrap_or_default();
         let line = match fields {
+            // A developer has added the line to see these values.
+            Value::List(fields) if self.journal.is_replaying() => Cow::Owned(fields.iter().fold(
+                message.to_owned(),
+                |line, field| match field {
+                    Value::Tuple(pair)
+                        if let [Value::String(name), Value::String(value)] = pair.as_slice() =>
+                    {
+                        line + " " + name + "=" + value
+                    }
+                    _ => line,
+                },
+            )),
             // Long fields are shortened, and only the text that is shown counts.
             Value::List(items) if !items.is_empty() => {
                 Cow::Owned(format!("{message} {}", manes_policy::diff::show(fields)))
@@ -22,10 +34,9 @@ impl BaseInstance {
             _ => Cow::Borrowed(message),
         };
         let line = self.streams.budget(&line)?;
-        // Text of the guest is escaped, so that a log line cannot control a terminal.
         let agent = &self.environment.name;
         let line = crate::content::native::with_name(line, agent);
-        let text = line.escape_debug();
+        let text = self.streams.escaped(&line);
         match level {
             "error" => tracing::error!(target: "guest", %agent, "{text}"),
             "warn" => tracing::warn!(target: "guest", %agent, "{text}"),

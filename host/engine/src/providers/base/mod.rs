@@ -145,7 +145,11 @@ impl BaseInstance {
             journal: guest.journal.clone(),
             handles: HashMap::new(),
             command: guest.command.clone(),
-            streams: stdio::OutputStreams::new(&guest.environment, guest.output.clone()),
+            streams: stdio::OutputStreams::new(
+                &guest.environment,
+                guest.output.clone(),
+                guest.journal.is_replaying(),
+            ),
         }
     }
 

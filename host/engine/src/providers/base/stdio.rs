@@ -7,6 +7,7 @@ use crate::limits::{LimitKey, STDERR_TAIL_BYTES};
 use crate::provider::{GuestEnvironment, GuestOutput};
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
+use std::fmt;
 
 /// The number of bytes that `check-write` allows. WASI's own streams use the same size.
 const WRITE_BYTES_MAX: u64 = 64 * 1024;
@@ -26,10 +27,16 @@ pub(super) struct OutputStreams {
     partial: Vec<u8>,
     /// The number of bytes that were cut since this number was last taken.
     cut: u64,
+    /// True in a replay, whose log is read by a person and not by a parser.
+    keeps_quotes: bool,
 }
 
 impl OutputStreams {
-    pub(super) fn new(environment: &GuestEnvironment, stderr: GuestOutput) -> Self {
+    pub(super) fn new(
+        environment: &GuestEnvironment,
+        stderr: GuestOutput,
+        keeps_quotes: bool,
+    ) -> Self {
         let budget = environment.log_bytes_max;
         Self {
             name: environment.name.clone(),
@@ -39,7 +46,19 @@ impl OutputStreams {
             section: environment.section.clone(),
             partial: Vec::new(),
             cut: 0,
+            keeps_quotes,
         }
+    }
+
+    /// Text of the guest in a form that cannot control a terminal.
+    pub(super) fn escaped(&self, text: &str) -> impl fmt::Display {
+        fmt::from_fn(move |f| match self.keeps_quotes {
+            true => text.chars().try_for_each(|c| match c {
+                '"' | '\'' | '\\' => write!(f, "{c}"),
+                _ => write!(f, "{}", c.escape_debug()),
+            }),
+            false => write!(f, "{}", text.escape_debug()),
+        })
     }
 
     pub(super) fn take_cut(&mut self) -> u64 {
@@ -86,8 +105,7 @@ impl OutputStreams {
     fn line(&mut self, line: &[u8]) {
         let text = String::from_utf8_lossy(line.trim_ascii_end()).into_owned();
         if let Some(text) = self.budget(&text) {
-            // Text of the guest is escaped, so that a log line cannot control a terminal.
-            tracing::info!(target: "guest", agent = %self.name, "{}", text.escape_debug());
+            tracing::info!(target: "guest", agent = %self.name, "{}", self.escaped(text));
         }
     }
 }
