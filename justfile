@@ -48,7 +48,7 @@ test-portable *FILTERS: build-tests
 
 # Build the host, its tests and their components, without running them.
 build-tests: fixtures
-    cargo build {{workspace}} {{programs}} --tests
+    cargo build {{workspace}} {{programs}} --bin embed-example --tests
 
 # Run clippy on the host.
 check:
@@ -97,6 +97,12 @@ guests: setup
 # Build all components, including those for the tests.
 fixtures: setup
     cd guests && cargo build --release --locked --workspace --target {{wasm}}
+
+# Run an application with a host inside: examples/embed.
+embed: setup
+    cd guests && cargo build --release --locked --target {{wasm}} --package cashier --package small-discount --package large-discount
+    cargo build {{workspace}} --bin embed-example
+    target/debug/embed-example
 
 # Ask a question about a CSV file: `./justw csv`, or `./justw csv "QUESTION" FILE.csv`.
 [positional-arguments]
