@@ -84,7 +84,7 @@ pub(crate) fn a_request_is_a_flow_without_the_credentials_of_the_door() {
 
 #[test]
 fn bodies_arrive_whole_or_are_refused() {
-    let desk = site("");
+    let desk = site("limits = { local_calls_max = 5000 }");
     let (_up, app) = start(&desk);
     let body = "[\"".repeat(REQUEST_BODY_BYTES_MAX / 2);
     let echo = app.send("POST /v1/http/site/echo", &[], &body);
@@ -104,6 +104,8 @@ fn bodies_arrive_whole_or_are_refused() {
         ("zeroes?5000000", None, "call_kib"),
         ("zeroes?3", Some("5"), "announced a body of 5 bytes"),
         ("unfinished", None, "without `finish`"),
+        ("busy?1", None, "local_calls_max"),
+        ("busy?1000000", None, "recorded_mib"),
         ("silent", None, "without a response"),
         ("panic", None, "unreachable"),
     ] {

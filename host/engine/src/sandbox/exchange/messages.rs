@@ -33,7 +33,14 @@ fn length(count: u64) -> usize {
 impl Exchange {
     /// Answers a function that creates a resource of the exchange, or whose handles all belong to it.
     pub(super) fn answer(&mut self, function: &str, args: &[Value]) -> Answer {
-        self.count_call()?;
+        self.calls += 1;
+        self.count_work(args)?;
+        let result = self.dispatch(function, args)?;
+        self.count_work(result.as_slice())?;
+        Ok(result)
+    }
+
+    fn dispatch(&mut self, function: &str, args: &[Value]) -> Answer {
         Ok(Some(match (function, args) {
             ("[constructor]fields", []) => self.fields(Entries::new(), true),
             ("[static]fields.from-list", [Value::List(list)]) => match fields::from_list(list) {
@@ -283,17 +290,30 @@ impl Exchange {
             .ok_or_else(|| misuse("a response"))
     }
 
-    /// Fuel does not count the work of these functions, so their number is limited, in a replay too.
-    fn count_call(&mut self) -> Result<(), AbortReason> {
-        self.calls += 1;
-        let max = self.limits.local_calls_max;
-        match self.calls <= max {
-            true => Ok(()),
-            false => Err(AbortReason::Limit {
-                what: format!("the number of local calls ({max})"),
-                advice: LimitKey::LocalCallsMax.advice(&self.section, max, max + 1),
-            }),
+    /// Fuel does not count the work of these functions. So the limits of recorded calls apply to them, in a replay too.
+    fn count_work(&mut self, values: &[Value]) -> Result<(), AbortReason> {
+        self.copied += values.iter().map(Value::memory_bytes).sum::<usize>() as u64;
+        for (what, limit, used) in [
+            (
+                "the number of local calls",
+                LimitKey::LocalCallsMax,
+                self.calls,
+            ),
+            (
+                "the data of the server's calls in MiB",
+                LimitKey::RecordedMib,
+                self.copied >> 20,
+            ),
+        ] {
+            let max = limit.of(&self.limits);
+            if used > max {
+                return Err(AbortReason::Limit {
+                    what: format!("{what} ({max})"),
+                    advice: limit.advice(&self.section, max, used),
+                });
+            }
         }
+        Ok(())
     }
 
     fn count_written(&mut self, bytes: usize) -> Result<(), AbortReason> {

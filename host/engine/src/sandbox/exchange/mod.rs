@@ -41,6 +41,8 @@ pub(crate) struct Exchange {
     sent: Option<Result<usize, String>>,
     /// The number of its calls of these resources. It also names the handle that a call returns.
     calls: u64,
+    /// The size of their arguments and results.
+    copied: u64,
     /// The size of all drafts.
     written: usize,
     limits: Limits,
@@ -153,6 +155,7 @@ impl Exchange {
             drafts: Vec::new(),
             sent: None,
             calls: 0,
+            copied: 0,
             written: 0,
             limits,
             section,
