@@ -169,3 +169,21 @@ async fn mistakes_of_the_application_are_errors_and_the_host_goes_on() -> Result
     }
     host.stop().await
 }
+
+#[test]
+fn a_project_imports_the_wit_file_of_an_application() {
+    let desk = Desk::new("");
+    std::fs::write(
+        desk.folder().join("till.wit"),
+        "package shop:till; interface {",
+    )
+    .unwrap();
+    manes(&desk, "wit add till.wit").refuses(2, &["not valid WIT"]);
+    std::fs::write(desk.folder().join("till.wit"), WIT).unwrap();
+    manes(&desk, "wit add till.wit").ok();
+    let imports = std::fs::read_to_string(desk.folder().join("wit/imports.wit")).unwrap();
+    assert!(
+        imports.contains("import shop:till/prices@1.0.0;"),
+        "{imports}"
+    );
+}

@@ -175,7 +175,7 @@ pub(crate) struct WitWriteArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct WitAddArgs {
-    /// The component of a capability
+    /// The component of a capability, or a .wit file with its package
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
     /// The agent or capability that will call it, if the manifest has several projects

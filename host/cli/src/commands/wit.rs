@@ -255,6 +255,9 @@ fn exported(args: &WitAddArgs) -> anyhow::Result<(Resolve, Vec<InterfaceId>)> {
     let file = args.file.display();
     let bytes = std::fs::read(&args.file)
         .map_err(|error| usage(format!("failed to read {file}: {error}")))?;
+    if args.file.extension().is_some_and(|ending| ending == "wit") {
+        return declared(&args.file, &String::from_utf8_lossy(&bytes));
+    }
     if !bytes.starts_with(b"\0asm") {
         return Err(usage(format!(
             "{file} is not a component: it is not WebAssembly"
@@ -289,6 +292,30 @@ fn exported(args: &WitAddArgs) -> anyhow::Result<(Resolve, Vec<InterfaceId>)> {
         )));
     }
     Ok((resolve, interfaces))
+}
+
+/// All interfaces in the text of a WIT package. A capability of an embedding application comes without a component.
+fn declared(file: &Path, text: &str) -> anyhow::Result<(Resolve, Vec<InterfaceId>)> {
+    let mut resolve = Resolve::default();
+    let package = resolve.push_str(file, text.trim_start_matches('\u{feff}'));
+    let package = package.map_err(|error| {
+        usage(format!(
+            "{} is not valid WIT: {}",
+            file.display(),
+            resolve.render_error(&error)
+        ))
+    })?;
+    let interfaces = Vec::from_iter(
+        resolve
+            .packages
+            .get(package)
+            .into_iter()
+            .flat_map(|package| package.interfaces.values().copied()),
+    );
+    match interfaces.is_empty() {
+        true => Err(usage(format!("{} declares no interface", file.display()))),
+        false => Ok((resolve, interfaces)),
+    }
 }
 
 /// The files of such an interface would break every later build of the project.
