@@ -284,7 +284,9 @@ fn to_wit(shape: Option<&Shape>, returned: Json) -> anyhow::Result<Option<Value>
             .collect(),
         (_, other) => other,
     };
-    let value = Value::from_json(shape, &returned)?;
+    let value = Value::from_json(shape, &returned).map_err(|why| {
+        anyhow!("{why} in {shape}; a serde type needs `rename_all = \"kebab-case\"`")
+    })?;
     // An optional field under another name would silently arrive as `none`.
     match lost_field(&returned, &value.to_json()) {
         Some(name) => bail!("it declares no field {name}"),

@@ -104,7 +104,10 @@ impl Host {
             .load(&manifest, name, component)
             .await
             .map(drop)
-            .map_err(|error| with_manifest_line(&manifest, error))
+            .map_err(|error| match component {
+                Some(_) => error.into(),
+                None => with_manifest_line(&manifest, error),
+            })
     }
 
     /// Submits an event, and returns when it is durable. Its flow then runs to its end, also across a restart.

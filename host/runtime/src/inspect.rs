@@ -231,7 +231,7 @@ fn manifest(
             .values()
             .any(|interface| interface.name.starts_with(package))
     };
-    if imports("wasi:http/") {
+    if imports("wasi:http/outgoing-handler") {
         out += "# The component can send HTTP requests. Each one needs a grant:\n\
             # http = [\"GET api.example.com/v1/\"]\n";
     }

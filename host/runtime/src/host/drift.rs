@@ -130,7 +130,7 @@ fn compare(
             .is_some_and(|stored| theirs.read_file(path).is_ok_and(|text| text != stored))
     };
     let settings = [
-        ("results", ours.results != theirs.results),
+        ("results", !have_same_items(&ours.results, &theirs.results)),
         ("cloudevents", ours.cloudevents != theirs.cloudevents),
         ("retain", ours.retain != theirs.retain),
         (
@@ -202,4 +202,8 @@ fn differ(ours: &Manifest, theirs: &Manifest, name: &str) -> bool {
             })
     };
     agent(ours) != agent(theirs) || capability(ours) != capability(theirs)
+}
+
+fn have_same_items<T: PartialEq>(one: &[T], other: &[T]) -> bool {
+    one.iter().all(|item| other.contains(item)) && other.iter().all(|item| one.contains(item))
 }

@@ -73,6 +73,15 @@ impl Host {
                 None,
             )
             .await?;
+        if let Some(agent) = manifest.agent.get(name) {
+            // The plan checks this too, but knows only the manifest's file.
+            deploy::check_handler(&loaded, &agent.config).map_err(|source| HostError::Load {
+                role,
+                name: name.to_owned(),
+                path,
+                source,
+            })?;
+        }
         let mut registry = self.registry.lock().await;
         let mut next = Manifest::clone(&self.manifest());
         next.adopt(manifest, name);
