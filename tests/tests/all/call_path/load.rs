@@ -114,7 +114,7 @@ async fn asynchronous_imports_are_refused_and_never_run() -> Result<()> {
             anyhow::bail!("{what}: cannot parse the text")
         };
         let error = refused("agent", &bytes).await.context(what)?;
-        let refused = matches!(error, LoadError::Unsupported { .. } | LoadError::Invalid(_));
+        let refused = matches!(error, LoadError::NewerWasi);
         ensure!(refused && !error.to_string().is_empty(), "{what}: {error}");
     }
     Ok(())

@@ -43,12 +43,19 @@ fn with_own_components(manifest: &str, folder: &Path) -> String {
 fn every_example_replays_without_its_models_tools_and_files() {
     let folders = fs::read_dir(repository().join("examples")).expect("the examples");
     let folders = folders.map(|entry| entry.expect("a folder"));
-    // The other folders have no agents. The listed examples need other compilers.
+    // The other folders have no agents. The listed examples need other compilers or their application, and have their own tests.
     let projects = folders.filter(|folder| {
         folder.path().join("manes.toml").exists()
-            && !["analyst", "langgraph", "polyglot", "support"]
-                .map(Into::into)
-                .contains(&folder.file_name())
+            && ![
+                "analyst",
+                "embed",
+                "hot-load",
+                "langgraph",
+                "polyglot",
+                "support",
+            ]
+            .map(Into::into)
+            .contains(&folder.file_name())
     });
     let names: BTreeSet<String> = projects
         .map(|folder| folder.file_name().display().to_string())
