@@ -28,7 +28,10 @@ GROUPS = {
         "sdk-guest/(python|js|providers)|host/(build|own|process|connect)/|tests/(golden|.*/(own|upgrade|tools))/",
     ),
     "native": ("test(/^native::/)", "sdk-guest/js/|host/(native|process)/|guests/agents/driver/"),
-    "cli": ("test(/^(cli|docs)::/)", "host/(cli|manifest|build)/|docs/(tutorial|components|capabilities)|tests/.*/docs/"),
+    "cli": (
+        "test(/^(cli|docs)::/)",
+        "host/(cli|manifest|build|wiring)/|docs/(tutorial|components|capabilities)|tests/.*/docs/",
+    ),
     "csv": ("test(/^csv::/)", "guests/|sdk-guest/rust/|examples/csv"),
     "bad_week": ("test(/^bad_week::/)", "host/(runtime|llm|native)/|tests/week/"),
     "go": ("test(/^languages::projects::(sdk_)?go$/)", f"{BUILD}|sdk-guest/go/"),

@@ -44,8 +44,9 @@ def main(manes: str, wasmtime: str, component: str) -> None:
         serving([manes, "up", "--json", "--listen", "127.0.0.1:0"], r'"listen":"(.*?)"') as door,
         serving([wasmtime, "serve", "-Scli", "--addr", "127.0.0.1:0", component], r"(http://\S+)") as plain,
     ):
+        urls = (f"{door}/v1/http/site/", plain)
         for connections in CONNECTIONS:
-            rounds = [[rate(url, token, connections) for url in (f"{door}/v1/http/site/", plain)] for _ in range(ROUNDS)]
+            rounds = [[rate(url, token, connections) for url in urls] for _ in range(ROUNDS)]
             own, other = (statistics.median(rates) for rates in zip(*rounds, strict=True))
             print(f"{connections} connections: Manes {own:.0f}/s, wasmtime {other:.0f}/s, ratio {own / other:.2f}")
 
