@@ -49,7 +49,8 @@ pub struct ModelFactory {
 
 #[derive(Debug)]
 struct CreatedModels {
-    settings: Vec<(ModelSection, Arc<Credentials>)>,
+    /// Each section, its `extra_body` as text, because the order counts too, and its credentials.
+    settings: Vec<(ModelSection, String, Arc<Credentials>)>,
     /// The places from which the credentials are read again.
     secrets: BTreeMap<String, SecretSection>,
     capability: Arc<ModelCapability>,
@@ -93,7 +94,8 @@ impl ModelFactory {
                 }
                 read => read.map_err(|why| at(&name, &why))?,
             };
-            settings.push((section.clone(), credential.get()));
+            let extra_body = serde_json::json!(section.extra_body).to_string();
+            settings.push((section.clone(), extra_body, credential.get()));
             let price = price(&section, &credential.get());
             let (source, label, content) = source(manifest, &section, credential)
                 .await

@@ -17,6 +17,7 @@ mod model;
 mod native;
 mod needs;
 mod openapi;
+mod order;
 mod outside;
 mod place;
 mod program;
@@ -673,6 +674,7 @@ impl Manifest {
             let path: Vec<&str> = path.iter().map(String::as_str).collect();
             place::at(text, &path, &message)
         })?;
+        manifest.order_extra_bodies();
         manifest.add_component_paths();
         manifest.add_renewals(written.as_ref());
         manifest.add_user_secrets();

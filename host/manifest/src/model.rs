@@ -1,12 +1,13 @@
 //! `[model.NAME]`: a language model.
 
 use super::services::{SecretReference, VariableValue};
-use super::{CONCURRENCY_MAX, SECONDS_MAX};
+use super::{CONCURRENCY_MAX, Manifest, SECONDS_MAX, order};
 use manes_format::ids::Digest;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value as Json, json};
 use std::collections::BTreeMap;
+use toml::de::DeTable;
 
 /// Default maximum number of tokens in an answer. The reasoning of a model counts too.
 const MAX_TOKENS_DEFAULT: u32 = 32_000;
@@ -109,8 +110,12 @@ pub struct ModelSection {
     #[schemars(extend("examples" = ["http://proxy.example.com:3128"]))]
     pub proxy: Option<VariableValue>,
     /// Further fields in the body of each request, in the provider's own form. They cannot replace the model, the
-    /// messages, the tools or the limit of tokens.
-    #[serde(default, skip_serializing_if = "Map::is_empty")]
+    /// messages, the tools or the limit of tokens. They keep their order.
+    #[serde(
+        default,
+        skip_serializing_if = "Map::is_empty",
+        serialize_with = "by_name"
+    )]
     #[schemars(extend("default" = {}), extend("examples" = [{ "top_p": 0.9 }]))]
     pub extra_body: Map<String, Json>,
 }
@@ -121,6 +126,30 @@ fn or<const MISSING: u64, T: Into<u64> + Copy, S: Serializer>(
     to: S,
 ) -> Result<S::Ok, S::Error> {
     to.serialize_u64(value.map_or(MISSING, Into::into))
+}
+
+fn by_name<S: Serializer>(fields: &Map<String, Json>, to: S) -> Result<S::Ok, S::Error> {
+    sorted(fields).serialize(to)
+}
+
+/// The form of `extra_body` in hashes, which ledgers and indexes of embeddings store.
+fn sorted(fields: &Map<String, Json>) -> Json {
+    let mut all = Json::Object(fields.clone());
+    all.sort_all_objects();
+    all
+}
+
+impl Manifest {
+    pub(super) fn order_extra_bodies(&mut self) {
+        let (written, _errors) = DeTable::parse_recoverable(&self.text);
+        for (name, section) in &mut self.model {
+            order::restore(
+                &mut section.extra_body,
+                written.get_ref(),
+                &["model", name, "extra_body"],
+            );
+        }
+    }
 }
 
 impl ModelSection {
@@ -136,7 +165,7 @@ impl ModelSection {
     /// Identifies the vectors of a model for embeddings. Vectors with different identities cannot be compared.
     #[must_use]
     pub fn embedding_identity(&self) -> Digest {
-        let parts = json!([self.uses, self.url, self.extra_body]);
+        let parts = json!([self.uses, self.url, sorted(&self.extra_body)]);
         Digest::of(parts.to_string().as_bytes())
     }
 
@@ -247,5 +276,26 @@ impl ModelPrice {
             output: long.output,
             long: None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn extra_body_keeps_its_order_which_no_stored_hash_depends_on() {
+        let text = "[model.m]\nuses = 'openai/m'\nextra_body = { z = [{ y = 1, b = 2 }], a = 3 }";
+        let section = &Manifest::parse(text, ".".as_ref()).unwrap().model["m"];
+        assert_eq!(
+            json!(section.extra_body).to_string(),
+            r#"{"z":[{"y":1,"b":2}],"a":3}"#
+        );
+        let stored = r#"{"a":3,"z":[{"b":2,"y":1}]}"#;
+        assert!(json!(section).to_string().contains(stored));
+        assert_eq!(
+            section.embedding_identity(),
+            Digest::of(format!(r#"["openai/m",null,{stored}]"#).as_bytes())
+        );
     }
 }

@@ -1,7 +1,6 @@
 //! Agents that are existing programs: the key `function` of `[agent.NAME]`, and the keys that belong to it.
 
 pub(crate) mod native;
-mod order;
 pub(crate) mod setting;
 
 use self::setting::{PROGRAM_SETTING, ProgramSetting};
@@ -257,7 +256,7 @@ impl Manifest {
             let config_fields = config.as_mut().and_then(serde_json::Value::as_object_mut);
             for (key, fields) in [("input", agent.input.as_mut()), ("config", config_fields)] {
                 if let Some(fields) = fields {
-                    order::restore(fields, in_order.get_ref(), &["agent", name, key]);
+                    crate::order::restore(fields, in_order.get_ref(), &["agent", name, key]);
                 }
             }
             let setting =

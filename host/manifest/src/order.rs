@@ -1,4 +1,4 @@
-//! Gives a program its tables in the order of the manifest.
+//! Restores the order in which the manifest lists the keys of a table.
 //!
 //! The parser sorts keys by name. But a table can be a schema, whose fields a model fills in their order.
 
