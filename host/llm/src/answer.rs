@@ -2,7 +2,7 @@
 
 use crate::received::EndpointAnswer;
 use crate::schema::{FIELD, is_wrapped};
-use crate::types::{Request, Stop, ToolCall};
+use crate::types::{Request, Stop, ToolCall, Turn};
 use manes_engine::content::json_text::{compact, inexact_number, repaired};
 use manes_engine::content::tool_schema;
 use serde::de::IgnoredAny;
@@ -50,6 +50,16 @@ pub(crate) fn check_turn(
         turn.text = check(schema, &turn.text)?;
     }
     Ok(Stop::Done)
+}
+
+/// Describes a call that cannot be read, in words for the model. A correction needs a turn to refer to, so an empty one gets a text.
+pub(crate) fn of_broken_call(reason: &str, turn: &mut Turn) -> String {
+    if turn.is_empty() {
+        "(a call of a tool)".clone_into(&mut turn.text);
+    }
+    format!(
+        "the call of a tool is malformed ({reason}); it must name an offered tool, and its arguments must be one JSON object"
+    )
 }
 
 fn check_call(request: &Request, call: &mut ToolCall) -> Result<(), String> {

@@ -59,7 +59,10 @@ impl Dialect {
 
     /// The variant to try after the server has refused `prompt`. `None` if the error has another cause.
     pub(crate) fn after(self, error: &EndpointError, prompt: &Prompt) -> Option<Self> {
-        let status = error.status?;
+        // An account with little money may still pay for a shorter answer.
+        let status = error
+            .status
+            .filter(|status| !error.is_final() || *status == 402)?;
         let reason = error.reason.to_lowercase();
         let words: Vec<&str> = reason.split(|c: char| !c.is_ascii_alphanumeric()).collect();
         let says = |any: &[&str]| any.iter().any(|word| words.contains(word));

@@ -29,14 +29,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
+/// Number of characters that an error repeats of a server's message.
+const MESSAGE_CHARS_MAX: usize = 400;
+
 /// The largest answer of a model. Models write much less.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 /// The largest stream. Each token of an answer can have an event of its own.
 const STREAM_BYTES_MAX: usize = 256 << 20;
 /// The part of an error's body that is read.
 const ERROR_BYTES_MAX: usize = 1 << 20;
-/// Number of characters that an error repeats of a server's message.
-const MESSAGE_CHARS_MAX: usize = 400;
 /// Time to open a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most connections that stay open for later requests. Each takes a descriptor that no quota counts.
@@ -201,6 +202,7 @@ impl Endpoint {
                     other::send(to, &prompt, &mut answer, &|text| listener.text(text)).await
                 }
             };
+            let sent = sent.or_else(|error| answer.end_with(error));
             let has_begun = answer.bytes() > 0;
             let error = match sent.and_then(|()| answer.finish(&prompt)) {
                 Ok(answer)
@@ -299,7 +301,21 @@ impl Connection {
         let read = (request.read_text, request.read);
         let binary = request.is_binary.then(BedrockStream::default);
         let response = self.post(request).await?;
-        self.receive(response, read, binary, answer, listener).await
+        // Azure sends the wait for a rate limit with status 200.
+        let wait = manes_tls::retry_after(response.headers());
+        let error = match self.receive(response, read, binary, answer, listener).await {
+            Ok(()) if answer.has_failed => EndpointError::from_status(
+                if wait.is_some() { 429 } else { 500 },
+                None,
+                "the response failed without a reason",
+            ),
+            Ok(()) => return Ok(()),
+            Err(error) => error,
+        };
+        Err(EndpointError {
+            retry_after: wait.or(error.retry_after),
+            ..error
+        })
     }
 
     /// Sends a request, and returns the beginning of a successful response.
@@ -359,14 +375,14 @@ impl Connection {
         let (mut size, mut is_document) = (0, false);
         while !answer.is_over {
             let next = self.within_stall(response.chunk());
-            let bytes = match answer.ending {
-                // The answer is whole, so the loss of the rest does not matter.
-                Some(_) => timeout(USAGE_TIMEOUT, next)
+            let bytes = match answer.ending.is_some() || answer.has_failed {
+                // The outcome is known, so the loss of the rest does not matter.
+                true => timeout(USAGE_TIMEOUT, next)
                     .await
                     .ok()
                     .and_then(Result::ok)
                     .flatten(),
-                None => next.await?,
+                false => next.await?,
             };
             let Some(bytes) = bytes else {
                 let last = frames.finish();

@@ -1,21 +1,14 @@
 //! Why a request has failed, and whether the same request may succeed later.
 
+mod meaning;
+
+pub(crate) use meaning::Meaning;
+
 use manes_tls::retry_after;
 use reqwest::header::HeaderMap;
 use serde_json::Value as Json;
 use std::error::Error;
 use std::time::Duration;
-
-/// Parts of the codes with which providers refuse the content of one request, such as `bio_policy`.
-const OF_THE_REQUEST: [&str; 7] = [
-    "filter",
-    "image",
-    "invalid",
-    "moderation",
-    "policy",
-    "safety",
-    "unsupported",
-];
 
 /// The words with which providers refuse a conversation that is too long. They have no common code for it.
 const CONTEXT_FULL: [&str; 15] = [
@@ -41,6 +34,8 @@ const CONTEXT_FULL: [&str; 15] = [
 pub(crate) struct EndpointError {
     pub(crate) status: Option<u16>,
     pub(crate) reason: String,
+    /// What the provider's code for the error means. `None` without a known code.
+    pub(crate) meaning: Option<Meaning>,
     /// True if the same request may succeed later.
     pub(crate) may_pass: bool,
     /// The time for which the server wants no requests.
@@ -73,6 +68,7 @@ impl EndpointError {
         Self {
             status: None,
             reason: reason.into(),
+            meaning: None,
             may_pass: false,
             retry_after: None,
             may_have_cost: false,
@@ -108,6 +104,11 @@ impl EndpointError {
             || (self.status == Some(400) && self.reason.contains("API key"))
     }
 
+    /// True if other settings in the request would not change the answer.
+    pub(crate) const fn is_final(&self) -> bool {
+        matches!(self.meaning, Some(Meaning::Content | Meaning::Lasting))
+    }
+
     fn says(&self, any: &[&str]) -> bool {
         let reason = self.reason.to_lowercase();
         any.iter().any(|words| reason.contains(words))
@@ -115,12 +116,13 @@ impl EndpointError {
 
     /// True if the request does not fit into the context of the model.
     pub(crate) fn is_context_full(&self) -> bool {
-        matches!(self.status, Some(400 | 413 | 422)) && self.says(&CONTEXT_FULL)
+        matches!(self.status, Some(400 | 413 | 422)) && !self.is_final() && self.says(&CONTEXT_FULL)
     }
 
     /// True if the server may take the request without one of its files. Many errors do not say what is wrong.
     pub(crate) fn may_be_about_file(&self) -> bool {
         match self.status {
+            _ if self.meaning == Some(Meaning::Lasting) => false,
             Some(400 | 413 | 415 | 422) => !self.is_context_full() && !self.is_about_credential(),
             // OpenRouter, llama.cpp and Ollama.
             Some(404 | 500 | 501) => self.says(&[
@@ -151,7 +153,10 @@ impl EndpointError {
     pub(crate) fn from_response(status: u16, headers: &HeaderMap, body: &str) -> Self {
         let body = serde_json::from_str(body).unwrap_or_else(|_| Json::from(body.trim()));
         let body = body.get(0).unwrap_or(&body);
-        let mut error = Self::from_body(status, body);
+        let of_aws = header(headers, "x-amzn-errortype").and_then(|kind| kind.split(':').next());
+        let codes = Vec::from_iter(of_aws.into_iter().chain(kinds(body)));
+        let meaning = Meaning::of(&codes, &message(body)).map(|(meaning, _)| meaning);
+        let mut error = Self::from_body(status, meaning, body);
         error.retry_after = retry_after(headers).or(error.retry_after);
         match header(headers, "x-should-retry") {
             Some("true") => error.may_pass = true,
@@ -164,47 +169,64 @@ impl EndpointError {
     /// An error that arrives in the stream, after status 200. Its type stands for the status.
     pub(crate) fn from_event(event: &Json) -> Self {
         let error = event.get("error").unwrap_or(event);
-        let number = error.get("code").and_then(Json::as_u64);
+        let code = error.get("code").unwrap_or(&Json::Null);
+        let number = code.as_u64().or_else(|| code.as_str()?.parse().ok());
+        let words = message(event);
+        let (meaning, status) = match Meaning::of(&Vec::from_iter(kinds(event)), &words) {
+            Some((meaning, status)) => (Some(meaning), status),
+            // LM Studio answers a wrong path with status 200.
+            None if words.contains("Unexpected endpoint") => (None, 404),
+            // Faults that pass go by a few common names, whereas providers keep adding reasons to refuse a request.
+            None if number.is_none()
+                && code
+                    .as_str()
+                    .is_some_and(|code| !["", "error"].contains(&code))
+                && !invites_retry(&words) =>
+            {
+                (None, 400)
+            }
+            None => (None, 500),
+        };
         let number = number.and_then(|code| u16::try_from(code).ok());
-        let named = kinds(event).find_map(|kind| match kind {
-            "overloaded_error" => Some(529),
-            "rate_limit_error" | "rate_limit_exceeded" | "insufficient_quota" => Some(429),
-            "authentication_error" | "invalid_api_key" => Some(401),
-            "billing_error" => Some(402),
-            "permission_error" => Some(403),
-            "not_found_error" | "model_not_found" => Some(404),
-            "invalid_request_error" | "invalid_prompt" | "context_length_exceeded" => Some(400),
-            "api_error" | "server_error" => Some(500),
-            _ => None,
-        });
-        let is_of_request =
-            kinds(event).any(|kind| OF_THE_REQUEST.iter().any(|part| kind.contains(part)));
-        let named = named.or(is_of_request.then_some(400));
-        let status = number.filter(|code| (400..600).contains(code)).or(named);
-        // LM Studio answers a wrong path with status 200.
-        let is_misplaced = message(event).contains("Unexpected endpoint");
-        Self::from_body(
-            status.unwrap_or(if is_misplaced { 404 } else { 500 }),
+        let error = Self::from_body(
+            number
+                .filter(|code| (400..600).contains(code))
+                .unwrap_or(status),
+            meaning,
             event,
-        )
+        );
+        match meaning.is_none() && number.is_none() && error.may_be_about_file() {
+            true => Self {
+                meaning: Some(Meaning::Lasting),
+                ..error
+            },
+            false => error,
+        }
     }
 
-    fn from_body(status: u16, body: &Json) -> Self {
+    fn from_body(status: u16, meaning: Option<Meaning>, body: &Json) -> Self {
         let message = message(body);
         let details = body.pointer("/error/details").and_then(Json::as_array);
         let delay = details.into_iter().flatten().find_map(|detail| {
             seconds(detail.get("retryDelay")?.as_str()?.strip_suffix('s')?, 1.0)
         });
-        let mut error = Self::from_status(status, delay, &message);
-        let is_unpaid = |kind: &str| {
-            ["billing", "_quota", "balance"]
-                .iter()
-                .any(|part| kind.contains(part))
-        };
         let words = message.to_lowercase();
+        let is_unpaid = kinds(body).any(|kind| kind.contains("_quota"))
+            || words.contains("insufficient balance")
+            || words.contains("credit balance");
+        let mut error = Self {
+            meaning: is_unpaid.then_some(Meaning::Lasting).or(meaning),
+            ..Self::from_status(status, delay.or_else(|| wait_in(&words)), &message)
+        };
+        match error.meaning {
+            Some(Meaning::Lasting) => error.may_pass = false,
+            Some(Meaning::Content) if status != 429 => error.may_pass = false,
+            // Bedrock reports the faults of a model's own server with this status.
+            Some(Meaning::Passing) if status == 424 => error.may_pass = true,
+            _ => {}
+        }
         // OpenAI answers with status 429 if one request has more tokens than the account may use in a minute.
-        let is_too_large = status == 429 && words.contains("request too large");
-        if kinds(body).any(is_unpaid) || words.contains("insufficient balance") || is_too_large {
+        if status == 429 && words.contains("request too large") {
             error.may_pass = false;
         }
         // llama.cpp refuses a text above its batch size with status 500.
@@ -257,6 +279,9 @@ impl EndpointError {
     pub(crate) fn with_advice(&self) -> String {
         let advice = match self.status {
             _ if self.may_pass => return self.reason.clone(),
+            _ if self.meaning == Some(Meaning::Content) => {
+                return format!("{} (the provider refused the content)", self.reason);
+            }
             Some(401 | 403) => "the credential of the model; with a `url`, only its `key` is sent",
             Some(407) => "`proxy` in the section of the model, or MANES_PROXY",
             Some(402 | 429) => "the account at the provider",
@@ -272,7 +297,14 @@ impl EndpointError {
 
 /// The reason in a body. The rest is not repeated, because it can contain the request.
 fn message(body: &Json) -> String {
-    let paths = ["/error/message", "/message", "/error", "/detail", ""];
+    let paths = [
+        "/error/message",
+        "/message",
+        "/Message",
+        "/error",
+        "/detail",
+        "",
+    ];
     let first = paths.iter().find_map(|path| body.pointer(path)?.as_str());
     let mut parts: Vec<String> = first
         .filter(|text| !text.starts_with('<'))
@@ -302,10 +334,26 @@ fn message(body: &Json) -> String {
 
 /// The names that a body has for its error.
 fn kinds(body: &Json) -> impl Iterator<Item = &str> {
-    let paths = ["/error/code", "/error/type", "/code"];
+    let paths = ["/error/code", "/error/type", "/error/status", "/code"];
     paths
         .into_iter()
         .filter_map(|path| body.pointer(path)?.as_str())
+}
+
+fn invites_retry(message: &str) -> bool {
+    let message = message.to_lowercase();
+    ["try again", "retry", "temporar"]
+        .iter()
+        .any(|words| message.contains(words))
+}
+
+/// The wait that OpenAI and Azure name in a message. Inside a stream, they may name it nowhere else.
+fn wait_in(message: &str) -> Option<Duration> {
+    let (_, rest) = ["try again in ", "retry after "]
+        .iter()
+        .find_map(|words| message.split_once(words))?;
+    let (number, unit) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != '.')?);
+    seconds(number, 1.0).filter(|_| unit.trim_start().starts_with('s'))
 }
 
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
@@ -349,6 +397,11 @@ mod tests {
         assert_eq!(wait(&dates, json!({})), Some(7000));
         let gemini = json!([{ "error": { "details": [{}, { "retryDelay": "20s" }] } }]);
         assert_eq!(wait(&[], gemini), Some(20_000));
+        assert_eq!(wait(&[], json!("Please try again in 2.5s.")), Some(2500));
+        assert_eq!(
+            wait(&[], json!("Please retry after 8 seconds.")),
+            Some(8000)
+        );
         assert_eq!(wait(&[("retry-after", "-1")], json!({})), None);
     }
 

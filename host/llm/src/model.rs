@@ -320,7 +320,14 @@ impl Model {
             let relayed = call.listener.relayed;
             let is_passed_on = relayed.is_some_and(RelayedAnswer::is_passed_on);
             let is_final = is_passed_on || relayed.is_some_and(RelayedAnswer::has_begun);
+            if is_final
+                && answer.ending == Ending::Complete
+                && relayed.is_some_and(|relayed| !relayed.can_carry(&answer.turn))
+            {
+                answer.ending = Ending::BrokenCall("invalid JSON".to_owned());
+            }
             let stop = match &answer.ending {
+                Ending::BrokenCall(reason) => Err(answer::of_broken_call(reason, &mut answer.turn)),
                 Ending::Complete if is_final && !answer.turn.calls.is_empty() => Ok(Stop::Calls),
                 Ending::Complete if is_final => Ok(Stop::Done),
                 // The guest continues such a turn of Anthropic with its next request.
@@ -342,7 +349,8 @@ impl Model {
                     Ok(stop.map_err(NoReply::Unusable)?)
                 }
             };
-            let has_calls = !answer.turn.calls.is_empty();
+            let has_calls =
+                !answer.turn.calls.is_empty() || matches!(answer.ending, Ending::BrokenCall(_));
             let why = match stop {
                 Ok(stop) => {
                     let (turn, model) = (answer.turn, self.label.clone());
@@ -362,7 +370,7 @@ impl Model {
                 Err(why) => why,
             };
             mistakes += 1;
-            is_correction = answer.turn.calls.is_empty() && !answer.turn.is_empty();
+            is_correction = !has_calls && !answer.turn.is_empty();
             let advice = match schema {
                 _ if has_calls => "None of these calls was made.".to_owned(),
                 Some(schema) => schema::instruction(&schema::with_object_root(schema)),
@@ -411,7 +419,7 @@ impl Model {
             Ending::Other(reason) if !reason.is_empty() => {
                 format!("the answer may be incomplete, because it ended with the reason {reason:?}")
             }
-            Ending::Other(_) | Ending::Complete => {
+            Ending::Other(_) | Ending::Complete | Ending::BrokenCall(_) => {
                 "the answer may be incomplete, because the server ended it without a reason"
                     .to_owned()
             }

@@ -1,7 +1,7 @@
 //! An answer while it arrives. Each format adds its frames to the same value.
 
 use crate::calls::{CallAssembly, CallPiece};
-use crate::error::EndpointError;
+use crate::error::{EndpointError, Meaning};
 use crate::prompt::{Entry, Prompt, StatePart, TurnState};
 use crate::types::{Turn, Usage};
 use manes_engine::content::json_text::restored;
@@ -20,6 +20,8 @@ pub(crate) enum Ending {
     Length,
     /// The model has refused, or the provider has withheld something.
     Filtered,
+    /// The provider cannot read a call that the model wrote, for this reason.
+    BrokenCall(String),
     /// The provider has named another reason, or none.
     Other(String),
 }
@@ -36,6 +38,7 @@ impl Ending {
             | "max_tokens"
             | "max_output_tokens"
             | "model_length"
+            | "error_limit"
             | "model_context_window_exceeded" => Self::Length,
             "content_filter"
             | "content_filtered"
@@ -46,7 +49,16 @@ impl Ending {
             | "blocklist"
             | "prohibited_content"
             | "spii"
+            | "image_safety"
+            | "image_prohibited_content"
+            | "image_recitation"
+            | "model_armor"
+            | "error_toxic"
             | "guardrail_intervened" => Self::Filtered,
+            "malformed_function_call"
+            | "malformed_tool_use"
+            | "malformed_model_output"
+            | "unexpected_tool_call" => Self::BrokenCall(reason.to_owned()),
             _ => Self::Other(reason.to_owned()),
         }
     }
@@ -79,6 +91,8 @@ pub(crate) struct Received {
     pub(crate) calls: CallAssembly,
     pub(crate) usage: Usage,
     pub(crate) ending: Option<Ending>,
+    /// True if the server reported a failure without its reason, which may still follow.
+    pub(crate) has_failed: bool,
     /// True if the server has said that nothing follows.
     pub(crate) is_over: bool,
     /// True if the reason for the end says that the answer has calls.
@@ -112,6 +126,18 @@ impl Received {
         }
     }
 
+    /// Ends the answer if `error` is a mistake of the model, which it can correct.
+    ///
+    /// # Errors
+    /// Any other error.
+    pub(crate) fn end_with(&mut self, error: EndpointError) -> Result<(), EndpointError> {
+        if error.meaning != Some(Meaning::BrokenCall) {
+            return Err(error);
+        }
+        self.ending = Some(Ending::BrokenCall("the provider cannot read it".to_owned()));
+        Ok(())
+    }
+
     /// Adds a call that has arrived in one piece.
     pub(crate) fn add_call(&mut self, piece: CallPiece<'_>, given: Option<&Json>) {
         let arguments = &arguments(given);
@@ -142,7 +168,7 @@ impl Received {
     pub(crate) fn finish(mut self, prompt: &Prompt) -> Result<EndpointAnswer, EndpointError> {
         let mut ending = match self.ending.take() {
             Some(Ending::Other(reason))
-                if ["error", "insufficient_system_resource"].contains(&&*reason) =>
+                if ["error", "insufficient_system_resource"].contains(&&*reason.to_lowercase()) =>
             {
                 return Err(EndpointError::interrupted(format!(
                     "the answer ended with {reason:?}"

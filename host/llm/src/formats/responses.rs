@@ -115,6 +115,10 @@ fn read(answer: &mut Received, event: &Json) -> Result<(), EndpointError> {
         }
         "response.output_item.done" => read_item(answer, event.get("item").unwrap_or(event)),
         "response.completed" | "response.incomplete" => read_end(answer, response),
+        // Azure names the reason in the next event.
+        "response.failed" if response.get("error").is_none_or(Json::is_null) => {
+            answer.has_failed = true
+        }
         "response.failed" => return Err(EndpointError::from_event(response)),
         "error" => return Err(EndpointError::from_event(event)),
         // Reasoning, or arguments that come again with their item.

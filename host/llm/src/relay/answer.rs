@@ -4,7 +4,7 @@ use super::document::{self, Identity};
 use super::events::Events;
 use super::{GuestFormat, Relayed, at, converse};
 use crate::types::{Reply, Stop, Turn, Usage};
-use manes_engine::content::json_text::restored;
+use manes_engine::content::json_text::{protected, restored};
 use manes_engine::provider::PieceSender;
 use serde_json::Value as Json;
 use std::borrow::Cow;
@@ -86,6 +86,17 @@ impl<'a> RelayedAnswer<'a> {
     /// True if the guest has got a piece. Asking the model for a correction would then interrupt its attempt.
     pub(crate) fn has_begun(&self) -> bool {
         self.state().sent > 0
+    }
+
+    /// False if a call would lose its arguments, because they are broken and the guest's format takes only an object.
+    pub(crate) fn can_carry(&self, turn: &Turn) -> bool {
+        let is_object = |arguments| {
+            serde_json::from_str::<Json>(&protected(arguments)).is_ok_and(|value| value.is_object())
+        };
+        matches!(
+            self.request.format,
+            GuestFormat::Chat | GuestFormat::Responses
+        ) || turn.calls.iter().all(|call| is_object(&call.arguments))
     }
 
     /// Adds an event of a server that has the format of the guest.
