@@ -159,7 +159,7 @@ fn log(verbose: u8, command: &CliCommand) -> Option<WorkerGuard> {
     };
     let filter = tracing_subscriber::EnvFilter::try_from_env("MANES_LOG");
     let filter = filter.unwrap_or_else(|_| tracing_subscriber::EnvFilter::new(default));
-    let silent = ["rmcp=off", "genai=off"].map(|directive| directive.parse());
+    let silent = ["rmcp=off", "reqsign=off"].map(|directive| directive.parse());
     let filter = silent
         .into_iter()
         .flatten()

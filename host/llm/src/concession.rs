@@ -1,7 +1,8 @@
 //! What the host gives up if a server refuses a request.
 //!
 //! If the server refuses something that the host itself has chosen, the endpoint asks again without it. Settings of the
-//! manifest are never given up, except that a model which always thinks takes its lowest effort for none.
+//! manifest are never given up, except that a model which always thinks takes its lowest effort for none, and that a model at
+//! Bedrock which takes no effort is asked without one, with a warning.
 //! A translated request was written for another model, so it can also lose its temperature and the force of its `tool_choice`.
 
 use crate::dialect::{Dialect, Format, SchemaSupport};
@@ -20,6 +21,8 @@ impl Dialect {
             schemas: known.schemas,
             sees_pictures: known.sees_pictures,
             takes_thinking: known.takes_thinking,
+            takes_betas: known.takes_betas,
+            takes_effort: usual.takes_effort,
             max_tokens: if self.limit_is_of_model {
                 self.max_tokens
             } else {
@@ -88,15 +91,18 @@ impl Dialect {
             }
         };
         let is_chat = is_refusal && self.format == Format::Chat;
-        let is_about_thinking =
-            is_refusal && self.format == Format::Anthropic && says(&["thinking"]);
+        let is_converse = self.format == Format::Converse;
+        let is_like_anthropic = is_converse || self.format == Format::Anthropic;
+        let is_about_thinking = is_refusal && is_like_anthropic && says(&["thinking"]);
         let mut next = self;
         if is_about_thinking && says(&["signature", "modified"]) {
             next.takes_thinking = false;
         } else if (is_about_thinking
             && says(&["disabled"])
             && prompt.effort.as_deref() == Some("none"))
-            || (is_refusal && self.format == Format::Gemini && says(&["minimal"]))
+            || (is_refusal
+                && matches!(self.format, Format::Gemini | Format::Interactions)
+                && says(&["minimal"]))
         {
             next.always_thinks = true;
         } else if is_refusal
@@ -116,10 +122,26 @@ impl Dialect {
             next.takes_sampling = false;
         } else if is_refusal
             && prompt.is_relayed
-            && self.format == Format::Anthropic
-            && (reason.contains("tool_choice") || says(&["forced"]))
+            && is_like_anthropic
+            && (reason.contains("tool_choice") || says(&["forced", "toolchoice"]))
         {
             next.takes_forced_tools = false;
+        } else if is_refusal && self.is_in_cloud && reason.contains("anthropic-beta") {
+            next.takes_betas = false;
+        } else if is_refusal
+            && is_converse
+            && self.takes_effort
+            && prompt.effort.is_some()
+            && !prompt.model.contains("claude")
+            && says(&["effort", "reasoningconfig", "outputconfig"])
+        {
+            next.takes_effort = false;
+        } else if is_converse
+            && self.takes_hints
+            && (is_refusal || status == 403)
+            && says(&["caching", "cachepoint"])
+        {
+            next.takes_hints = false;
         } else if is_chat && reason.contains("reasoning_content") && says(&["missing", "passed"]) {
             next.needs_reasoning = true;
         } else if is_chat && reason.contains("/responses") {
@@ -146,7 +168,16 @@ impl Dialect {
             next.takes_hints = false;
         } else if is_unsupported
             && prompt.schema.is_some()
-            && says(&["schema", "format", "mime", "json", "grammar", "structured"])
+            && says(&[
+                "schema",
+                "format",
+                "mime",
+                "json",
+                "grammar",
+                "structured",
+                "outputconfig",
+                "textformat",
+            ])
         {
             next.schemas = match prompt.tools.is_empty() {
                 true => SchemaSupport::Never,

@@ -13,8 +13,12 @@ pub(crate) enum Format {
     Anthropic,
     Gemini,
     Ollama,
-    /// One of the formats that `genai` speaks for us.
-    Other,
+    /// Bedrock's ConverseStream.
+    Converse,
+    /// Google's Interactions API.
+    Interactions,
+    /// Version 1 of Cohere's API.
+    Cohere,
 }
 
 /// Where the schema of an answer goes.
@@ -58,6 +62,14 @@ pub(crate) struct Dialect {
     pub(crate) takes_sampling: bool,
     /// True if a request can force the model to call a tool.
     pub(crate) takes_forced_tools: bool,
+    /// True if Claude takes a number of tokens for its thinking, instead of an effort.
+    pub(crate) thinks_by_budget: bool,
+    /// False if Bedrock knows no effort for the model.
+    pub(crate) takes_effort: bool,
+    /// False if the server refuses a guest's header `anthropic-beta`.
+    pub(crate) takes_betas: bool,
+    /// True at Bedrock and Vertex, which offer less than a model's maker.
+    pub(crate) is_in_cloud: bool,
 }
 
 impl Dialect {
@@ -81,7 +93,7 @@ impl Dialect {
             matches!(format, Format::Chat | Format::Ollama) && version.is_none() && !is_o_series;
         Self {
             format,
-            schemas: match has_grammar || is_old_gemini {
+            schemas: match has_grammar || is_old_gemini || format == Format::Cohere {
                 true => SchemaSupport::WithoutTools,
                 false => SchemaSupport::Always,
             },
@@ -89,16 +101,54 @@ impl Dialect {
             counts_completion: is_openai || is_o_series || version >= Some((5, 0)),
             max_tokens: u32::MAX,
             limit_is_of_model: true,
-            sees_pictures: true,
+            sees_pictures: format != Format::Cohere,
             takes_hints: true,
             lacks_version: false,
             takes_thinking: true,
             needs_reasoning: false,
-            always_thinks: format == Format::Gemini && model.contains("-pro"),
+            always_thinks: matches!(format, Format::Gemini | Format::Interactions)
+                && model.contains("-pro"),
             takes_sampling: true,
             takes_forced_tools: true,
+            thinks_by_budget: false,
+            takes_effort: true,
+            takes_betas: true,
+            is_in_cloud: false,
         }
     }
+
+    /// The likeliest variant at Bedrock or Vertex.
+    pub(crate) fn in_cloud(mut self, model: &str) -> Self {
+        self.is_in_cloud = true;
+        let claude = claude_version(model);
+        if self.format != Format::Gemini && claude < Some((4, 5)) {
+            self.schemas = SchemaSupport::Never;
+        }
+        let first_with_effort = if self.format == Format::Converse {
+            (4, 7)
+        } else {
+            (4, 6)
+        };
+        self.thinks_by_budget = claude.is_some_and(|version| version < first_with_effort);
+        // The ARN of a company's inference profile does not name its model.
+        self.takes_hints = self.format != Format::Converse
+            || claude.is_some()
+            || model.contains("application-inference-profile");
+        self
+    }
+}
+
+/// The version in a name such as `eu.anthropic.claude-sonnet-4-5-20250929-v1:0`. A Claude without one counts as the newest.
+fn claude_version(model: &str) -> Option<(u32, u32)> {
+    let (_, name) = model.split_once("claude")?;
+    let mut numbers = name
+        .split(['-', '@'])
+        .filter(|part| part.len() <= 2)
+        .filter_map(|part| part.parse().ok());
+    Some((
+        numbers.next().unwrap_or(u32::MAX),
+        numbers.next().unwrap_or_default(),
+    ))
 }
 
 /// The version at the beginning of a name such as `5.6-sol` or `4o`.

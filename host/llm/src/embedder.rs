@@ -61,7 +61,7 @@ impl EmbeddingModel {
         }
         let credentials = credentials(manifest, section).map_err(|why| at(name, &why))?;
         let price = price(section, &credentials.get());
-        let endpoint = Endpoint::new(section, credentials)
+        let endpoint = Endpoint::new(section, &manifest.folder, credentials)
             .await
             .map_err(|why| at(name, &why))?;
         let patience = Duration::from_secs(section.timeout_s());

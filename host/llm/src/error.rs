@@ -278,7 +278,8 @@ impl EndpointError {
     /// The reason, with the setting that an operator has to check.
     pub(crate) fn with_advice(&self) -> String {
         let advice = match self.status {
-            _ if self.may_pass => return self.reason.clone(),
+            // The host's own errors bring their advice.
+            _ if self.may_pass || !self.reason.starts_with("status") => return self.reason.clone(),
             _ if self.meaning == Some(Meaning::Content) => {
                 return format!("{} (the provider refused the content)", self.reason);
             }

@@ -181,7 +181,7 @@ impl Prompt {
                         || request.temperature.is_none()
                 })
                 .and_then(|value| value.to_string().parse().ok()),
-            effort: settings.effort.clone(),
+            effort: settings.effort.clone().filter(|_| dialect.takes_effort),
             is_relayed: request.relayed.is_some(),
             dialect,
             names,
@@ -278,7 +278,7 @@ impl Prompt {
         self.schema = match (support, self.dialect.format) {
             (SchemaSupport::Never, _) => None,
             (SchemaSupport::WithoutTools, _) if !self.tools.is_empty() => None,
-            (_, Format::Anthropic) => Strict::Anthropic.convert(&schema),
+            (_, Format::Anthropic | Format::Converse) => Strict::Anthropic.convert(&schema),
             _ => Some(schema.clone()),
         };
         if self.schema.is_none() || self.dialect.hides_schemas {

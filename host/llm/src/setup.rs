@@ -17,7 +17,7 @@ use manes_manifest::NativeCapabilities;
 use manes_manifest::SCRIPT;
 use manes_manifest::dotenv;
 use manes_manifest::{
-    Manifest, ModelPrice, ModelSection, SecretSection, SecretValue, VariableValue,
+    CloudAuth, Manifest, ModelPrice, ModelSection, SecretSection, SecretValue, VariableValue,
 };
 use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
@@ -103,6 +103,8 @@ impl ModelFactory {
             identity.push(format!("{name}\n{section_json}\n{content}"));
             let deciding = ModelSection {
                 key: None,
+                auth: None,
+                profile: None,
                 price: None,
                 timeout_s: None,
                 stall_s: None,
@@ -253,8 +255,9 @@ pub(crate) fn at(name: &str, why: &str) -> String {
 
 /// Scripts and servers without a credential cost nothing.
 pub(crate) fn price(section: &ModelSection, credentials: &Credentials) -> Option<ModelPrice> {
-    let is_free =
-        credentials.key.is_none() && !section.headers.values().any(VariableValue::is_secret);
+    let is_free = credentials.key.is_none()
+        && section.auth.is_none()
+        && !section.headers.values().any(VariableValue::is_secret);
     section.price.or(is_free.then(ModelPrice::default))
 }
 
@@ -331,14 +334,19 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
         return manifest.secret(key).map(Some);
     }
     // A server at another address does not get the usual credential.
-    let service = Service::parse(&section.uses)
+    let service = Service::parse(section)
         .ok()
-        .filter(|_| section.url.is_none());
-    let variables = service
-        .map(|service| service.variables())
-        .unwrap_or_default();
+        .filter(|_| section.url.is_none() && section.auth.is_none());
+    let variables = service.map(|service| service.variables).unwrap_or_default();
     let Some(variable) = variables.first() else {
         return Ok(None);
+    };
+    let of_cloud = match section.cloud() {
+        Some(CloudAuth::Aws) => "; for the usual credentials of AWS, add auth = \"aws\"",
+        Some(CloudAuth::Google) => {
+            "; for the usual credentials of Google Cloud, add auth = \"google\""
+        }
+        None => "",
     };
     let mut values = variables
         .iter()
@@ -348,11 +356,14 @@ fn key(manifest: &Manifest, section: &ModelSection) -> Result<Option<SecretValue
         None if dotenv::file(&manifest.folder).is_file()
             && let Err(why) = dotenv::credential(&manifest.folder, variable) =>
         {
-            Err(format!("{} needs a credential: {why}", section.uses))
+            Err(format!(
+                "{} needs a credential: {why}{of_cloud}",
+                section.uses
+            ))
         }
         None => Err(format!(
             "{} needs a credential; set the variable {variable}, or write key = \"secret:NAME\" and add \
-             [secret.NAME]",
+             [secret.NAME]{of_cloud}",
             section.uses
         )),
     }
@@ -377,7 +388,7 @@ async fn source(
             content,
         ));
     }
-    let endpoint = Endpoint::new(section, credentials).await?;
+    let endpoint = Endpoint::new(section, &manifest.folder, credentials).await?;
     let source = ModelSource::Endpoint(Box::new(endpoint));
     Ok((source, section.uses.clone(), String::new()))
 }

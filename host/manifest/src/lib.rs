@@ -50,7 +50,7 @@ pub use confinement::ProgramDirectory;
 pub use documents::DocumentsSection;
 pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
-pub use model::{ModelPrice, ModelSection};
+pub use model::{CloudAuth, ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};

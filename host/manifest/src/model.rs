@@ -43,7 +43,7 @@ const OWN_FIELDS: [&str; 12] = [
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModelSection {
-    /// The model as `PROVIDER/MODEL`. Providers are `openai`, `anthropic`, `gemini`, `ollama`, `openrouter` and
+    /// The model as `PROVIDER/MODEL`. Providers are `openai`, `anthropic`, `gemini`, `bedrock`, `vertex`, `ollama`, `openrouter` and
     /// [others](providers.md). `script:FILE` answers from a file, and `script` is the built-in script.
     #[schemars(length(min = 1), extend("examples" = ["anthropic/claude-sonnet-5-5"]))]
     pub uses: String,
@@ -57,6 +57,23 @@ pub struct ModelSection {
     #[serde(default)]
     #[schemars(extend("examples" = ["secret:anthropic"]))]
     pub key: Option<SecretReference>,
+    /// Uses the [usual credentials of a cloud](clouds.md) instead of an API key. With `"google"`, `key` can name a secret that
+    /// contains the key file of a service account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = ["aws"]))]
+    pub auth: Option<CloudAuth>,
+    /// The AWS profile for `auth = "aws"`. It takes precedence over keys in variables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("examples" = ["production"]))]
+    pub profile: Option<String>,
+    /// The region of Bedrock, or the location of Vertex. Without it, the host reads the cloud's usual variables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("examples" = ["eu-central-1"]))]
+    pub region: Option<String>,
+    /// The id of the Google Cloud project for Vertex. Without it, the host reads the usual variables, and then the key file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("examples" = ["my-shop"]))]
+    pub project: Option<String>,
     /// Price in US dollars for a million tokens: `input`, `output`, `cached` for input that the provider had cached,
     /// and `cache_write` for input that it writes into its cache. By default, `cached` is the price of `input`, and
     /// `cache_write` is a quarter more. If long requests cost more, add their prices, as in `long = { above = 200_000, input = 6, output = 22.5 }`.
@@ -118,6 +135,15 @@ pub struct ModelSection {
     )]
     #[schemars(extend("default" = {}), extend("examples" = [{ "top_p": 0.9 }]))]
     pub extra_body: Map<String, Json>,
+}
+
+/// A cloud whose credentials the host looks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+pub enum CloudAuth {
+    Aws,
+    Google,
 }
 
 #[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
@@ -189,11 +215,71 @@ impl ModelSection {
         self.stall_s.unwrap_or(STALL_S_DEFAULT)
     }
 
+    /// The cloud to which the provider in `uses` belongs.
+    #[must_use]
+    pub fn cloud(&self) -> Option<CloudAuth> {
+        match self.uses.split_once('/')?.0 {
+            "bedrock" | "bedrock_api" => Some(CloudAuth::Aws),
+            "vertex" => Some(CloudAuth::Google),
+            _ => None,
+        }
+    }
+
+    /// Refuses the keys for clouds where they would have no effect, or would send a credential to another company.
+    fn check_cloud(&self) -> Result<(), (&'static str, &'static str)> {
+        let (cloud, signs) = (self.cloud(), self.auth == Some(CloudAuth::Aws));
+        let keys = [
+            (
+                "profile",
+                &self.profile,
+                signs,
+                "`profile` needs auth = \"aws\"",
+            ),
+            (
+                "region",
+                &self.region,
+                signs || cloud.is_some(),
+                "`region` applies only to Bedrock and Vertex",
+            ),
+            (
+                "project",
+                &self.project,
+                cloud == Some(CloudAuth::Google),
+                "`project` applies only to Vertex",
+            ),
+        ];
+        for (key, value, applies, why) in keys {
+            match value.as_deref() {
+                Some("") => return Err((key, "the value is empty; set one, or remove the line")),
+                Some(_) if !applies => return Err((key, why)),
+                _ => {}
+            }
+        }
+        if self.auth.is_some() && self.auth != cloud && self.url.is_none() {
+            return Err((
+                "auth",
+                "\"aws\" belongs to bedrock/MODEL, and \"google\" to vertex/MODEL; any other provider needs a `url` in that cloud",
+            ));
+        }
+        if signs && self.key.is_some() {
+            return Err((
+                "key",
+                "auth = \"aws\" signs requests instead of sending a key; remove one of the two",
+            ));
+        }
+        Ok(())
+    }
+
     /// Checks the settings of requests.
     ///
     /// # Errors
     /// The key, and the reason.
     pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
+        // A script may stand in for the model of a section.
+        if !self.uses.starts_with("script") {
+            self.check_cloud()
+                .map_err(|(key, why)| (key, why.to_owned()))?;
+        }
         if let Some(effort) = self
             .reasoning_effort
             .as_deref()

@@ -340,7 +340,7 @@ fn provider_name(provider: &str) -> &str {
         "openai_resp" => "openai",
         "gemini" | "gemini_ix" => "gcp.gemini",
         "vertex" => "gcp.vertex_ai",
-        "bedrock_api" => "aws.bedrock",
+        "bedrock" | "bedrock_api" => "aws.bedrock",
         "mistral" => "mistral_ai",
         "xai" => "x_ai",
         other => other,

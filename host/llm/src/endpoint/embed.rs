@@ -30,16 +30,16 @@ struct Item {
 
 impl Endpoint {
     pub(crate) fn format(&self) -> Format {
-        self.service.format()
+        self.service.format
     }
 
     /// `None` if the provider has no embeddings in this format.
     pub(crate) fn embeddings_path(&self) -> Option<&'static str> {
-        match self.service.format() {
+        match self.service.format {
             Format::Chat | Format::Responses => Some("embeddings"),
             Format::Ollama => Some("v1/embeddings"),
-            Format::Gemini => Some("openai/embeddings"),
-            Format::Anthropic | Format::Other => None,
+            Format::Gemini if !self.service.is_vertex() => Some("openai/embeddings"),
+            _ => None,
         }
     }
 

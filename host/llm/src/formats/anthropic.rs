@@ -10,6 +10,11 @@ use serde_json::{Value as Json, json};
 use std::collections::{HashMap, HashSet};
 use std::iter::repeat;
 
+/// The smallest budget for thinking that Claude accepts.
+const THINKING_TOKENS_LEAST: u32 = 1024;
+/// Bedrock accepts ids of 64 characters. The rest is for a number that makes an id unique.
+const ID_CHARS_MAX: usize = 56;
+
 pub(super) fn request(prompt: &Prompt) -> WireRequest {
     let mut ids = CallIds::default();
     let mut messages: Vec<(&str, Vec<Json>)> = Vec::new();
@@ -28,10 +33,18 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
         .instructions()
         .map(|text| json!({ "type": "text", "text": text }));
     if prompt.dialect.takes_hints {
-        // Writing to the cache costs more, so the conversation is cached only if it is likely to go on.
-        let goes_on = !prompt.tools.is_empty() || messages.len() > 1;
-        let last = messages.last_mut().filter(|_| goes_on);
-        let last = last.and_then(|(_, blocks)| blocks.last_mut());
+        let is_question = |(role, blocks): &(&str, Vec<Json>)| {
+            *role == "user"
+                && blocks
+                    .iter()
+                    .all(|block| text(block, "/type") != "tool_result")
+        };
+        let places = super::cached_messages(prompt, messages.iter().map(is_question));
+        let marked = messages
+            .iter_mut()
+            .enumerate()
+            .filter(|(place, _)| places.contains(place));
+        let last = marked.filter_map(|(_, (_, blocks))| blocks.last_mut());
         for block in system
             .iter_mut()
             .chain(last)
@@ -46,13 +59,7 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
     let tools = prompt.tools.iter().map(|tool| {
         json!({ "name": tool.name, "description": tool.description, "input_schema": tool.parameters })
     });
-    let (effort, thinking) = match prompt.effort.as_deref() {
-        Some("none") if !prompt.dialect.always_thinks => {
-            (None, Some(json!({ "type": "disabled" })))
-        }
-        Some("none" | "minimal") => (Some("low"), None),
-        effort => (effort, None),
-    };
+    let (effort, thinking) = reasoning(prompt);
     let format = prompt
         .schema
         .as_ref()
@@ -82,16 +89,52 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
     }
 }
 
+/// The effort, and the field `thinking`.
+pub(super) fn reasoning(prompt: &Prompt) -> (Option<&str>, Option<Json>) {
+    match prompt.effort.as_deref() {
+        Some("none") if prompt.dialect.thinks_by_budget => (None, None),
+        Some(effort) if prompt.dialect.thinks_by_budget => {
+            let wanted = match effort {
+                "minimal" | "low" => THINKING_TOKENS_LEAST,
+                "medium" => 8000,
+                _ => 24_000,
+            };
+            // The limit of the answer includes the thinking.
+            let limit = prompt.limit.tokens;
+            let tokens = if wanted < limit {
+                wanted
+            } else {
+                THINKING_TOKENS_LEAST.max(limit / 2)
+            };
+            (
+                None,
+                Some(json!({ "type": "enabled", "budget_tokens": tokens })),
+            )
+        }
+        Some("none") if !prompt.dialect.always_thinks => {
+            (None, Some(json!({ "type": "disabled" })))
+        }
+        Some("none" | "minimal") => (Some("low"), None),
+        effort => (effort, None),
+    }
+}
+
 /// Anthropic demands plain ids that are unique in the conversation. Turns of another model may have other ones.
 #[derive(Default)]
-struct CallIds {
+pub(super) struct CallIds {
     taken: HashSet<String>,
     latest: HashMap<String, String>,
 }
 
 impl CallIds {
+    /// The id under which the latest call with this id was sent.
+    pub(super) fn sent<'a>(&'a self, id: &'a str) -> &'a str {
+        self.latest.get(id).map_or(id, String::as_str)
+    }
+
     fn add(&mut self, id: &str) -> String {
         let mut plain = id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+        plain.truncate(ID_CHARS_MAX);
         while plain.is_empty() || !self.taken.insert(plain.clone()) {
             plain = format!("{plain}_{}", self.taken.len());
         }
@@ -113,7 +156,7 @@ fn file(file: &Attachment) -> Json {
 }
 
 /// The blocks of a turn in the order in which the model has written them.
-fn assistant(turn: &SentTurn, prompt: &Prompt, ids: &mut CallIds) -> Vec<Json> {
+pub(super) fn assistant(turn: &SentTurn, prompt: &Prompt, ids: &mut CallIds) -> Vec<Json> {
     // Records of version 0.2.0 have the reasoning and its signatures apart.
     let signed = turn.state.reasoning().zip(turn.state.signatures());
     let signed = signed.map(
@@ -163,7 +206,7 @@ fn result(result: &SentResult, ids: &CallIds) -> Json {
                 .collect()
         }
     };
-    let id = ids.latest.get(&result.id).unwrap_or(&result.id);
+    let id = ids.sent(&result.id);
     json!({ "type": "tool_result", "tool_use_id": id, "content": content })
 }
 

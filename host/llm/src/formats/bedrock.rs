@@ -1,7 +1,8 @@
-//! Bedrock's ConverseStream, for guests that send this format themselves. Its binary frames become Anthropic's events, as which
-//! the host handles Converse.
+//! The answers of Bedrock's ConverseStream. Its binary frames become Anthropic's events, as which the host handles Converse.
 
-use super::{WireRequest, anthropic, count, present, text};
+use super::{count, list, present, text};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use manes_engine::content::json_text::repaired;
 use serde_json::{Value as Json, json};
 
@@ -10,16 +11,6 @@ const PRELUDE: usize = 12;
 /// The size of a frame's checksum. TLS has already protected the bytes.
 const CHECKSUM: usize = 4;
 
-/// The request with this body.
-pub(crate) fn request(model: &str, body: Json) -> WireRequest {
-    // The name may be an ARN.
-    let path = format!("model/{}/converse-stream", model.replace('/', "%2F"));
-    WireRequest {
-        is_binary: true,
-        ..WireRequest::new(path, body, anthropic::read)
-    }
-}
-
 /// A stream while it arrives.
 #[derive(Debug, Default)]
 pub(crate) struct BedrockStream {
@@ -27,6 +18,8 @@ pub(crate) struct BedrockStream {
     /// The number of blocks that have begun, and Bedrock's index of the last one.
     blocks: usize,
     last: Option<u64>,
+    /// The hidden reasoning of the current block. Anthropic's events carry it in one piece.
+    hidden: Vec<u8>,
 }
 
 impl BedrockStream {
@@ -36,25 +29,48 @@ impl BedrockStream {
         let mut lines = String::new();
         while let Some((size, kind, data)) = first_frame(&self.bytes) {
             self.bytes.drain(..size);
-            lines.extend(
-                self.events(&kind, &data)
-                    .iter()
-                    .map(|event| format!("{event}\n")),
-            );
+            let hidden = text(&data, "/delta/reasoningContent/redactedContent");
+            if !hidden.is_empty() {
+                self.hidden
+                    .extend(STANDARD.decode(hidden).unwrap_or_else(|_| hidden.into()));
+                continue;
+            }
+            let events = self
+                .hidden_block()
+                .into_iter()
+                .chain(self.events(&kind, &data));
+            lines.extend(events.map(|event| format!("{event}\n")));
         }
         lines
+    }
+
+    fn hidden_block(&mut self) -> Option<Json> {
+        let data = Some(std::mem::take(&mut self.hidden)).filter(|data| !data.is_empty())?;
+        let block = json!({ "type": "redacted_thinking", "data": STANDARD.encode(data) });
+        (self.blocks, self.last) = (self.blocks + 1, None);
+        Some(
+            json!({ "type": "content_block_start", "index": self.blocks - 1, "content_block": block }),
+        )
     }
 
     fn events(&mut self, kind: &str, data: &Json) -> Vec<Json> {
         let tokens = |name| count(data, &format!("/usage/{name}Tokens"));
         match kind {
+            // A part of the answer would be missing.
+            "contentBlockStart" | "contentBlockDelta" if data.is_null() => {
+                vec![json!({ "error": "the answer is not readable" })]
+            }
             "contentBlockStart" | "contentBlockDelta" => self.content(data),
             "contentBlockStop" => vec![json!({ "type": "content_block_stop" })],
             "messageStop" => vec![
                 json!({ "type": "message_delta", "delta": { "stop_reason": text(data, "/stopReason") } }),
             ],
             "metadata" => {
+                let long = list(data, "/usage/cacheDetails")
+                    .iter()
+                    .find(|part| text(part, "/ttl") == "1h");
                 let usage = json!({
+                    "cache_creation": { "ephemeral_1h_input_tokens": long.map(|part| count(part, "/inputTokens")) },
                     "input_tokens": tokens("input"), "output_tokens": tokens("output"),
                     "cache_read_input_tokens": tokens("cacheReadInput"), "cache_creation_input_tokens": tokens("cacheWriteInput"),
                 });
@@ -63,15 +79,16 @@ impl BedrockStream {
                     json!({ "type": "message_stop" }),
                 ]
             }
-            _ if kind.ends_with("Exception") => {
-                let status = match kind {
-                    "validationException" => 400,
-                    "throttlingException" => 429,
-                    _ => 503,
-                };
-                vec![
-                    json!({ "error": { "code": status, "message": format!("{kind}: {}", text(data, "/message")) } }),
-                ]
+            _ if ["Exception", "Error", "Failure"]
+                .iter()
+                .any(|end| kind.ends_with(end)) =>
+            {
+                let message = format!(
+                    "{kind}: {}{}",
+                    text(data, "/message"),
+                    text(data, "/Message")
+                );
+                vec![json!({ "error": { "type": kind, "message": message } })]
             }
             _ => Vec::new(),
         }
@@ -83,7 +100,6 @@ impl BedrockStream {
         let call = present(json!({
             "type": "tool_use", "id": data.pointer("/start/toolUse/toolUseId"), "name": data.pointer("/start/toolUse/name"), "input": {},
         }));
-        let hidden = json!({ "type": "redacted_thinking", "data": text(data, "/delta/reasoningContent/redactedContent") });
         let kinds = [
             (
                 "/delta/text",
@@ -106,7 +122,6 @@ impl BedrockStream {
                 thought,
                 Some(("signature_delta", "signature")),
             ),
-            ("/delta/reasoningContent/redactedContent", hidden, None),
         ];
         let Some((path, block, delta)) = kinds
             .into_iter()
@@ -149,7 +164,7 @@ fn kind_in(mut headers: &[u8]) -> Option<String> {
         let (name, rest) = rest.split_at_checked((*length).into())?;
         let (length, rest) = rest.get(1..)?.split_first_chunk()?;
         let (value, rest) = rest.split_at_checked(u16::from_be_bytes(*length).into())?;
-        if name == b":event-type" || name == b":exception-type" {
+        if name == b":event-type" || name == b":exception-type" || name == b":error-code" {
             return Some(String::from_utf8_lossy(value).into_owned());
         }
         headers = rest;

@@ -27,13 +27,17 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
     }
     // Gateways pass this request on to Anthropic, which caches nothing without it.
     if prompt.model.starts_with("anthropic/") && prompt.dialect.takes_hints {
-        let marked = if prompt.tools.is_empty() { 1 } else { 2 };
-        let mut all = messages.iter_mut();
-        [all.next(), all.next_back()]
-            .into_iter()
-            .take(marked)
-            .flatten()
-            .for_each(cache_up_to);
+        let places = super::cached_messages(
+            prompt,
+            messages
+                .iter()
+                .map(|message| text(message, "/role") == "user"),
+        );
+        let marked = messages
+            .iter_mut()
+            .enumerate()
+            .filter(|(place, _)| *place == 0 || places.contains(place));
+        marked.for_each(|(_, message)| cache_up_to(message));
     }
     let limit = match prompt.dialect.counts_completion {
         true => "max_completion_tokens",
@@ -58,9 +62,16 @@ pub(super) fn request(prompt: &Prompt) -> WireRequest {
 }
 
 fn cache_up_to(message: &mut Json) {
-    if let Some(content @ Json::String(_)) = message.get_mut("content") {
-        *content =
-            json!([{ "type": "text", "text": content, "cache_control": { "type": "ephemeral" } }]);
+    let Some(content) = message.get_mut("content") else {
+        return;
+    };
+    if content.is_string() {
+        *content = json!([{ "type": "text", "text": content }]);
+    }
+    // Gateways accept the mark only on a text.
+    let mut parts = content.as_array_mut().into_iter().flatten();
+    if let Some(Json::Object(part)) = parts.rfind(|part| text(part, "/type") == "text") {
+        part.insert("cache_control".to_owned(), json!({ "type": "ephemeral" }));
     }
 }
 

@@ -9,7 +9,7 @@ use crate::types::Usage;
 use serde_json::{Value as Json, json};
 
 /// Stands for the signature of a call that another model has made. Gemini 3 refuses a turn without one.
-const UNSIGNED: &str = "skip_thought_signature_validator";
+pub(super) const UNSIGNED: &str = "skip_thought_signature_validator";
 
 pub(super) fn request(prompt: &Prompt) -> WireRequest {
     let is_old = prompt.model.starts_with("gemini-1") || prompt.model.starts_with("gemini-2");
@@ -72,7 +72,7 @@ fn sent_id(id: &str, takes_ids: bool) -> Option<&str> {
 }
 
 /// Models before Gemini 3 take a number of tokens instead of a level.
-fn thinking(effort: &str, is_old: bool, always_thinks: bool) -> Json {
+pub(super) fn thinking(effort: &str, is_old: bool, always_thinks: bool) -> Json {
     let (tokens, level) = match effort {
         "none" | "minimal" if always_thinks => (512, "LOW"),
         "none" => (0, "MINIMAL"),
@@ -145,7 +145,8 @@ fn read(answer: &mut Received, chunk: &Json) -> Result<(), EndpointError> {
         ..Usage::default()
     };
     answer.count(usage, tokens("total"));
-    if !text(chunk, "/promptFeedback/blockReason").is_empty() {
+    let blocked = text(chunk, "/promptFeedback/blockReason");
+    if !blocked.is_empty() && !blocked.ends_with("UNSPECIFIED") {
         answer.ending = Some(Ending::Filtered);
     }
     match text(chunk, "/candidates/0/finishReason") {

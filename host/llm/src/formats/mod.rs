@@ -6,10 +6,14 @@
 mod anthropic;
 pub(crate) mod bedrock;
 mod chat;
+mod cohere;
+pub(crate) mod converse;
 mod gemini;
+mod interactions;
 mod ollama;
 mod responses;
 mod text_piece;
+pub(crate) mod vertex;
 
 pub(crate) use chat::call as chat_call;
 
@@ -63,15 +67,20 @@ impl WireRequest {
         Self::new(path, body, |_, _| Ok(()))
     }
 
-    /// Writes a request. `None` for [`Format::Other`].
-    pub(crate) fn of(prompt: &Prompt) -> Option<Self> {
-        Some(match prompt.dialect.format {
+    /// Writes a request.
+    ///
+    /// # Errors
+    /// The format cannot carry one of the files.
+    pub(crate) fn of(prompt: &Prompt) -> Result<Self, EndpointError> {
+        Ok(match prompt.dialect.format {
             Format::Chat => chat::request(prompt),
             Format::Responses => responses::request(prompt),
             Format::Anthropic => anthropic::request(prompt),
             Format::Gemini => gemini::request(prompt),
             Format::Ollama => ollama::request(prompt),
-            Format::Other => return None,
+            Format::Converse => converse::request(prompt)?,
+            Format::Interactions => interactions::request(prompt),
+            Format::Cohere => cohere::request(prompt)?,
         })
     }
 }
@@ -85,6 +94,30 @@ pub(crate) fn file_part(format: Format, file: &Attachment) -> Json {
         Format::Gemini => gemini::part(&part),
         _ => chat::part(&part),
     }
+}
+
+/// The places of the messages whose ends Claude is asked to cache. `questions` says for each message whether the user wrote it.
+///
+/// Writing to the cache costs more, so a conversation is cached only if it is likely to go on. A mark finds earlier entries only
+/// within 20 blocks, so the question before the last message is marked too.
+fn cached_messages(prompt: &Prompt, questions: impl Iterator<Item = bool>) -> Vec<usize> {
+    let mut questions: Vec<bool> = questions.collect();
+    let last = questions.pop().map(|_| questions.len());
+    let previous = questions.iter().rposition(|is_question| *is_question);
+    let goes_on = !prompt.tools.is_empty() || previous.is_some();
+    previous
+        .into_iter()
+        .chain(last.filter(|_| goes_on))
+        .collect()
+}
+
+/// The answer that a server would give to a file for which its format has no place.
+fn unfit(file: &Attachment) -> EndpointError {
+    EndpointError::from_status(
+        415,
+        None,
+        &format!("the provider takes no file of the type {}", file.media_type),
+    )
 }
 
 /// An object without its fields that are null or an empty list.

@@ -2,6 +2,7 @@
 //! request and the answer. The settings have their names in Messages already.
 
 use super::{Losses, at, is_empty, set, take, with};
+use crate::formats::converse::of_block;
 use crate::formats::{count, list, present, text};
 use crate::prompt::Prompt;
 use base64::Engine as _;
@@ -201,17 +202,7 @@ fn source(kind: &str, file: &Json) -> Result<Json, String> {
 
 /// Rewrites a document of Messages that has taken `time`.
 pub(super) fn of_message(message: &Json, time: Duration) -> Json {
-    let content = list(message, "/content").iter().filter_map(|block| {
-        let field = |path| at(block, path);
-        Some(match text(block, "/type") {
-            "text" => json!({ "text": field("/text") }),
-            "tool_use" => json!({ "toolUse": { "toolUseId": field("/id"), "name": field("/name"), "input": field("/input") } }),
-            "thinking" => json!({ "reasoningContent": { "reasoningText": { "text": field("/thinking"), "signature": text(block, "/signature") } } }),
-            "redacted_thinking" => json!({ "reasoningContent": { "redactedContent": field("/data") } }),
-            // Converse has no place for the work of the provider's own tools.
-            _ => return None,
-        })
-    });
+    let content = list(message, "/content").iter().filter_map(of_block);
     let reason = match text(message, "/stop_reason") {
         "refusal" => "content_filtered",
         reason => reason,

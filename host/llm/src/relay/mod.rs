@@ -36,7 +36,7 @@ pub(crate) use fitted::fit;
 pub use verdicts::apply_verdicts;
 
 use crate::dialect::Format;
-use crate::formats::{WireRequest, bedrock, count, list, text};
+use crate::formats::{WireRequest, count, list, present, text};
 use crate::prompt::Prompt;
 use crate::types::{RelayedWork, Request};
 use manes_policy::classifier::{DEFAULT_MODEL, FurtherFormat, TOKEN_LIMITS};
@@ -251,19 +251,45 @@ impl Relayed {
             .unwrap_or(u32::MAX)
     }
 
-    /// The guest's own request, if it has Bedrock's format. Only `genai` knows how each model there takes the effort of a section.
-    pub(crate) fn for_bedrock(&self, prompt: &Prompt) -> Option<WireRequest> {
-        let has_effort = [self.format.effort(), "/thinking"]
+    /// The format in which the guest's own body reaches a server of this format. `None` if the server needs a translation.
+    pub(crate) fn passed_on_as(&self, format: Format) -> Option<GuestFormat> {
+        match (self.format, format) {
+            (GuestFormat::Converse, Format::Converse) => Some(GuestFormat::Converse),
+            (GuestFormat::Converse, Format::Anthropic) => Some(GuestFormat::Messages),
+            (own, _) => (format == own.into()).then_some(own),
+        }
+    }
+
+    /// Replaces the host's body by the guest's `body` in Converse. The section's effort stays unless the guest sets its own.
+    fn pass_to_bedrock(&self, body: &Json, prompt: &Prompt, wire: &mut WireRequest) {
+        let own = std::mem::replace(
+            &mut wire.body,
+            present(converse::for_bedrock(body.clone(), prompt)),
+        );
+        let efforts = [
+            self.format.effort(),
+            "/thinking",
+            "/reasoning",
+            "/reasoning_effort",
+            "/reasoningConfig",
+        ];
+        if efforts.iter().any(|path| !at(&self.body, path).is_null()) {
+            return;
+        }
+        let paths = efforts.map(|path| format!("/additionalModelRequestFields{path}"));
+        for path in paths
             .iter()
-            .any(|path| !at(&self.body, path).is_null());
-        let body = self
-            .converse
-            .clone()
-            .filter(|_| has_effort || prompt.effort.is_none())?;
-        Some(bedrock::request(
-            &prompt.model,
-            converse::for_bedrock(body, prompt),
-        ))
+            .map(String::as_str)
+            .chain(["/outputConfig/effort"])
+        {
+            if let Some(value) = own.pointer(path) {
+                set(&mut wire.body, path, value.clone());
+            }
+        }
+        if at(&own, "/inferenceConfig").is_null() {
+            take(&mut wire.body, "/inferenceConfig/maxTokens");
+            take(&mut wire.body, "/inferenceConfig/temperature");
+        }
     }
 
     /// True if the answer has to call a tool.
@@ -271,29 +297,29 @@ impl Relayed {
         self.settings.forces_call()
     }
 
-    /// Completes the request that the host has written for `prompt`. `wire` is `None` if a library speaks the server's format.
+    /// Completes the request that the host has written for `prompt`.
     ///
     /// # Errors
     /// The format of the server cannot express the request.
-    pub(crate) fn complete(
-        &self,
-        prompt: &Prompt,
-        wire: Option<&mut WireRequest>,
-    ) -> Result<(), String> {
+    pub(crate) fn complete(&self, prompt: &Prompt, wire: &mut WireRequest) -> Result<(), String> {
+        if let (Some(body), Format::Converse) = (&self.converse, prompt.dialect.format) {
+            self.pass_to_bedrock(body, prompt, wire);
+            return Ok(());
+        }
         if self.thinking_tokens() >= prompt.limit.tokens.max(1) {
             return Err(format!(
                 "`thinking` needs more than {} tokens; raise `max_tokens` in the request or in the section of the model",
                 prompt.limit.tokens
             ));
         }
-        let missing = match wire {
-            Some(wire) if prompt.dialect.format == self.format.into() => {
-                self.pass_on(wire);
-                return Ok(());
+        if prompt.dialect.format == self.format.into() {
+            self.pass_on(wire);
+            if prompt.dialect.takes_betas {
+                wire.betas.clone_from(&self.betas);
             }
-            Some(wire) => self.settings.write(prompt, &mut wire.body),
-            None => self.settings.write(prompt, &mut Json::Null),
-        };
+            return Ok(());
+        }
+        let missing = self.settings.write(prompt, &mut wire.body);
         let provider = match self.format {
             GuestFormat::Chat => "openai",
             GuestFormat::Responses => "openai_resp",
@@ -332,7 +358,6 @@ impl Relayed {
                 value => set(&mut wire.body, path, value.clone()),
             }
         }
-        wire.betas.clone_from(&self.betas);
     }
 }
 

@@ -8,21 +8,21 @@ use crate::types::Request;
 use manes_policy::classifier::TOKEN_LIMITS;
 use serde_json::{Value as Json, json};
 
-/// The places of one setting in Chat Completions, Responses, Messages, Gemini and Ollama. Empty if a format lacks it.
-type Places = [&'static str; 5];
+/// The places of one setting in Chat Completions, Responses, Messages, Gemini, Ollama and Converse. Empty if a format lacks it.
+type Places = [&'static str; 6];
 
 /// The settings whose values mean the same in all formats.
 #[rustfmt::skip]
 const COMMON: [Places; 9] = [
-    ["/top_p", "/top_p", "/top_p", "/generationConfig/topP", "/options/top_p"],
-    ["/top_k", "", "/top_k", "/generationConfig/topK", "/options/top_k"],
-    ["/stop", "", "/stop_sequences", "/generationConfig/stopSequences", "/options/stop"],
-    ["/seed", "", "", "/generationConfig/seed", "/options/seed"],
-    ["/presence_penalty", "", "", "/generationConfig/presencePenalty", "/options/presence_penalty"],
-    ["/frequency_penalty", "", "", "/generationConfig/frequencyPenalty", "/options/frequency_penalty"],
-    ["/verbosity", "/text/verbosity", "", "", ""],
-    ["/service_tier", "/service_tier", "", "", ""],
-    ["/store", "/store", "", "", ""],
+    ["/top_p", "/top_p", "/top_p", "/generationConfig/topP", "/options/top_p", "/inferenceConfig/topP"],
+    ["/top_k", "", "/top_k", "/generationConfig/topK", "/options/top_k", ""],
+    ["/stop", "", "/stop_sequences", "/generationConfig/stopSequences", "/options/stop", "/inferenceConfig/stopSequences"],
+    ["/seed", "", "", "/generationConfig/seed", "/options/seed", ""],
+    ["/presence_penalty", "", "", "/generationConfig/presencePenalty", "/options/presence_penalty", ""],
+    ["/frequency_penalty", "", "", "/generationConfig/frequencyPenalty", "/options/frequency_penalty", ""],
+    ["/verbosity", "/text/verbosity", "", "", "", ""],
+    ["/service_tier", "/service_tier", "", "", "", ""],
+    ["/store", "/store", "", "", "", ""],
 ];
 /// Settings with the values that a request has anyway, as JSON.
 const DEFAULTS: [(&str, &str); 12] = [
@@ -69,7 +69,7 @@ pub(super) struct Settings {
 }
 
 const fn place(
-    [chat, responses, anthropic, gemini, ollama]: Places,
+    [chat, responses, anthropic, gemini, ollama, converse]: Places,
     format: Format,
 ) -> &'static str {
     match format {
@@ -78,7 +78,8 @@ const fn place(
         Format::Anthropic => anthropic,
         Format::Gemini => gemini,
         Format::Ollama => ollama,
-        Format::Other => "",
+        Format::Converse => converse,
+        Format::Interactions | Format::Cohere => "",
     }
 }
 
@@ -174,19 +175,31 @@ impl Settings {
 }
 
 impl ToolChoice {
-    /// Asks a model of Anthropic that cannot be forced for a call. It is offered only the named tool, if there is one.
+    /// Asks a model of Anthropic or Bedrock that cannot be forced for a call. It is offered only the named tool, if there is one.
     fn request_in_words(&self, prompt: &Prompt, body: &mut Json) {
-        if let (Self::Named(name), Some(Json::Array(tools))) = (self, body.get_mut("tools")) {
-            tools.retain(|tool| text(tool, "/name") == prompt.names.sent(name));
+        let is_converse = prompt.dialect.format == Format::Converse;
+        let (tools, name_at) = if is_converse {
+            ("/toolConfig/tools", "/toolSpec/name")
+        } else {
+            ("/tools", "/name")
+        };
+        if let (Self::Named(name), Some(Json::Array(tools))) = (self, body.pointer_mut(tools)) {
+            tools.retain(|tool| text(tool, name_at) == prompt.names.sent(name));
         }
-        let block = |text: &str| json!({ "type": "text", "text": text });
+        let block = |text: &str| {
+            crate::formats::present(
+                json!({ "type": (!is_converse).then_some("text"), "text": text }),
+            )
+        };
         let mut system = match take(body, "/system") {
             Json::Array(blocks) => blocks,
             other => other.as_str().map(block).into_iter().collect(),
         };
         system.push(block("Answer only by calling one of the tools."));
         set(body, "/system", system.into());
-        set(body, "/tool_choice", json!({ "type": "auto" }));
+        if !is_converse {
+            set(body, "/tool_choice", json!({ "type": "auto" }));
+        }
     }
 
     /// Its place and its value in the format of `prompt`.
@@ -214,7 +227,16 @@ impl ToolChoice {
                     crate::formats::present(config),
                 ));
             }
-            (Format::Ollama | Format::Other, _) => return None,
+            (Format::Converse, Some(name)) => {
+                return Some((
+                    "/toolConfig/toolChoice",
+                    json!({ "tool": { "name": name } }),
+                ));
+            }
+            (Format::Converse, None) => {
+                return (mode != "none").then(|| ("/toolConfig/toolChoice", json!({ mode: {} })));
+            }
+            (Format::Ollama | Format::Interactions | Format::Cohere, _) => return None,
         };
         Some(("/tool_choice", value))
     }
