@@ -6,7 +6,10 @@
 
 mod answers;
 mod approvals;
+mod bedrock;
+mod behaviors;
 mod budgets;
+mod clouds;
 mod company;
 mod concessions;
 mod desk;
@@ -24,6 +27,7 @@ pub(crate) mod retries;
 mod rotation;
 mod secrets;
 mod server;
+pub(crate) mod wires;
 
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, component};

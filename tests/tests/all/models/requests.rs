@@ -382,17 +382,3 @@ fn a_section_sets_the_query_headers_proxy_effort_and_further_fields() {
         );
     }
 }
-
-#[test]
-fn a_provider_that_only_genai_speaks_completes_a_round_with_a_tool() {
-    let requests = round("github_copilot/m", |request| {
-        match request.results().is_empty() {
-            true => Reply::chat(
-                &[super::mock::call(1, "x__stock", r#"{"n":1}"#)],
-                "tool_calls",
-            ),
-            false => Reply::say(ANSWER),
-        }
-    });
-    assert_eq!(requests[1].results(), ["ok"]);
-}

@@ -2,6 +2,7 @@
 
 use super::{events, parsed, relay, thoughtful};
 use crate::models::mock::{Mock, Reply, call};
+use crate::models::wires::{Wire, frame};
 use crate::waiting::overlap::{results, run};
 use crate::waiting::{juggler, replays};
 use serde_json::{Value, json};
@@ -172,18 +173,6 @@ fn anthropic_gets_converse_as_its_own_format() {
 
 #[test]
 fn bedrock_gets_its_own_body_and_its_frames_become_events() {
-    let frame = |(kind, data): (&str, Value)| {
-        let headers = [
-            b"\x0b:event-type\x07\0",
-            &[kind.len() as u8][..],
-            kind.as_bytes(),
-        ]
-        .concat();
-        let data = data.to_string().into_bytes();
-        let sizes = [16 + headers.len() + data.len(), headers.len(), 0]
-            .map(|size| (size as u32).to_be_bytes());
-        [sizes.concat(), headers, data, vec![0; 4]].concat()
-    };
     let delta = |index, delta| {
         (
             "contentBlockDelta",
@@ -211,7 +200,7 @@ fn bedrock_gets_its_own_body_and_its_frames_become_events() {
         .iter()
         .cloned()
         .chain([usage])
-        .flat_map(frame)
+        .flat_map(|(kind, data)| frame(kind, &data))
         .collect();
     let model = Mock::new(move |_| Reply {
         body: body.clone(),
@@ -308,4 +297,28 @@ fn what_would_give_another_result_is_refused_by_its_name() {
         assert!(error.contains("Invalid") && error.contains(name), "{error}");
     }
     assert_eq!(model.requests().len(), 1);
+}
+
+#[test]
+fn a_program_never_gets_broken_arguments_as_an_empty_object() {
+    for (uses, wire) in [
+        ("bedrock/anthropic.claude-sonnet-5", Wire::Converse),
+        ("vertex/claude-sonnet-5", Wire::Anthropic),
+    ] {
+        let model = Mock::new(move |request| {
+            wire.call("look", [r#"{"n":"1}"#, r#"{"n":1}"#][request.number])
+        });
+        let desk = juggler(&[&model.model("default", uses, "reasoning_effort = 'low'")]);
+        let answer = parsed(&relay(&desk, "chat", &converse(json!({}))));
+        assert_eq!(
+            answer["output"]["message"]["content"][0]["toolUse"]["input"],
+            json!({ "n": 1 }),
+            "{answer}"
+        );
+        assert!(
+            model.requests()[1]
+                .text
+                .contains(r#""output_config":{"effort":"low"}"#)
+        );
+    }
 }
