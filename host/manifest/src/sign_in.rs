@@ -4,6 +4,7 @@ use super::{Manifest, check_name};
 use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::{Map, Value as Json};
 use std::net::IpAddr;
 
 /// `[sign_in.NAME]`.
@@ -13,9 +14,13 @@ pub struct SignInSection {
     /// The claim `iss` of the tokens, exactly. The host finds the keys at this address through OpenID Connect Discovery.
     #[schemars(length(min = 1), extend("examples" = ["https://login.example.com/"]))]
     pub issuer: String,
-    /// The value that the claim `aud` must contain.
+    /// The value that the claim `aud` must contain. In a token without `aud`, it must equal `azp` or `client_id`.
     #[schemars(length(min = 1), extend("examples" = ["https://agents.example.com"]))]
     pub audience: String,
+    /// Further claims that a token must contain, with their values. A list allows any of its values, and a table describes a nested claim.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "is_anonymous": false }]))]
+    pub claims: Map<String, Json>,
     /// The topics on which the users may chat.
     #[schemars(length(min = 1), extend("examples" = [["support"]]))]
     pub topics: Vec<Pattern>,
@@ -37,7 +42,48 @@ const fn rate_default() -> u32 {
     600
 }
 
+/// False for a demand that every token would meet, or none.
+fn is_demand(wanted: &Json) -> bool {
+    match wanted {
+        Json::Array(choices) => !choices.is_empty() && choices.iter().all(is_demand),
+        Json::Object(nested) => !nested.is_empty() && nested.values().all(is_demand),
+        Json::String(text) => !text.trim().is_empty(),
+        other => !other.is_null(),
+    }
+}
+
+fn meets(given: &Json, wanted: &Json, is_scope: bool) -> bool {
+    match (given, wanted) {
+        (_, Json::Array(choices)) => choices.iter().any(|choice| meets(given, choice, is_scope)),
+        (_, Json::String(scopes)) if is_scope => {
+            scopes.split_whitespace().all(|scope| match given {
+                Json::String(given) => given.split(' ').any(|given| given == scope),
+                _ => meets(given, &scope.into(), false),
+            })
+        }
+        (Json::Array(items), _) => items.iter().any(|item| meets(item, wanted, false)),
+        (_, Json::Object(nested)) => nested.iter().all(|(name, wanted)| {
+            given
+                .get(name)
+                .is_some_and(|given| meets(given, wanted, false))
+        }),
+        _ => given == wanted,
+    }
+}
+
 impl SignInSection {
+    /// The first name in `claims` whose demand the claims of a token do not meet.
+    #[must_use]
+    pub fn unmet_claim(&self, token: &Json) -> Option<&str> {
+        self.claims.iter().find_map(|(name, wanted)| {
+            let is_scope = ["scope", "scp"].contains(&name.as_str());
+            let is_met = token
+                .get(name)
+                .is_some_and(|given| meets(given, wanted, is_scope));
+            (!is_met).then_some(name.as_str())
+        })
+    }
+
     /// Checks an address from which keys come. Whoever can change its answers can be any user.
     ///
     /// # Errors
@@ -65,6 +111,12 @@ impl SignInSection {
             if is_empty {
                 return Err((key, format!("`{key}` cannot be empty")));
             }
+        }
+        if let Some((name, _)) = self.claims.iter().find(|(_, wanted)| !is_demand(wanted)) {
+            return Err((
+                "claims",
+                format!("the claim `{name}` cannot demand an empty value"),
+            ));
         }
         if self.rate == 0 {
             return Err(("rate", "the rate must be at least 1".to_owned()));

@@ -10,14 +10,16 @@ use crate::error::RouteError;
 use cache::KeyCache;
 use jsonwebtoken::dangerous::insecure_decode;
 use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{Header, TokenData, Validation};
+use jsonwebtoken::{Header, Validation};
 use keys::{Key, KeySource};
 use manes_api::ErrorCode;
 use manes_engine::content::time::rfc3339;
 use manes_policy::topic::Pattern;
+use manes_policy::wildcard::matches_text;
 use manes_runtime::host::{Host, check_name};
 use manes_runtime::manifest::{Manifest, SignInSection};
 use serde::Deserialize;
+use serde_json::Value;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
@@ -43,7 +45,11 @@ pub(super) struct SignedIn {
 #[derive(Deserialize)]
 struct Claims {
     iss: String,
-    aud: Audience,
+    aud: Option<Audience>,
+    #[serde(default)]
+    azp: Value,
+    #[serde(default)]
+    client_id: Value,
     sub: String,
     exp: f64,
 }
@@ -59,8 +65,10 @@ impl Claims {
     fn are_for(&self, section: &SignInSection) -> bool {
         self.iss == section.issuer
             && match &self.aud {
-                Audience::One(audience) => *audience == section.audience,
-                Audience::Several(audiences) => audiences.contains(&section.audience),
+                Some(Audience::One(audience)) => *audience == section.audience,
+                Some(Audience::Several(audiences)) => audiences.contains(&section.audience),
+                // Beside `aud`, these claims only name who has asked for a token for another API.
+                None => self.azp == section.audience || self.client_id == section.audience,
             }
     }
 }
@@ -70,25 +78,39 @@ impl Issuers {
     pub(super) async fn check(&self, host: &Host, jwt: &str) -> Result<SignedIn, RouteError> {
         let header = jsonwebtoken::decode_header(jwt)
             .map_err(|_| refused("is unsigned, or has an unsupported algorithm or header"))?;
-        let TokenData { claims, .. } = insecure_decode::<Claims>(jwt)
-            .map_err(|error| refused(&format!("is malformed: {error}")))?;
+        let malformed = |error| refused(&format!("is malformed: {error}"));
+        let claims = insecure_decode::<Claims>(jwt).map_err(malformed)?.claims;
+        let all_claims = insecure_decode::<Value>(jwt).map_err(malformed)?.claims;
         if !algorithms::is_accepted(header.alg) {
             return Err(refused("needs an asymmetric signature, such as RS256"));
         }
         if header.crit.is_some() {
             return Err(refused("has a critical extension"));
         }
+        if is_notice(&header, &all_claims) {
+            return Err(refused(
+                "reports a logout or another event, and signs nobody in",
+            ));
+        }
         let manifest = host.manifest();
-        let mut sections = manifest.sign_in.iter();
-        let (name, section) = sections
-            .find(|(_, section)| claims.are_for(section))
-            .ok_or_else(|| refused("has an issuer or an audience that no [sign_in.NAME] names"))?;
+        let (name, section) = manifest.sign_in.iter()
+            .filter(|(_, section)| claims.are_for(section))
+            .min_by_key(|(_, section)| section.unmet_claim(&all_claims).is_some())
+            .ok_or_else(|| refused(match claims.aud {
+                Some(_) => "has an issuer or an audience that no [sign_in.NAME] names",
+                None => "has no `aud`, and no [sign_in.NAME] names its issuer with its `azp` or `client_id` as the audience",
+            }))?;
         // The conversion saturates.
         let expires_ns = (claims.exp as u64).saturating_mul(1_000_000_000);
         if expires_ns <= host.now_ns() {
             return Err(refused(&format!("has expired at {}", rfc3339(expires_ns))));
         }
         self.verify(jwt, &header, section).await?;
+        if let Some(claim) = section.unmet_claim(&all_claims) {
+            return Err(refused(&format!(
+                "lacks the value of the claim `{claim}` that [sign_in.{name}] demands"
+            )));
+        }
         Ok(SignedIn {
             section: name.clone(),
             user: user(&manifest, section, &claims.sub)?,
@@ -132,6 +154,20 @@ impl Issuers {
     }
 }
 
+/// True for the security events that a provider sends to applications. They have the issuer, audience and keys of its ID tokens.
+fn is_notice(header: &Header, claims: &Value) -> bool {
+    const LOGOUT: &str = "http://schemas.openid.net/event/backchannel-logout";
+    let kind = header
+        .typ
+        .as_deref()
+        .unwrap_or_default()
+        .to_ascii_lowercase();
+    ["logout+jwt", "secevent+jwt"].contains(&kind.trim_start_matches("application/"))
+        || claims
+            .get("events")
+            .is_some_and(|events| events.get(LOGOUT).is_some())
+}
+
 /// True if one of the keys has signed the token. An error means that no other key would help.
 fn is_signed(
     jwt: &str,
@@ -141,9 +177,10 @@ fn is_signed(
 ) -> Result<bool, RouteError> {
     algorithms::install();
     let mut validation = Validation::new(header.alg);
-    validation.set_required_spec_claims(&["iss", "aud", "sub", "exp"]);
+    validation.set_required_spec_claims(&["iss", "sub", "exp"]);
     validation.set_issuer(&[&section.issuer]);
-    validation.set_audience(&[&section.audience]);
+    // `Claims::are_for` has checked it.
+    validation.validate_aud = false;
     validation.validate_nbf = true;
     for key in keys.iter().filter(|key| key.fits(header)) {
         let Err(error) = jsonwebtoken::decode::<Claims>(jwt, &key.public, &validation) else {
@@ -166,6 +203,9 @@ fn user(manifest: &Manifest, section: &SignInSection, subject: &str) -> Result<S
         .map_err(|error| refused(&format!("has an invalid subject: {error}")))?;
     if user.contains('*') {
         return Err(refused("has a subject with `*`"));
+    }
+    if !matches_text("*", &user) {
+        return Err(refused("has a subject with the path segment `..`"));
     }
     let mut prefixes = manifest.sign_in.values().map(|other| &other.user_prefix);
     match prefixes.any(|other| other.len() > section.user_prefix.len() && user.starts_with(other)) {

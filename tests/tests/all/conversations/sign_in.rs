@@ -158,6 +158,22 @@ fn expired_unsigned_and_foreign_tokens_are_refused() {
         (with("aud", Value::Null), "`aud`"),
         (with("sub", Value::Null), "`sub`"),
         (with("sub", json!("")), "subject"),
+        (with("sub", json!("..")), "`..`"),
+        (
+            jwt(
+                &json!({ "alg": "EdDSA", "typ": "logout+JWT" }),
+                &claims,
+                by(1),
+            ),
+            "logout",
+        ),
+        (
+            with(
+                "events",
+                json!({ "http://schemas.openid.net/event/backchannel-logout": {} }),
+            ),
+            "logout",
+        ),
         (with("sub", json!("a*")), "subject"),
         (signed(2, &foreign.claims("ada")), "issuer"),
         (signed(3, &claims), "current key"),
@@ -317,6 +333,7 @@ fn the_manifest_refuses_plain_http_and_issuers_with_the_same_users() {
             format!("{first}keys_url = \"http://a.example\""),
             "must begin with",
         ),
+        (format!("{first}claims.groups = []"), "empty value"),
         (format!("{first}user_prefix = \"*\""), "without spaces"),
         (
             first.clone() + &section("b", "https://b.example"),
@@ -330,4 +347,45 @@ fn the_manifest_refuses_plain_http_and_issuers_with_the_same_users() {
         let error = manes_runtime::manifest::Manifest::parse(&text, "/".as_ref()).unwrap_err();
         assert!(error.contains(why), "{error}");
     }
+}
+
+#[test]
+fn a_token_names_its_application_and_has_the_demanded_claims() {
+    let mut padded = jwk(1);
+    padded["x"] = json!(base64::engine::general_purpose::STANDARD.encode(key(1).verifying_key()));
+    let provider = Provider::new(
+        json!([padded, { "kty": "RSA", "kid": "broken", "n": "!", "e": "AQAB" }]),
+        300,
+    );
+    let demands =
+        r#"claims = { is_anonymous = false, scope = "chat pay", realm.roles = ["gold", "staff"] }"#;
+    let shop = Shop::new(&(provider.section("app") + demands));
+    let usual = json!({ "is_anonymous": false, "scope": "pay openid chat", "realm": { "roles": ["user", "gold"] } });
+    for (changes, status) in [
+        (json!({ "azp": "other", "client_id": 7 }), 200),
+        (json!({ "aud": null, "azp": "shop" }), 200),
+        (json!({ "aud": null, "client_id": "shop" }), 200),
+        (json!({ "aud": null, "client_id": "other" }), 401),
+        (
+            json!({ "aud": "other", "azp": "shop", "client_id": "shop" }),
+            401,
+        ),
+        (json!({ "aud": [], "azp": "shop" }), 401),
+        (json!({ "is_anonymous": true }), 401),
+        (json!({ "is_anonymous": null }), 401),
+        (json!({ "scope": ["chat", "pay"] }), 200),
+        (json!({ "scope": "chat payroll" }), 401),
+        (json!({ "realm": { "roles": "no gold" } }), 401),
+    ] {
+        let parts = [&provider.claims("ada"), &usual, &changes];
+        let mut claims: serde_json::Map<_, _> = parts
+            .iter()
+            .flat_map(|part| part.as_object().unwrap().clone())
+            .collect();
+        claims.retain(|_, value| !value.is_null());
+        assert_eq!(shop.status(&signed(1, &claims.into())), status, "{changes}");
+    }
+    until("the warning", || {
+        shop.up.errors().contains("broken").then_some(())
+    });
 }

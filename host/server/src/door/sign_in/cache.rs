@@ -3,7 +3,7 @@
 //! Anybody can send a token with an unknown key, so fetches have pauses between them. Such a token waits for the next fetch,
 //! because a refusal would also hit the first users of a new key.
 
-use super::keys::{Key, KeySource};
+use super::keys::{Key, KeySource, Published};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
@@ -34,6 +34,8 @@ pub(super) struct KnownKeys {
     pub(super) keys: Arc<[Key]>,
     /// True if the last fetch has failed.
     pub(super) has_failed: bool,
+    /// The unreadable keys that the log has reported.
+    skipped: Arc<[String]>,
     fetched: Instant,
     fresh_for: Duration,
 }
@@ -42,6 +44,7 @@ impl KeyCache {
     pub(super) fn new(source: KeySource) -> Self {
         let none = KnownKeys {
             keys: Arc::default(),
+            skipped: Arc::default(),
             has_failed: false,
             fetched: Instant::now(),
             fresh_for: Duration::ZERO,
@@ -92,9 +95,17 @@ impl KeyCache {
         *last = Some(Fetch { began, ended });
         let mut known = self.known();
         match fetched {
-            Ok((keys, max_age)) => {
+            Ok(Published {
+                keys,
+                skipped,
+                max_age,
+            }) => {
+                for key in skipped.iter().filter(|key| !known.skipped.contains(key)) {
+                    tracing::warn!("nobody can sign in with {key}");
+                }
                 *known = KnownKeys {
                     keys: keys.into(),
+                    skipped: skipped.into(),
                     has_failed: false,
                     fetched: ended,
                     fresh_for: max_age.unwrap_or(FRESH_MAX).clamp(PAUSE, FRESH_MAX),

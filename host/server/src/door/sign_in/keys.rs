@@ -1,7 +1,7 @@
 //! Fetches the public keys of an identity provider.
 
 use http::header::{CACHE_CONTROL, HeaderMap};
-use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
+use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, DecodingKey, Header};
 use manes_runtime::manifest::SignInSection;
 use serde::Deserialize;
@@ -22,20 +22,22 @@ pub(super) struct Key {
 }
 
 impl Key {
-    /// `None` for a key of another kind or purpose, which must not spoil its set.
-    fn of(jwk: &Value) -> Option<Self> {
-        let algorithm = jwk.get("alg").unwrap_or(&Value::Null);
-        let algorithm = Option::deserialize(algorithm).ok()?;
-        let jwk = Jwk::deserialize(jwk).ok()?;
-        let public = DecodingKey::from_jwk(&jwk).ok()?;
-        let signs = matches!(
-            jwk.common.public_key_use,
-            None | Some(PublicKeyUse::Signature)
-        );
-        signs.then_some(Self {
+    fn of(mut jwk: Value) -> Result<Self, Box<dyn Error>> {
+        // Some providers write ordinary Base64.
+        for name in ["n", "e", "x", "y"] {
+            if let Some(Value::String(number)) = jwk.get_mut(name) {
+                *number = number
+                    .trim_end_matches('=')
+                    .replace('+', "-")
+                    .replace('/', "_");
+            }
+        }
+        let algorithm = Option::deserialize(jwk.get("alg").unwrap_or(&Value::Null))?;
+        let jwk = Jwk::deserialize(&jwk)?;
+        Ok(Self {
+            public: DecodingKey::from_jwk(&jwk)?,
             id: jwk.common.key_id,
             algorithm,
-            public,
         })
     }
 
@@ -44,6 +46,15 @@ impl Key {
             && self.algorithm.is_none_or(|own| own == header.alg)
             && self.public.family().algorithms().contains(&header.alg)
     }
+}
+
+/// What a provider has published.
+pub(super) struct Published {
+    pub(super) keys: Vec<Key>,
+    /// A description of each key for signatures that cannot be read. Such a key must not spoil its set.
+    pub(super) skipped: Vec<String>,
+    /// The time for which caches may keep the keys.
+    pub(super) max_age: Option<Duration>,
 }
 
 /// The place of a provider's keys.
@@ -74,8 +85,7 @@ impl KeySource {
         }
     }
 
-    /// The keys, and the time for which the provider lets caches keep them.
-    pub(super) async fn fetch(&self) -> Result<(Vec<Key>, Option<Duration>), String> {
+    pub(super) async fn fetch(&self) -> Result<Published, String> {
         let client = manes_tls::http_client()
             .user_agent("manes")
             .timeout(TIMEOUT);
@@ -85,7 +95,26 @@ impl KeySource {
             Self::Discovery { issuer } => discover(&client, issuer).await?,
         };
         let (KeySet { keys }, headers) = get(&client, &address).await?;
-        Ok((keys.iter().filter_map(Key::of).collect(), max_age(&headers)))
+        let mut published = Published {
+            keys: Vec::new(),
+            skipped: Vec::new(),
+            max_age: max_age(&headers),
+        };
+        let signs = |jwk: &Value| {
+            jwk.get("use")
+                .and_then(Value::as_str)
+                .is_none_or(|purpose| purpose == "sig")
+        };
+        for jwk in keys.into_iter().filter(signs) {
+            let id = jwk.get("kid").cloned().unwrap_or_default();
+            match Key::of(jwk) {
+                Ok(key) => published.keys.push(key),
+                Err(why) => published
+                    .skipped
+                    .push(format!("the key {id} of {address}: {why}")),
+            }
+        }
+        Ok(published)
     }
 }
 
