@@ -1,7 +1,7 @@
 //! The entries of whole threads.
 
 use crate::entries::{Entries, MemoryError, end_of};
-use manes_engine::content::memory_keys::{Owner, of_audience, owner};
+use manes_engine::content::memory_keys::{Owner, of_audience, owner, user_segment};
 use manes_format::ids::{ThreadId, UserId};
 use manes_policy::percent;
 use rusqlite::params;
@@ -66,6 +66,33 @@ impl Entries {
             threads.extend(ThreadPrefix::of_key(&key?));
         }
         Ok(threads)
+    }
+
+    /// The names of a user's threads that contain the entry `thread/NAME`, each with the time of that entry.
+    ///
+    /// # Errors
+    /// The database failed.
+    pub fn threads_with(
+        &self,
+        user: Option<&str>,
+        name: &str,
+    ) -> Result<Vec<(String, u64)>, MemoryError> {
+        let sql = "SELECT key, changed_ns FROM entries
+            WHERE key >= ?1 AND key < ?2 AND substr(key, -length(?3)) = ?3 AND value IS NOT NULL";
+        let own = format!("{THREADS}{}/", user_segment(user));
+        let mut statement = self.database.prepare_cached(sql)?;
+        let mut rows = statement.query(params![own, end_of(&own), name])?;
+        let mut found = Vec::new();
+        while let Some(row) = rows.next()? {
+            let key: String = row.get(0)?;
+            if let Some(prefix) = ThreadPrefix::of_key(&key)
+                && key.strip_prefix(&prefix.0) == Some(name)
+                && let Some((_, thread)) = prefix.names()
+            {
+                found.push((thread, row.get(1)?));
+            }
+        }
+        Ok(found)
     }
 
     /// Looks up a thread.

@@ -2,8 +2,10 @@
 
 use manes_engine::content::event::Event;
 use manes_engine::content::pictures::Picture;
-use manes_engine::content::turn::{self, FILES, TurnMark};
+use manes_engine::content::turn::{self, FILES, INSTRUCTIONS, TurnMark};
+use manes_engine::recorded::bodies::MemoryBody;
 use manes_format::ids::{FlowId, ThreadId};
+use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
 
@@ -11,6 +13,8 @@ use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
 pub const TURNS_MAX: usize = 1000;
 /// The size of the newest attachments of a thread that a turn gets, in Base64.
 const FILES_BYTES_MAX: usize = 28 << 20;
+/// The entry of a thread with the flow that was rolled back last. Its record belongs to that flow.
+pub(crate) const ROLLED_BACK: &str = "/.rolled-back";
 
 /// The beginning of a flow.
 #[derive(Debug, Clone)]
@@ -63,6 +67,14 @@ impl Turn {
         serde_json::from_str(&data).unwrap_or(data)
     }
 
+    /// The parts of the request that its client can read back.
+    #[must_use]
+    pub fn echo(&self) -> serde_json::Map<String, serde_json::Value> {
+        let text = self.mark.as_ref().and_then(|mark| mark.echo.as_ref());
+        text.and_then(|text| serde_json::from_str(text).ok())
+            .unwrap_or_default()
+    }
+
     /// One step of a walk from the newest turn to the oldest. `up_to` is the newest position that can still count.
     pub fn counts(&self, up_to: &mut Option<u64>) -> bool {
         let counts = Some(self.position) <= *up_to;
@@ -95,10 +107,20 @@ impl Turn {
                 .first()
                 .and_then(event_in)
                 .filter(|event| event.thread == self.event.thread);
-            for file in event
-                .iter()
-                .flat_map(|event| turn::files(&event.content.extensions))
+            let Some(Event { content, .. }) = event else {
+                continue;
+            };
+            let mut attached = turn::files(&content.extensions);
+            if position != self.position
+                && let Ok(text) = serde_json::from_str::<String>(&content.data.to_text())
+                && let Some((_, reference)) = text.rsplit_once(INSTRUCTIONS)
+                && let Some(place) = attached
+                    .iter()
+                    .rposition(|file| file.reference() == reference)
             {
+                attached.remove(place);
+            }
+            for file in attached {
                 bytes += file.data.len();
                 if bytes > FILES_BYTES_MAX {
                     return Ok(files);
@@ -143,4 +165,34 @@ pub fn parent(turns: &[Turn], turn: &Turn) -> Option<u64> {
     line(turns, Some(turn.position))
         .nth(1)
         .map(|parent| parent.position)
+}
+
+/// True if these records say that the client has rolled a flow back. Only the host's own records count.
+#[must_use]
+pub fn is_rolled_back(flow: FlowId, records: &[Entry]) -> bool {
+    let of_host = records.iter().filter(|Entry { envelope, .. }| {
+        envelope.kind() == RecordKind::Memory
+            && envelope.activation.is_none()
+            && envelope.flow == Some(flow)
+    });
+    of_host
+        .filter_map(|record| MemoryBody::decode(record.body.as_deref()?))
+        .rfind(|body| body.key.ends_with(ROLLED_BACK))
+        .is_some_and(|body| body.value == Some(flow.to_string()))
+}
+
+/// Removes the turns that were rolled back.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn remaining(records: &impl Records, turns: Vec<Turn>) -> Result<Vec<Turn>, LedgerError> {
+    let mut remaining = Vec::new();
+    for turn in turns {
+        let (flow, mut changes) = (turn.event.flow, Vec::new());
+        records.each_at(&records.positions(&RecordQuery::Flow(flow))?, |entry| {
+            changes.extend((entry.envelope.kind() == RecordKind::Memory).then_some(entry));
+        })?;
+        remaining.extend((!is_rolled_back(flow, &changes)).then_some(turn));
+    }
+    Ok(remaining)
 }

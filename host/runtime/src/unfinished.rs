@@ -92,13 +92,19 @@ impl Found<'_> {
             return Ok(());
         };
         let mut records = self.records(turn.event.flow)?;
+        let is_withdrawn = turns::is_rolled_back(turn.event.flow, &records);
         records.retain(|record| {
             record.envelope.activation == Some(failed.activation) && record.index <= failed.end
         });
         let mut read = Turn::of(turn.text(), &records);
         read.was_refused &= !failed.has_written;
-        self.turns.insert((failed.event, usize::MAX), read);
-        self.add_unanswered(&turn);
+        read.is_withdrawn = is_withdrawn;
+        if !is_withdrawn {
+            self.add_unanswered(&turn);
+        }
+        if !is_withdrawn || read.has_written() {
+            self.turns.insert((failed.event, usize::MAX), read);
+        }
         Ok(())
     }
 
@@ -132,13 +138,19 @@ impl Found<'_> {
             else {
                 continue;
             };
-            let counts = turn.counts(&mut counts_up_to);
-            for (start, records) in self.activations(turn.event.flow, own)?.into_iter().rev() {
+            let records = self.records(turn.event.flow)?;
+            let counts =
+                !turns::is_rolled_back(turn.event.flow, &records) && turn.counts(&mut counts_up_to);
+            for (start, records) in self
+                .activations(turn.event.flow, records, own)
+                .into_iter()
+                .rev()
+            {
                 let mut read = Turn::of(turn.text(), &records);
                 if counts && read.end == Some(EndStatus::Done) {
                     return Ok(());
                 }
-                let has_written = read.writes.as_ref().is_none_or(|writes| !writes.is_empty());
+                let has_written = read.has_written();
                 (read.is_withdrawn, read.was_refused) = (!counts, read.was_refused && !has_written);
                 let has_failed = counts && read.end.is_some();
                 if has_failed {
@@ -166,10 +178,11 @@ impl Found<'_> {
     fn activations(
         &self,
         flow: FlowId,
+        records: Vec<Entry>,
         own: ActivationId,
-    ) -> Result<BTreeMap<u64, Vec<Entry>>, LedgerError> {
+    ) -> BTreeMap<u64, Vec<Entry>> {
         let mut all = HashMap::<_, Vec<Entry>>::new();
-        for record in self.records(flow)? {
+        for record in records {
             let is_first = record.envelope.flow == Some(flow)
                 && record.envelope.agent.as_deref() == Some(self.agent);
             if let Some(id) = record
@@ -180,10 +193,9 @@ impl Found<'_> {
                 all.entry(id).or_default().push(record);
             }
         }
-        Ok(all
-            .into_values()
+        all.into_values()
             .filter_map(|records| Some((records.first()?.index, records)))
-            .collect())
+            .collect()
     }
 
     /// The records of a flow, and all that are not durable yet, because the index lacks those.
@@ -201,7 +213,7 @@ struct Turn {
     /// `None` if the records are unreadable.
     writes: Option<Vec<Write>>,
     end: Option<EndStatus>,
-    /// True if an edit has replaced it.
+    /// True if an edit has replaced it, or if it was rolled back.
     is_withdrawn: bool,
     /// True if a model has refused its content before it wrote anything.
     was_refused: bool,
@@ -221,6 +233,10 @@ impl Turn {
             is_withdrawn: false,
             was_refused: records.iter().any(was_content_refused),
         }
+    }
+
+    fn has_written(&self) -> bool {
+        self.writes.as_ref().is_none_or(|writes| !writes.is_empty())
     }
 
     /// Without `has_texts`, the messages quote neither the user nor any result.

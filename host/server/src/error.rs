@@ -68,6 +68,7 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::NoAgent { .. } => ErrorCode::NotFound,
         HostError::Conflict { .. } => ErrorCode::Conflict,
         HostError::Edit(_)
+        | HostError::Rollback(_)
         | HostError::InUse { .. }
         | HostError::WouldStop { .. }
         | HostError::Ended { .. }

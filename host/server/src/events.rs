@@ -13,6 +13,7 @@ use manes_api::{
     ErrorCode, FlowOutcome, ForkRequest, RequeueRequest, Scopes, SubmitReply, SubmitRequest,
 };
 use manes_engine::content::event::{EventContent, EventData, RECIPIENT, THREAD, USER};
+use manes_engine::content::turn::GRAPH;
 use manes_engine::recorded::bodies::CallBody;
 use manes_format::ids::{ActivationId, hex};
 use manes_policy::topic::Topic;
@@ -28,9 +29,6 @@ use tokio::time::timeout;
 const CALLS_MAX: usize = 5;
 /// The longest name of a thread. Each event of its flows repeats the name.
 pub(crate) const THREAD_BYTES_MAX: usize = 256;
-
-/// The extension attribute with options for a graph, as JSON. With it, a graph answers with a text and never with its state.
-pub(crate) const GRAPH: &str = "manesgraph";
 
 /// The longest id in the header `Idempotency-Key`.
 const KEY_BYTES_MAX: usize = 255;

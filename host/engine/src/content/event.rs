@@ -1,10 +1,11 @@
 //! Events, in the form that agents receive and emit, and in the form that records hold.
 
-use super::turn::{FILES, Follows, TURN, TurnMark};
+use super::turn::{FILES, Follows, GRAPH, TURN, TurnMark, without_modes};
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, UserId};
 use manes_format::record::{Envelope, Record, RecordKind, Salt};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The generated bindings of the agent's contract.
@@ -194,7 +195,7 @@ impl EventContent {
 
     /// The extension attributes that are equal in all tries of one request, whatever has happened in its thread between them.
     #[must_use]
-    pub fn repeated_extensions(&self) -> Vec<(&String, &String)> {
+    pub fn repeated_extensions(&self) -> Vec<(&String, Cow<'_, str>)> {
         let derived: &[&str] = match TurnMark::of(&self.extensions).map(|mark| mark.follows) {
             None => &[],
             Some(Follows::NewThread) => &[TURN, THREAD],
@@ -203,6 +204,10 @@ impl EventContent {
         self.extensions
             .iter()
             .filter(|(name, _)| !derived.contains(&name.as_str()))
+            .map(|(name, value)| match name.as_str() {
+                GRAPH if let Some(options) = without_modes(value) => (name, options.into()),
+                _ => (name, value.into()),
+            })
             .collect()
     }
 

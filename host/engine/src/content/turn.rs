@@ -9,6 +9,10 @@ use std::collections::BTreeMap;
 pub const TURN: &str = "manesturn";
 /// The extension attribute with the attachments, as a JSON list of [`Picture`].
 pub const FILES: &str = "manesfiles";
+/// The extension attribute with options for a graph, as JSON. With it, a graph answers with a text and never with its state.
+pub const GRAPH: &str = "manesgraph";
+/// The text before the reference to an attachment that later turns do not get.
+pub const INSTRUCTIONS: &str = "\n\nMy instructions for this answer: ";
 
 /// The place of a message in its thread. A turn is named by the position of its first event.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +37,9 @@ pub struct TurnMark {
     /// The earlier turns whose attachments models still get, the newest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<u64>,
+    /// The parts of the request that its client can read back, such as its metadata, as a JSON object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub echo: Option<String>,
 }
 
 /// What a client has said about the turn before its message.
@@ -82,4 +89,11 @@ pub fn files(extensions: &BTreeMap<String, String>) -> Vec<Picture> {
         .get(FILES)
         .and_then(|json| serde_json::from_str(json).ok())
         .unwrap_or_default()
+}
+
+/// The options for a graph without the kinds of steps that it records, which depend on the route of the request.
+pub(super) fn without_modes(options: &str) -> Option<String> {
+    let mut options: serde_json::Value = serde_json::from_str(options).ok()?;
+    options.as_object_mut()?.shift_remove("modes")?;
+    Some(options.to_string())
 }

@@ -34,6 +34,8 @@ pub struct Draft {
     /// Names the call's current request. A text only grows while this number stays the same.
     pub request: u64,
     pub text: String,
+    /// True if the text of an earlier request was discarded.
+    pub is_rewritten: bool,
     pub has_ended: bool,
 }
 
@@ -92,6 +94,7 @@ impl LiveText {
                 source: source.clone(),
                 request: new_request(),
                 text: String::new(),
+                is_rewritten: false,
                 has_ended: false,
             });
             false
@@ -132,6 +135,7 @@ impl DraftWriter {
     pub fn restart(&self) {
         self.change(|draft| {
             draft.request = new_request();
+            draft.is_rewritten |= !draft.text.is_empty();
             !std::mem::take(&mut draft.text).is_empty()
         });
     }

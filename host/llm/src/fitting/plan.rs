@@ -7,6 +7,7 @@ use super::Fitting;
 use crate::files::missing;
 use crate::types::{Attachment, FileContent, Request};
 use manes_engine::content::pictures::references;
+use manes_engine::content::turn::INSTRUCTIONS;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
@@ -183,8 +184,27 @@ impl<'a> Plan<'a> {
         }))
     }
 
+    /// Removes the references to a file with the instructions for earlier answers. Returns false for any other file.
+    fn drop_instructions(&mut self, passages: &[Passage<'_>], id: &str) -> bool {
+        let (line, mut is_found) = (format!("{INSTRUCTIONS}(a file, #{id})"), false);
+        for (place, passage) in passages.iter().enumerate() {
+            if passage.speaker == Speaker::User
+                && passage.text.contains(&line)
+                && let Some(change) = self.change(passages, place)
+            {
+                (change.text, is_found) = (change.text.replace(&line, ""), true);
+            }
+        }
+        is_found
+    }
+
     /// Adds a part that keeps `bytes`.
     fn add(&mut self, passages: &[Passage<'_>], part: &Part<'a>, bytes: usize) {
+        if let Some((id, FileContent::Missing(_))) = part.file
+            && self.drop_instructions(passages, id)
+        {
+            return;
+        }
         let is_whole = bytes == part.bytes;
         if is_whole && part.file.is_none() {
             return;

@@ -5,10 +5,10 @@ use super::submissions::is_recorded;
 use super::{Host, HostError, Submission, SubmissionReceipt};
 use crate::query;
 use crate::router::RouterCommand;
-use crate::turns::{TURNS_MAX, Turn, line, turns};
+use crate::turns::{TURNS_MAX, Turn, line, remaining, turns};
 use manes_engine::content::event::{HISTORY, THREAD, USER};
 use manes_engine::content::pictures::references;
-use manes_engine::content::turn::{Branch, FILES, TURN, TurnMark};
+use manes_engine::content::turn::{Branch, FILES, INSTRUCTIONS, TURN, TurnMark};
 use manes_engine::recorded::writes;
 use manes_format::ids::{FlowId, ThreadId};
 use manes_ledger::{Ledger, LedgerError};
@@ -30,7 +30,7 @@ const WAITING_MAX: usize = 20;
 pub(super) struct ThreadLocks(Mutex<HashMap<String, Weak<AsyncMutex<()>>>>);
 
 impl ThreadLocks {
-    fn of(&self, user: Option<&str>, thread: &str) -> Arc<AsyncMutex<()>> {
+    pub(super) fn of(&self, user: Option<&str>, thread: &str) -> Arc<AsyncMutex<()>> {
         let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if locks.len() == locks.capacity() {
             locks.retain(|_, lock| lock.strong_count() > 0);
@@ -77,22 +77,31 @@ impl Host {
         let user = extensions.get(USER).map(String::as_str);
         let _one = self.threads.of(user, thread).lock_owned().await;
         let (mut all, mut restored) = (Vec::new(), BTreeMap::new());
-        if let Some(thread) = self.thread_id(user, thread).await?
+        // The turns that were not rolled back, unless these are all.
+        let mut left = None;
+        if let Some(id) = self.thread_id(user, thread).await?
             && !is_recorded(&self.context, &submission).await?
         {
-            all = self.reading(move |ledger| turns(ledger, thread, 1)).await?;
-            if !all
-                .last()
-                .is_some_and(|newest| edits::continues(&mark, newest))
-            {
-                all = self
-                    .reading(move |ledger| turns(ledger, thread, TURNS_MAX))
+            let has_rollbacks = self.has_rollbacks(user, thread).await?;
+            for last in [1, TURNS_MAX] {
+                (all, left) = self
+                    .reading(move |ledger| {
+                        let all = turns(ledger, id, last)?;
+                        let left = has_rollbacks.then(|| remaining(ledger, all.clone()));
+                        Ok((all, left.transpose()?))
+                    })
                     .await?;
+                let newest = left.as_ref().unwrap_or(&all).last();
+                if newest.is_some_and(|newest| edits::continues(&mark, newest)) {
+                    break;
+                }
             }
         }
-        let Place { after, is_edit } = edits::place(&all, &mut mark, &submission.submitter);
-        let before = line(&all, after).find(|turn| turn.mark.is_some());
-        mark.is_edited = is_edit
+        let left = left.as_ref().unwrap_or(&all);
+        let Place { after, is_edit } = edits::place(left, &mut mark, &submission.submitter);
+        let before = line(left, after).find(|turn| turn.mark.is_some());
+        mark.branch = (after != all.last().map(|turn| turn.position)).then_some(Branch { after });
+        mark.is_edited = mark.branch.is_some()
             || before
                 .and_then(|turn| turn.mark.as_ref())
                 .is_some_and(|mark| mark.is_edited);
@@ -100,7 +109,16 @@ impl Host {
         let text = submission.content.data.to_text();
         let repeated = before
             .filter(|turn| {
-                references(&turn.text()) == references(&text) && extensions.contains_key(FILES)
+                let earlier = turn.text();
+                let has_only_instructions =
+                    earlier
+                        .rsplit_once(INSTRUCTIONS)
+                        .is_some_and(|(own, last)| {
+                            references(own).is_empty() && references(last).len() == 1
+                        });
+                // The first turn also carries the attachments of the client's history.
+                (has_only_instructions && !turn.event.content.extensions.contains_key(HISTORY))
+                    || (references(&earlier) == references(&text) && extensions.contains_key(FILES))
             })
             .map(|turn| turn.position);
         mark.files = before
@@ -120,7 +138,6 @@ impl Host {
             let entries = self
                 .reading(move |ledger| edits::restored(ledger, &manifest, &all, after))
                 .await?;
-            mark.branch = Some(Branch { after });
             restored = entries.ok_or(HostError::Edit(
                 "its state at that time was erased or changed; send a new message instead",
             ))?;
@@ -163,16 +180,23 @@ impl Host {
             self.cancel_if_open(flow, sender).await?;
         }
         for turn in later {
-            let receipt = SubmissionReceipt {
-                key: turn.event.key,
-                flow: turn.event.flow,
-                index: turn.position,
-                new: false,
-            };
-            let ended = timeout(ENDING, self.flow_ended(&receipt)).await;
-            ended.map_err(|_| HostError::Edit("a later turn has not ended yet; try again"))??;
+            if !self.ends_soon(turn).await? {
+                return Err(HostError::Edit("a later turn has not ended yet; try again"));
+            }
         }
         Ok(())
+    }
+
+    /// Waits for the end of a cancelled turn. Returns false after the time limit.
+    pub(super) async fn ends_soon(&self, turn: &Turn) -> Result<bool, HostError> {
+        let receipt = SubmissionReceipt {
+            key: turn.event.key,
+            flow: turn.event.flow,
+            index: turn.position,
+            new: false,
+        };
+        let ended = timeout(ENDING, self.flow_ended(&receipt)).await;
+        Ok(ended.ok().transpose()?.is_some())
     }
 
     /// Like [`Host::cancel`], and accepts a flow that has ended.
@@ -220,7 +244,7 @@ impl Host {
         Ok(!waiting.is_empty())
     }
 
-    async fn reading<T: Send + 'static>(
+    pub(super) async fn reading<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Arc<dyn Ledger>) -> Result<T, LedgerError> + Send + 'static,
     ) -> Result<T, HostError> {

@@ -1,7 +1,7 @@
 //! Finds the turn that a message follows, and what its thread was after that turn.
 
 use crate::manifest::Manifest;
-use crate::turns::{Turn, line, parent};
+use crate::turns::{ROLLED_BACK, Turn, line, parent};
 use manes_engine::content::turn::{Follows, TurnMark};
 use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
@@ -118,7 +118,7 @@ pub(super) fn restored(
                 let earliest = wanted.entry(key).or_insert(u64::MAX);
                 *earliest = version.saturating_sub(1).min(*earliest);
             } else {
-                has_others |= key.starts_with("threads/");
+                has_others |= key.starts_with("threads/") && !key.ends_with(ROLLED_BACK);
             }
         }
     }

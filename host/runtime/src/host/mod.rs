@@ -21,6 +21,7 @@ mod quality;
 mod registry;
 mod resumed;
 mod retry;
+mod rollback;
 mod run;
 mod submissions;
 mod tokens;

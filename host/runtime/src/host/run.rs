@@ -61,6 +61,8 @@ pub enum HostError {
     Router(#[from] RouterError),
     #[error("the thread cannot continue from that message, because {0}")]
     Edit(&'static str),
+    #[error("the run cannot be rolled back, because {0}")]
+    Rollback(&'static str),
     #[error(
         "{role} {name}: its component {path} cannot be read: {source}; build it first, or name \
          another file"

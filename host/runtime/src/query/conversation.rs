@@ -1,7 +1,7 @@
 //! The conversation around a request, for the people who decide about it.
 
 use super::{end::end, gather::gather};
-use crate::turns::{Turn, line, turns};
+use crate::turns::{Turn, line, remaining, turns};
 use manes_api::MessageView;
 use manes_engine::content::event::HISTORY;
 use manes_format::ids::FlowId;
@@ -49,7 +49,7 @@ pub fn conversation(records: &impl Records, flow: FlowId) -> Result<Vec<MessageV
     let all = request
         .event
         .thread
-        .map(|thread| turns(records, thread, TURNS_MAX))
+        .map(|thread| remaining(records, turns(records, thread, TURNS_MAX)?))
         .transpose()?
         .unwrap_or_default();
     let earlier =

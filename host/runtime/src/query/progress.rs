@@ -49,6 +49,8 @@ pub struct FlowProgress {
     /// The message with which the reply has ended, and its text.
     reply: Option<(u64, String)>,
     tokens: [u64; 2],
+    /// True if a model or an agent has begun again, so that a stream may have shown text that the records lack.
+    is_rewritten: bool,
     has_asked: bool,
     has_thread: bool,
     events: Vec<(Cursor, RunEvent)>,
@@ -118,6 +120,12 @@ impl FlowProgress {
     #[must_use]
     pub fn may_wait_for_people(&self) -> bool {
         self.has_asked || (self.has_thread && self.attempts.is_empty())
+    }
+
+    /// True if every earlier stream of the flow has shown the same text so far, and no note about a question.
+    #[must_use]
+    pub const fn is_repeatable(&self) -> bool {
+        !self.is_rewritten && !self.has_asked
     }
 
     /// Takes the new events.
@@ -253,6 +261,7 @@ impl FlowProgress {
                     .map(|(id, _)| id)
                     .collect();
                 if record.status != Some(EndStatus::Done.number()) {
+                    self.is_rewritten = true;
                     withdrawn.extend(attempt.messages);
                     self.reply.take_if(|_| self.first == Some(activation));
                 }
@@ -285,6 +294,10 @@ impl FlowProgress {
                 .and_then(|bytes| Item::decode(bytes).ok())
                 .map(|item| item.to_json())
         };
+        self.is_rewritten |= body
+            .notes
+            .as_ref()
+            .is_some_and(|notes| notes.get("failed").is_some());
         let (interface, function) = record.function.as_deref()?.split_once('#')?;
         match (unversioned(interface), function) {
             (MODELS, _) => self.model(
@@ -311,6 +324,7 @@ impl FlowProgress {
             .messages
             .iter()
             .find(|(_, message)| (message.activation, message.call) == (activation, call));
+        self.is_rewritten |= known.is_some() && record.kind() == RecordKind::Intent;
         let id = known.map_or(entry.index, |(id, _)| *id);
         let is_reply = self.first == Some(activation)
             && self.reply.is_none()
@@ -330,6 +344,8 @@ impl FlowProgress {
             return None;
         }
         let Said { text, tools } = model.said().unwrap_or_default();
+        // The call has failed, or a crash has interrupted it.
+        self.is_rewritten |= text.is_empty() && tools.is_empty();
         self.show(id, &text, None);
         let is_reply = self.messages.remove(&id)?.is_reply;
         if text.is_empty() {
@@ -386,9 +402,11 @@ impl FlowProgress {
             source,
             request,
             text,
+            is_rewritten,
             ..
         } in drafts
         {
+            self.is_rewritten |= is_rewritten;
             let is_of_call = |message: &Message| {
                 (message.activation, message.attempt, message.call)
                     == (source.activation, source.attempt, source.call)
