@@ -3,6 +3,7 @@
 use crate::error::RouteError;
 use crate::json::{Json, Query};
 use crate::openapi::Operation;
+use crate::parameters::Parameters;
 use crate::principal::Principal;
 use crate::stream::Events;
 use axum::Extension;
@@ -24,6 +25,12 @@ impl Input for Principal {}
 impl Input for HeaderMap {}
 
 impl<T: JsonSchema> Input for Query<T> {
+    fn describe(operation: &mut Operation<'_>) {
+        operation.query::<T>();
+    }
+}
+
+impl<T: JsonSchema> Input for Parameters<T> {
     fn describe(operation: &mut Operation<'_>) {
         operation.query::<T>();
     }
@@ -63,6 +70,12 @@ impl<T: JsonSchema> Output for (StatusCode, Json<T>) {
     fn describe(operation: &mut Operation<'_>) {
         operation.reply::<T>("201", "The event is new.", "application/json");
         operation.reply::<T>("200", "The event was submitted before.", "application/json");
+    }
+}
+
+impl<T: Output> Output for (HeaderMap, T) {
+    fn describe(operation: &mut Operation<'_>) {
+        T::describe(operation);
     }
 }
 

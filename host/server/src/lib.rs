@@ -31,6 +31,8 @@ mod memory;
 mod model_text;
 pub mod notify;
 mod openapi;
+mod owed_answers;
+mod parameters;
 mod principal;
 pub mod private;
 mod quality;

@@ -90,7 +90,7 @@ fn client_routes() -> Vec<Route<HostState>> {
         get(openai::MODELS, Token, openai::models).about("The topics on which the client can submit events."),
         get("/v1/models/{topic}", Token, openai::model).about("One of these topics."),
         post(responses::PATH, Topics, responses::create).headers(&[KEY, USER, THREAD]).about("A run in the form of OpenAI's Responses."),
-        get("/v1/responses/{response}", Topics, responses::show).about("The current state of a response."),
+        get("/v1/responses/{response}", Topics, responses::show).about("The current state of a response, or its stream."),
         post("/v1/responses/{response}/cancel", Topics, responses::cancel).about("Cancels the flow of a response."),
         post("/v1/use-chat/{topic}", Topics, use_chat::send).headers(&[KEY, USER]).about("A run for `useChat` of Vercel's AI SDK."),
         get("/v1/use-chat/{topic}/{thread}", Topics, use_chat::messages).about("The messages of a chat, for a page that is loaded again."),
@@ -105,24 +105,18 @@ fn client_routes() -> Vec<Route<HostState>> {
 
 /// Routes for the clients of LangGraph Server.
 fn langgraph_routes() -> Vec<Route<HostState>> {
-    use langgraph::{runs, threads};
+    use langgraph::{assistants, runs, threads};
     vec![
         get("/v1/langgraph/info", Topics, langgraph::info).about("Shows that the host works."),
         post(
             "/v1/langgraph/assistants/search",
             Topics,
-            langgraph::assistants,
+            assistants::search,
         )
         .about("The topics of the client, as assistants."),
-        get(
-            "/v1/langgraph/assistants/{topic}",
-            Topics,
-            langgraph::assistant,
-        )
-        .about("One assistant."),
+        get("/v1/langgraph/assistants/{topic}", Topics, assistants::show).about("One assistant."),
         post("/v1/langgraph/threads", Topics, threads::create).about("Creates a thread."),
-        post("/v1/langgraph/threads/search", Topics, threads::search)
-            .about("The user's threads that contain a message."),
+        post("/v1/langgraph/threads/search", Topics, threads::search).about("The user's threads."),
         get("/v1/langgraph/threads/{thread}", Topics, threads::show).about("One thread."),
         get(
             "/v1/langgraph/threads/{thread}/state",
@@ -130,6 +124,18 @@ fn langgraph_routes() -> Vec<Route<HostState>> {
             threads::state,
         )
         .about("The newest state of a thread."),
+        get(
+            "/v1/langgraph/threads/{thread}/state/{checkpoint_id}",
+            Topics,
+            threads::state_by_id,
+        )
+        .about("The state of a thread at a checkpoint."),
+        post(
+            "/v1/langgraph/threads/{thread}/state/checkpoint",
+            Topics,
+            threads::state_at,
+        )
+        .about("The state at the checkpoint in the body."),
         post(
             "/v1/langgraph/threads/{thread}/history",
             Topics,

@@ -2,6 +2,7 @@
 
 use crate::error::RouteError;
 use crate::mcp_calls::McpCalls;
+use crate::owed_answers::OwedAnswers;
 use crate::principal::Principal;
 use crate::recent_requests::Requests;
 use crate::watches::Watches;
@@ -94,6 +95,7 @@ pub(crate) struct HostState {
     pub(crate) usage: Arc<Mutex<CountedUsage>>,
     pub(crate) requests: Arc<Requests>,
     pub(crate) mcp_calls: McpCalls,
+    pub(crate) owed_answers: OwedAnswers,
 }
 
 impl HostState {
@@ -107,6 +109,7 @@ impl HostState {
             usage: Arc::default(),
             requests: Arc::default(),
             mcp_calls: McpCalls::default(),
+            owed_answers: OwedAnswers::default(),
             host,
             ledger,
         }

@@ -232,13 +232,16 @@ impl Chat {
             .map(|message| &*message.text)
             .collect::<Vec<_>>()
             .join("\n\n");
+        self.attach_text("\n\nFrom my chat page: ", &text);
+    }
+
+    pub(super) fn attach_text(&mut self, label: &str, text: &str) {
         if !text.trim().is_empty() {
             let file = Picture {
                 media_type: "text/plain".to_owned(),
                 data: STANDARD.encode(text),
             };
-            self.references
-                .extend(["\n\nFrom my chat page: ", &file.reference()]);
+            self.references.extend([label, &file.reference()]);
             self.files.push(file);
         }
     }

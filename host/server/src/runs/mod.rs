@@ -208,13 +208,16 @@ async fn rejoin(
     ))
 }
 
+/// Fails unless the client may cancel this flow.
+async fn check_own(state: &HostState, client: &Principal, flow: FlowId) -> Result<(), RouteError> {
+    let owner = client.clone();
+    let find = move |ledger: &_| owner.find_own_flow(ledger, &flow.to_string()).map(drop);
+    state.ledger.run(find).await
+}
+
 /// Cancels a flow of the client, unless it has ended.
 async fn cancel(state: &HostState, client: &Principal, flow: FlowId) -> Result<(), RouteError> {
-    let owner = client.clone();
-    state
-        .ledger
-        .run(move |ledger| owner.find_own_flow(ledger, &flow.to_string()))
-        .await?;
+    check_own(state, client, flow).await?;
     Ok(state.host.cancel_if_open(flow, &client.name).await?)
 }
 

@@ -5,15 +5,18 @@ use super::follow::Run;
 use super::messages::Chat;
 use super::{event, retries};
 use crate::error::RouteError;
-use crate::events::{self, GRAPH, random_id};
+use crate::events::{self, random_id};
 use crate::json::header;
 use crate::principal::Principal;
 use crate::state::HostState;
 use http::HeaderMap;
-use manes_api::RunRequest;
+use manes_api::{ErrorCode, RunRequest};
 use manes_engine::content::event::{EventData, HISTORY};
-use manes_engine::content::turn::{FILES, Follows, TURN, TurnMark};
+use manes_engine::content::turn::{FILES, Follows, GRAPH, INSTRUCTIONS, TURN, TurnMark};
 use serde_json::{Value, json};
+
+/// The size of what a client can read back. Each reader of the thread loads it for all turns.
+const ECHO_KIB_MAX: usize = 256;
 
 /// A message, in the terms that all protocols share.
 #[derive(Debug, Default)]
@@ -32,6 +35,10 @@ pub(super) struct Sending {
     pub(super) graph: Option<Value>,
     /// The data of the event, if it is not the text of the message.
     pub(super) data: Option<Value>,
+    /// Instructions that later turns do not see.
+    pub(super) instructions: String,
+    /// The parts of the request that the client can read back, as an object. Its nulls are not stored.
+    pub(super) echo: Value,
 }
 
 impl Sending {
@@ -52,6 +59,8 @@ impl Sending {
             has_instructions,
             mut graph,
             data,
+            instructions,
+            echo,
         } = self;
         match header(headers, "Manes-History")?.as_deref() {
             None => {}
@@ -82,6 +91,7 @@ impl Sending {
         if !instructs {
             chat.attach_instructions();
         }
+        chat.attach_text(INSTRUCTIONS, &instructions);
         let files = chat.take_files(!was_named)?;
         let (unanswered, hashes) = chat.unanswered();
         let mark = TurnMark {
@@ -89,6 +99,7 @@ impl Sending {
             text_bytes: (!chat.references.is_empty()).then_some(chat.text.len()),
             follows: follows.unwrap_or(Follows::Messages(hashes)),
             unanswered,
+            echo: stored(echo)?,
             ..TurnMark::default()
         };
         if client.sight.is_customer()
@@ -120,4 +131,21 @@ impl Sending {
         };
         Ok(Run::new(state, client, submitted, None))
     }
+}
+
+fn stored(echo: Value) -> Result<Option<String>, RouteError> {
+    let Value::Object(mut parts) = echo else {
+        return Ok(None);
+    };
+    parts.retain(|_, part| !part.is_null());
+    let text = (!parts.is_empty()).then(|| Value::from(parts).to_string());
+    if text
+        .as_ref()
+        .is_some_and(|text| text.len() > ECHO_KIB_MAX << 10)
+    {
+        let why =
+            format!("the metadata or the data parts of a message can have {ECHO_KIB_MAX} KiB");
+        return Err(RouteError::new(ErrorCode::TooLarge, why));
+    }
+    Ok(text)
 }

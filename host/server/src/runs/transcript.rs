@@ -44,6 +44,11 @@ pub(super) struct Answer {
     pub(super) end: Option<RunEnd>,
     pub(super) waits_for_people: bool,
     pub(super) was_cancelled: bool,
+    is_rolled_back: bool,
+    /// True if it has not begun, because an earlier turn of its thread is open.
+    pub(super) is_queued: bool,
+    /// The time of the newest record.
+    pub(super) changed_ns: u64,
     /// See [`graph_state`]. It is not narrowed to what the client may see.
     pub(super) graph_state: Value,
 }
@@ -136,12 +141,15 @@ impl Answer {
         let mut record = query::gather(ledger, flow)?;
         client.sight.choose_answers(&mut record);
         let (mut answer, mut progress) = (Self::default(), FlowProgress::new(None, manifest));
+        answer.is_rolled_back = turns::is_rolled_back(flow, &record.scores);
         if record.open {
+            answer.is_queued = record.attempts.is_empty();
             answer.waits_for_people = !query::dead_letters_of(ledger, flow)?.1.is_empty();
         } else {
             answer.graph_state = graph_state(&record);
         }
         let events = recorded_events(ledger, client, flow, record, &mut progress, |entry| {
+            answer.changed_ns = entry.envelope.time_ns;
             answer.was_cancelled |=
                 entry.envelope.kind() == RecordKind::Cancel && entry.envelope.task.is_none();
             None
@@ -201,10 +209,13 @@ impl Exchange {
     }
 }
 
-/// The exchanges of a thread that a client may see, in the order of the ledger. It includes those that edits have replaced.
+/// The exchanges of a thread that a client may see, in the order of the ledger. It includes those that edits have replaced,
+/// but none that were rolled back.
 #[derive(Debug, Default)]
 pub(super) struct Transcript {
     pub(super) exchanges: Vec<Exchange>,
+    /// The times of all messages, including those that were rolled back.
+    pub(super) times_ns: Vec<u64>,
     /// The recent attachments, each with its reference.
     files: Vec<(String, Picture)>,
 }
@@ -224,15 +235,27 @@ impl Transcript {
         };
         let (manifest, reader) = (state.host.manifest(), client.clone());
         let read = move |ledger: &Arc<dyn Ledger>| {
-            let all = turns::turns(ledger, thread, TURNS_MAX)?;
             let is_seen = |turn: &&Turn| reader.sees(&turn.event.source, user.as_deref());
-            let mut transcript = Self::default();
-            for turn in all.iter().filter(is_seen) {
+            let (mut transcript, mut all, mut is_busy) = (Self::default(), Vec::new(), false);
+            for turn in turns::turns(ledger, thread, TURNS_MAX)? {
+                all.push(turn.clone());
+                if !is_seen(&&turn) {
+                    continue;
+                }
+                transcript.times_ns.push(turn.event.time_ns);
+                let mut answer = Answer::read(ledger, &manifest, &reader, turn.event.flow)?;
+                // While it is open, its client has to be able to repeat a rollback that a crash has interrupted.
+                if answer.is_rolled_back && answer.end.is_some() {
+                    all.pop();
+                    continue;
+                }
+                answer.is_queued &= is_busy;
+                is_busy |= answer.end.is_none();
                 let parent = turns::line(&all, Some(turn.position)).skip(1).find(is_seen);
                 transcript.exchanges.push(Exchange {
-                    turn: turn.clone(),
+                    turn,
                     parent: parent.map(|parent| parent.position),
-                    answer: Answer::read(ledger, &manifest, &reader, turn.event.flow)?,
+                    answer,
                 });
             }
             if let Some(last) = transcript.exchanges.last().filter(|_| has_files) {

@@ -1,8 +1,8 @@
 //! The stream of UI messages that `useChat` of Vercel's AI SDK reads. A chat is a thread.
 
-use super::chat::{Replies, WAITING, WITHDRAWN, frames};
+use super::chat::{Replies, WAITING, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
-use super::messages::Chat;
+use super::messages::{Chat, first_text};
 use super::sending::Sending;
 use super::transcript::{Answer, Item, Transcript};
 use super::{Protocol, rejoin, retries, stream};
@@ -30,15 +30,33 @@ pub(crate) struct UseChatRequest {
     resumable: bool,
 }
 
+/// Removes the `data-*` parts of a message. They are for the page, and the AI SDK gives them to no model either.
+fn take_data(message: &mut Value) -> Vec<Value> {
+    let is_data = |part: &mut Value| {
+        first_text(part, &["/type"]).is_some_and(|kind| kind.starts_with("data-"))
+    };
+    let parts = message.get_mut("parts").and_then(Value::as_array_mut);
+    parts.map_or_else(Vec::new, |parts| parts.extract_if(.., is_data).collect())
+}
+
 pub(crate) async fn send(
     State(state): State<HostState>,
     client: Principal,
     Path(topic): Path<String>,
     headers: HeaderMap,
-    Json(request): Json<UseChatRequest>,
+    Json(mut request): Json<UseChatRequest>,
 ) -> Result<Response, RouteError> {
+    let mut data: Vec<_> = request.messages.iter_mut().map(take_data).collect();
+    let data = data.pop().filter(|parts| !parts.is_empty());
+    let chat = Chat::read(&request.messages)?;
+    if data.is_some() && chat.text.is_empty() && chat.files.is_empty() {
+        return Err(malformed(
+            "the last message needs a text or a file, because agents do not get its `data-*` parts",
+        ));
+    }
     let message = Sending {
-        chat: Chat::read(&request.messages)?,
+        chat,
+        echo: json!({ "parts": data }),
         topic,
         thread: Some(request.id),
         ..Sending::default()
@@ -61,7 +79,9 @@ pub(crate) async fn resume(
         .await?
         .exchanges
         .pop();
-    Ok(match last.filter(|last| last.answer.end.is_none()) {
+    let lacking = last
+        .filter(|last| state.owed_answers.claim(last.turn.event.flow) || last.answer.end.is_none());
+    Ok(match lacking {
         Some(open) => respond(rejoin(state, client, open.turn.event.flow.to_string(), None).await?),
         None => StatusCode::NO_CONTENT.into_response(),
     })
@@ -78,12 +98,18 @@ pub(crate) async fn messages(
         let files = transcript.files_of(exchange).into_iter().map(|file| {
             json!({ "type": "file", "mediaType": file.media_type, "url": format!("data:{};base64,{}", file.media_type, file.data) })
         });
+        let data = exchange.turn.echo().remove("parts").unwrap_or_default();
         let parts: Value = files
             .chain([json!({ "type": "text", "text": exchange.text().0 })])
+            .chain(data.as_array().into_iter().flatten().cloned())
             .collect();
         messages.push(json!({ "id": exchange.id(), "role": "user", "parts": parts }));
         // An open answer arrives through `resume`.
         let Answer { items, end, .. } = &exchange.answer;
+        match end {
+            Some(_) => state.owed_answers.delivered(exchange.turn.event.flow),
+            None => state.owed_answers.left_out(exchange.turn.event.flow),
+        }
         if end.is_some() && !items.is_empty() {
             let parts: Value = items.iter().map(part).collect();
             messages.push(

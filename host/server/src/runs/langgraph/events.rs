@@ -26,7 +26,8 @@ pub(super) struct GraphEvents {
 }
 
 impl GraphEvents {
-    pub(super) fn new(mut states: States, flow: FlowId) -> Self {
+    /// Without `wanted` modes, the stream has those of the request that has started the run.
+    pub(super) fn new(mut states: States, flow: FlowId, wanted: Vec<String>) -> Self {
         let exchanges = &mut states.transcript.exchanges;
         while exchanges
             .pop_if(|last| last.turn.event.flow != flow)
@@ -37,7 +38,10 @@ impl GraphEvents {
             options(own)
         });
         Self {
-            modes: modes(options.unwrap_or_default().get("stream")),
+            modes: match wanted.is_empty() {
+                true => modes(options.unwrap_or_default().get("stream")),
+                false => wanted,
+            },
             states,
             replies: Replies::default(),
         }

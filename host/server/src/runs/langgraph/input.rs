@@ -12,7 +12,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-const MODES: [&str; 5] = ["values", "updates", "custom", "messages", "messages-tuple"];
+pub(super) const MODES: [&str; 5] = ["values", "updates", "custom", "messages", "messages-tuple"];
+/// The modes for which a graph has to record its steps.
+const RECORDED: [&str; 2] = ["updates", "custom"];
 /// The options that would change what a run does.
 const REFUSED: [&str; 4] = [
     "interrupt_before",
@@ -47,6 +49,13 @@ pub(crate) struct GraphRunRequest {
     on_disconnect: Option<String>,
     /// What happens to open runs of the thread: `enqueue`, `reject` or `interrupt`.
     pub(super) multitask_strategy: Option<String>,
+    /// With `reject`, the thread must exist. The default is `create`.
+    pub(super) if_not_exists: Option<String>,
+    /// An object that the run and its checkpoints return.
+    metadata: Value,
+    /// True if a client can join the run with any mode.
+    #[serde(skip)]
+    pub(super) is_background: bool,
     #[serde(flatten)]
     other: Map<String, Value>,
 }
@@ -121,9 +130,9 @@ impl GraphRunRequest {
                 "a chat token cannot configure a graph; use `config` in the manifest",
             ));
         }
-        let of_graph: Vec<&String> = modes
-            .iter()
-            .filter(|mode| ["updates", "custom"].contains(&mode.as_str()))
+        let of_graph: Vec<_> = RECORDED
+            .into_iter()
+            .filter(|mode| self.is_background || modes.iter().any(|wanted| wanted == mode))
             .collect();
         let options = [
             ("state", true.into()),
@@ -151,6 +160,7 @@ impl GraphRunRequest {
             topic: self.assistant_id,
             thread: Some(states.thread.clone()),
             follows: Some(named.map_or(Follows::Latest, |named| Follows::Turn(position(named)))),
+            echo: json!({ "metadata": self.metadata.as_object(), "multitask_strategy": self.multitask_strategy }),
             ..Sending::default()
         };
         let resume = self

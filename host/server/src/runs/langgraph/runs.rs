@@ -1,12 +1,14 @@
 //! The routes of runs.
 
 use super::events::GraphEvents;
-use super::input::GraphRunRequest;
-use super::states::status;
-use super::threads::read;
+use super::input::{GraphRunRequest, MODES};
+use super::search::{one_of, selected};
+use super::states::{metadata, status};
+use super::threads::{self, read};
 use crate::error::RouteError;
 use crate::events::random_id;
 use crate::json::Json;
+use crate::parameters::{Parameters, flag, names};
 use crate::principal::Principal;
 use crate::runs::follow::{Part, Run};
 use crate::runs::transcript::Exchange;
@@ -20,7 +22,49 @@ use manes_api::ErrorCode;
 use manes_engine::content::time::rfc3339;
 use manes_format::ids::Digest;
 use manes_policy::percent;
+use manes_runtime::host::HostError;
+use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::{Value, json};
+
+const STATUSES: [&str; 6] = [
+    "pending",
+    "running",
+    "error",
+    "success",
+    "timeout",
+    "interrupted",
+];
+
+/// The runs that a client wants, the newest first.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct GraphRunsQuery {
+    /// Only the runs with this status.
+    status: Option<String>,
+    /// The number of runs; all if absent.
+    limit: Option<usize>,
+    /// The number of runs to skip.
+    offset: Option<usize>,
+    /// The fields of each run, with commas between them.
+    select: Option<String>,
+}
+
+/// How a client joins a run.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct GraphJoinQuery {
+    /// The modes of a stream, with commas between them; those of the run if absent.
+    stream_mode: Option<String>,
+    /// True if the run is cancelled when this client leaves.
+    #[serde(default, deserialize_with = "flag")]
+    cancel_on_disconnect: bool,
+}
+
+/// How a client cancels a run.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct GraphCancelQuery {
+    /// `interrupt`, or `rollback`, which also removes the run from its thread.
+    action: Option<String>,
+}
 
 async fn start(
     state: &HostState,
@@ -29,7 +73,15 @@ async fn start(
     mut headers: HeaderMap,
     request: GraphRunRequest,
 ) -> Result<Run, RouteError> {
+    let if_missing = one_of(
+        "if_not_exists",
+        request.if_not_exists.as_deref(),
+        &["create", "reject"],
+    )?;
     let states = read(state, client, thread, true).await?;
+    if if_missing == Some("reject") && states.transcript.exchanges.is_empty() {
+        threads::existing(state, client, thread).await?;
+    }
     let strategy = request.multitask_strategy.clone();
     let message = request.message(&states)?;
     for exchange in states.transcript.exchanges.iter().rev() {
@@ -56,18 +108,24 @@ async fn streamed(
     client: &Principal,
     thread: &str,
     run: Run,
+    modes: Vec<String>,
 ) -> Result<Response, RouteError> {
-    let events = GraphEvents::new(read(state, client, thread, true).await?, run.flow());
-    let location = format!("/threads/{}/runs/{}", percent::encoded(thread), run.flow());
-    Ok((
-        [("content-location", location)],
-        runs::stream::<Value>(run, events),
-    )
-        .into_response())
+    let events = GraphEvents::new(read(state, client, thread, true).await?, run.flow(), modes);
+    Ok((location(thread, &run), runs::stream::<Value>(run, events)).into_response())
+}
+
+/// The header from which clients learn the id of a run.
+fn location(thread: &str, run: &Run) -> HeaderMap {
+    let path = format!("/threads/{}/runs/{}", percent::encoded(thread), run.flow());
+    path.parse()
+        .map(|path| (http::header::CONTENT_LOCATION, path))
+        .into_iter()
+        .collect()
 }
 
 /// The values after the last part of a run. As in LangGraph Server, white space keeps the connection open until then.
 async fn awaited(state: HostState, client: Principal, thread: String, mut run: Run) -> Response {
+    let location = location(&thread, &run);
     let values = async move {
         let mut part = run.next().await;
         while !Part::is_last(&part) {
@@ -82,24 +140,24 @@ async fn awaited(state: HostState, client: Principal, thread: String, mut run: R
         )
     };
     let failed = |RouteError(error)| json!({ "__error__": { "error": error.code, "message": error.message } });
-    keep_alive::respond(Some(PULSE), async move {
-        Json(values.await.unwrap_or_else(failed)).into_response()
-    })
-    .await
+    let answer = async move { Json(values.await.unwrap_or_else(failed)).into_response() };
+    (location, keep_alive::respond(Some(PULSE), answer).await).into_response()
 }
 
 /// The thread for a run that names none. A repeated request has to get the same one.
-fn new_thread(headers: &HeaderMap) -> String {
+fn new_thread(headers: &HeaderMap, request: &mut GraphRunRequest) -> String {
+    request.if_not_exists = None;
     headers
         .get("idempotency-key")
         .map_or_else(random_id, |key| Digest::of(key.as_bytes()).to_string())
 }
 
-fn view(thread: &str, Exchange { turn, answer, .. }: &Exchange) -> Value {
-    let time = rfc3339(turn.event.time_ns);
+fn view(thread: &str, exchange @ Exchange { turn, answer, .. }: &Exchange) -> Value {
+    let strategy = turn.echo().remove("multitask_strategy");
     json!({
         "run_id": turn.event.flow, "thread_id": thread, "assistant_id": turn.event.topic, "status": status(answer),
-        "created_at": time, "updated_at": time, "metadata": {}, "multitask_strategy": "enqueue",
+        "created_at": rfc3339(turn.event.time_ns), "updated_at": rfc3339(answer.changed_ns), "metadata": metadata(exchange),
+        "multitask_strategy": strategy.unwrap_or_else(|| "enqueue".into()),
     })
 }
 
@@ -118,16 +176,30 @@ pub(crate) async fn stream(
     let stays = request.stream_resumable == Some(true) && !cancels && !is_cancelled_anyway;
     let run = start(&state, &client, &thread, headers, request).await?;
     let run = if stays { run } else { run.stop_for_people() };
-    streamed(&state, &client, &thread, run.cancel_on_leaving(cancels)).await
+    streamed(
+        &state,
+        &client,
+        &thread,
+        run.cancel_on_leaving(cancels),
+        Vec::new(),
+    )
+    .await
 }
 
 pub(crate) async fn stream_alone(
     state: State<HostState>,
     client: Principal,
     headers: HeaderMap,
-    request: Json<GraphRunRequest>,
+    mut request: Json<GraphRunRequest>,
 ) -> Result<Response, RouteError> {
-    stream(state, client, Path(new_thread(&headers)), headers, request).await
+    stream(
+        state,
+        client,
+        Path(new_thread(&headers, &mut request.0)),
+        headers,
+        request,
+    )
+    .await
 }
 
 pub(crate) async fn wait(
@@ -152,9 +224,16 @@ pub(crate) async fn wait_alone(
     state: State<HostState>,
     client: Principal,
     headers: HeaderMap,
-    request: Json<GraphRunRequest>,
+    mut request: Json<GraphRunRequest>,
 ) -> Result<Response, RouteError> {
-    wait(state, client, Path(new_thread(&headers)), headers, request).await
+    wait(
+        state,
+        client,
+        Path(new_thread(&headers, &mut request.0)),
+        headers,
+        request,
+    )
+    .await
 }
 
 pub(crate) async fn create(
@@ -162,19 +241,22 @@ pub(crate) async fn create(
     client: Principal,
     Path(thread): Path<String>,
     headers: HeaderMap,
-    Json(request): Json<GraphRunRequest>,
-) -> Result<Json<Value>, RouteError> {
-    let flow = start(&state, &client, &thread, headers, request)
-        .await?
-        .flow();
-    show(state, client, Path((thread, flow.to_string()))).await
+    Json(mut request): Json<GraphRunRequest>,
+) -> Result<(HeaderMap, Json<Value>), RouteError> {
+    request.is_background = true;
+    let run = start(&state, &client, &thread, headers, request).await?;
+    let (location, flow) = (location(&thread, &run), run.flow().to_string());
+    Ok((location, show(state, client, Path((thread, flow))).await?))
 }
 
 pub(crate) async fn list(
     State(state): State<HostState>,
     client: Principal,
     Path(thread): Path<String>,
+    Parameters(query): Parameters<GraphRunsQuery>,
 ) -> Result<Json<Vec<Value>>, RouteError> {
+    let wanted = one_of("status", query.status.as_deref(), &STATUSES)?;
+    let fields = names(query.select.as_deref());
     let exchanges = read(&state, &client, &thread, false)
         .await?
         .transcript
@@ -183,7 +265,10 @@ pub(crate) async fn list(
         exchanges
             .iter()
             .rev()
-            .map(|exchange| view(&thread, exchange))
+            .filter(|exchange| wanted.is_none_or(|wanted| wanted == status(&exchange.answer)))
+            .skip(query.offset.unwrap_or_default())
+            .take(query.limit.unwrap_or(usize::MAX))
+            .map(|exchange| selected(view(&thread, exchange), &fields))
             .collect(),
     ))
 }
@@ -197,11 +282,13 @@ pub(crate) async fn show(
     Ok(Json(view(&thread, states.transcript.of_flow(&run)?)))
 }
 
+/// Follows a run. With `cancels`, it is cancelled if the client leaves.
 async fn existing(
     state: &HostState,
     client: &Principal,
     thread: &str,
     run: &str,
+    cancels: bool,
 ) -> Result<Run, RouteError> {
     let flow = read(state, client, thread, false)
         .await?
@@ -210,24 +297,36 @@ async fn existing(
         .turn
         .event
         .flow;
-    rejoin(state.clone(), client.clone(), flow.to_string(), None).await
+    let run = rejoin(state.clone(), client.clone(), flow.to_string(), None).await?;
+    if !cancels {
+        return Ok(run);
+    }
+    runs::check_own(state, client, flow).await?;
+    Ok(run.cancel_on_leaving(true))
 }
 
 pub(crate) async fn join_stream(
     State(state): State<HostState>,
     client: Principal,
     Path((thread, run)): Path<(String, String)>,
+    Parameters(query): Parameters<GraphJoinQuery>,
 ) -> Result<Response, RouteError> {
-    let run = existing(&state, &client, &thread, &run).await?;
-    streamed(&state, &client, &thread, run).await
+    let modes = names(query.stream_mode.as_deref());
+    // Pages name every mode that they can show, so one that the host offers is enough.
+    if !modes.iter().any(|mode| MODES.contains(&mode.as_str())) {
+        one_of("stream_mode", modes.first().map(String::as_str), &MODES)?;
+    }
+    let run = existing(&state, &client, &thread, &run, query.cancel_on_disconnect).await?;
+    streamed(&state, &client, &thread, run, modes).await
 }
 
 pub(crate) async fn join(
     State(state): State<HostState>,
     client: Principal,
     Path((thread, run)): Path<(String, String)>,
+    Parameters(query): Parameters<GraphJoinQuery>,
 ) -> Result<Response, RouteError> {
-    let run = existing(&state, &client, &thread, &run).await?;
+    let run = existing(&state, &client, &thread, &run, query.cancel_on_disconnect).await?;
     Ok(awaited(state, client, thread, run).await)
 }
 
@@ -235,9 +334,25 @@ pub(crate) async fn cancel(
     State(state): State<HostState>,
     client: Principal,
     Path((thread, run)): Path<(String, String)>,
+    Parameters(query): Parameters<GraphCancelQuery>,
 ) -> Result<StatusCode, RouteError> {
-    let mut run = existing(&state, &client, &thread, &run).await?;
-    runs::cancel(&state, &client, run.flow()).await?;
-    run.finish().await?;
+    if one_of(
+        "action",
+        query.action.as_deref(),
+        &["interrupt", "rollback"],
+    )? == Some("rollback")
+    {
+        let states = read(&state, &client, &thread, false).await?;
+        let turn = states.transcript.of_flow(&run)?.turn.clone();
+        runs::check_own(&state, &client, turn.event.flow).await?;
+        // In its own task, so that a client that leaves cannot stop it halfway.
+        let work =
+            tokio::spawn(async move { state.host.roll_back_turn(&turn, &client.name).await });
+        work.await.map_err(|_| HostError::Stopped)??;
+    } else {
+        let mut run = existing(&state, &client, &thread, &run, false).await?;
+        runs::cancel(&state, &client, run.flow()).await?;
+        run.finish().await?;
+    }
     Ok(StatusCode::NO_CONTENT)
 }

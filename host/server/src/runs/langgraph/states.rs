@@ -1,12 +1,12 @@
 //! The transcript of a thread as LangGraph's checkpoints: an empty one, and then one after each message and each answer.
 
 use crate::error::RouteError;
-use crate::events::GRAPH;
 use crate::runs::chat::{WAITING, malformed};
 use crate::runs::messages::first_text;
 use crate::runs::transcript::{Answer, Exchange, Item, Transcript};
 use crate::sight::Sight;
 use manes_engine::content::time::rfc3339;
+use manes_engine::content::turn::GRAPH;
 use serde_json::{Map, Value, json};
 
 #[derive(Debug, Clone, Copy)]
@@ -62,12 +62,21 @@ pub(super) fn options(exchange: &Exchange) -> Map<String, Value> {
         .unwrap_or_default()
 }
 
+/// The metadata that the client has given to a run.
+pub(super) fn metadata(exchange: &Exchange) -> Map<String, Value> {
+    match exchange.turn.echo().remove("metadata") {
+        Some(Value::Object(metadata)) => metadata,
+        _ => Map::new(),
+    }
+}
+
 /// The status of a run.
 pub(super) fn status(answer: &Answer) -> &'static str {
     match (&answer.end, answer.error()) {
         (Some(_), None) => "success",
         _ if answer.was_cancelled || answer.waits_for_people => "interrupted",
         (Some(_), Some(_)) => "error",
+        (None, _) if answer.is_queued => "pending",
         (None, _) => "running",
     }
 }
@@ -239,16 +248,25 @@ impl States {
         if next.is_empty() && (error.is_some() || !interrupts.is_empty()) {
             next.push(json!(topic));
         }
-        let task = next.first().map(|name| json!({ "id": checkpoint.id(), "name": name, "error": error, "interrupts": interrupts }));
+        let task = next.first().map(|name| json!({
+            "id": checkpoint.id(), "name": name, "error": error, "interrupts": interrupts, "checkpoint": null, "state": null, "result": null,
+        }));
         let left_out = checkpoint
             .exchange()
             .map(|exchange| list(&exchange.answer, "left_out"))
             .filter(|_| !self.sight.is_customer());
+        let mut metadata = checkpoint.exchange().map(metadata).unwrap_or_default();
+        let own = [
+            ("run_id", json!(event.map(|event| event.flow))),
+            ("graph_id", json!(topic)),
+            ("left_out", json!(left_out)),
+        ];
+        metadata.extend(own.map(|(key, value)| (key.to_owned(), value)));
         json!({
             "values": self.values(checkpoint, has_files), "next": next, "tasks": task.as_slice(), "interrupts": interrupts,
             "checkpoint": named(checkpoint), "parent_checkpoint": parent.map(named),
             "checkpoint_id": checkpoint.id(), "parent_checkpoint_id": parent.map(Checkpoint::id),
-            "metadata": { "run_id": event.map(|event| event.flow), "graph_id": topic, "left_out": left_out },
+            "metadata": metadata,
             "created_at": event.map(|event| rfc3339(event.time_ns)),
         })
     }

@@ -1,10 +1,12 @@
 //! The routes of threads.
 
+use super::search::{GraphSearch, Metadata, selected};
 use super::states::{Checkpoint, States, list, status};
 use crate::error::RouteError;
 use crate::events::{THREAD_BYTES_MAX, random_id};
 use crate::flows::selection;
 use crate::json::Json;
+use crate::parameters::{Parameters, names};
 use crate::principal::Principal;
 use crate::runs::chat::malformed;
 use crate::runs::messages::first_text;
@@ -17,15 +19,11 @@ use manes_engine::content::time::rfc3339;
 use manes_runtime::query;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
+use std::collections::HashMap;
 
-/// The number of threads or states in an answer, unless the request has a `limit`.
-const LIMIT: usize = 10;
-const LIMIT_MAX: usize = 1000;
 /// The size after which a history ends, without its first state. Clients get the rest with `before`.
 const HISTORY_BYTES_MAX: usize = 16 << 20;
-
-type Metadata = Map<String, Value>;
 
 /// A thread to create, in the form of LangGraph Server.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -42,42 +40,21 @@ pub(crate) struct GraphThreadRequest {
     ttl: Option<Value>,
 }
 
-/// A search for threads or states, in the form of LangGraph Server. The newest one comes first.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default)]
-pub(crate) struct GraphSearch {
-    /// Values that the metadata must contain.
-    metadata: Option<Metadata>,
-    /// Values that the state must contain.
-    values: Option<Metadata>,
-    /// The status of a thread.
-    status: Option<String>,
-    /// The names of the threads.
-    ids: Option<Vec<String>>,
-    /// The checkpoint before which the states end.
-    before: Value,
-    /// The number of results; 10 if absent.
-    limit: Option<usize>,
-    /// The number of results to skip.
-    offset: Option<usize>,
+/// The parts of a state that a client wants.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct GraphStateQuery {
+    /// The fields of the answer, with commas between them. `values.KEY` is one key of the state.
+    select: Option<String>,
 }
 
-impl GraphSearch {
-    fn matches(&self, found: &Value) -> bool {
-        let has = |part, wanted: &Option<Metadata>| {
-            wanted
-                .iter()
-                .flatten()
-                .all(|(key, value)| found.get(part).and_then(|part| part.get(key)) == Some(value))
-        };
-        has("metadata", &self.metadata)
-            && has("values", &self.values)
-            && (self.status.is_none() || self.status.as_deref() == first_text(found, &["/status"]))
-    }
-
-    fn limit(&self) -> usize {
-        self.limit.unwrap_or(LIMIT).min(LIMIT_MAX)
-    }
+/// A request for the state at a checkpoint, in the form of LangGraph Server.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct GraphStateRequest {
+    /// Without a `checkpoint_id`, it stands for the newest state.
+    #[serde(default)]
+    checkpoint: Value,
+    /// The fields of the answer.
+    select: Option<Vec<String>>,
 }
 
 pub(super) async fn read(
@@ -94,6 +71,10 @@ pub(super) async fn read(
     })
 }
 
+fn metadata_name(client: &Principal) -> String {
+    format!(".metadata/{}", client.name)
+}
+
 /// The entry of the memory with the metadata that this client has given to a thread.
 fn metadata_key(client: &Principal, thread: &str) -> Result<String, RouteError> {
     let user = client.user_for(None);
@@ -102,7 +83,7 @@ fn metadata_key(client: &Principal, thread: &str) -> Result<String, RouteError> 
     })?;
     let name = client.thread_for(user.as_deref(), thread.to_owned());
     let key = of_audience(
-        &format!("thread/.metadata/{}", client.name),
+        &format!("thread/{}", metadata_name(client)),
         user.as_deref(),
         Some(&name),
     );
@@ -129,7 +110,7 @@ async fn view(
     let times = created
         .iter()
         .map(|entry| entry.changed_ns)
-        .chain(exchanges.iter().map(|exchange| exchange.turn.event.time_ns));
+        .chain(states.transcript.times_ns.iter().copied());
     let Some((first, last)) = times.clone().min().zip(times.max()) else {
         return Ok(None);
     };
@@ -151,7 +132,7 @@ async fn view(
     };
     Ok(Some(json!({
         "thread_id": thread, "created_at": rfc3339(first), "updated_at": rfc3339(last), "metadata": metadata, "status": status,
-        "values": states.values(newest, false), "interrupts": interrupts.map_or(json!({}), |open| json!({ newest.id(): open })),
+        "state_updated_at": rfc3339(last), "values": states.values(newest, false), "interrupts": interrupts.map_or(json!({}), |open| json!({ newest.id(): open })),
     })))
 }
 
@@ -190,8 +171,44 @@ pub(crate) async fn show(
     client: Principal,
     Path(thread): Path<String>,
 ) -> Result<Json<Value>, RouteError> {
-    let found = view(&state, &client, &thread).await?.map(Json);
+    existing(&state, &client, &thread).await.map(Json)
+}
+
+pub(super) async fn existing(
+    state: &HostState,
+    client: &Principal,
+    thread: &str,
+) -> Result<Value, RouteError> {
+    let found = view(state, client, thread).await?;
     found.ok_or_else(|| RouteError::new(ErrorCode::NotFound, "no such thread"))
+}
+
+/// The names of the threads that the client may have, each with the time of its last change.
+async fn candidates(
+    state: &HostState,
+    client: &Principal,
+) -> Result<HashMap<String, String>, RouteError> {
+    let user = client.user_for(None);
+    let selection = selection(&state.ledger, client, user.clone(), None, None).await?;
+    let list = move |ledger: &_| Ok(query::threads(ledger, &selection)?);
+    let threads = state
+        .ledger
+        .run_in_turn(client, &state.run_turns, list)
+        .await?;
+    let prefix = client.thread_for(user.as_deref(), String::new());
+    let mut created = Vec::new();
+    if client.may(|scopes| scopes.has_user(user.as_deref())) {
+        let entries = state.host.memory().entries().await?;
+        created = entries.threads_with(user.as_deref(), &metadata_name(client))?;
+    }
+    let used = threads.into_iter().filter(|thread| thread.user == user);
+    Ok(created
+        .into_iter()
+        .map(|(name, time_ns)| (name, rfc3339(time_ns)))
+        .chain(used.map(|thread| (thread.thread, thread.time)))
+        .filter_map(|(name, time)| Some((name.strip_prefix(&prefix)?.to_owned(), time)))
+        .filter(|(name, _)| !name.is_empty())
+        .collect())
 }
 
 pub(crate) async fn search(
@@ -199,41 +216,89 @@ pub(crate) async fn search(
     client: Principal,
     Json(search): Json<GraphSearch>,
 ) -> Result<Json<Vec<Value>>, RouteError> {
-    let user = client.user_for(None);
-    let selection = selection(&state.ledger, &client, user.clone(), None, None).await?;
-    let list = move |ledger: &_| Ok(query::threads(ledger, &selection)?);
-    let threads = state
-        .ledger
-        .run_in_turn(&client, &state.run_turns, list)
-        .await?;
-    let prefix = client.thread_for(user.as_deref(), String::new());
+    let key = search.sort_key(&[
+        "thread_id",
+        "status",
+        "created_at",
+        "updated_at",
+        "state_updated_at",
+    ])?;
+    let mut threads = candidates(&state, &client).await?;
+    threads.retain(|name, _| search.ids.as_ref().is_none_or(|ids| ids.contains(name)));
+    let mut order = Vec::new();
+    for (name, time) in threads {
+        let rank = match key {
+            Some("thread_id") => Some(name.clone()),
+            Some(key @ ("status" | "created_at")) => view(&state, &client, &name)
+                .await?
+                .and_then(|view| Some(view.get(key)?.as_str()?.to_owned())),
+            _ => None,
+        };
+        order.push((rank, time, name));
+    }
+    order.sort();
+    if search.descends()?.unwrap_or(true) {
+        order.reverse();
+    }
     let (mut found, mut skipped) = (Vec::new(), 0..search.offset.unwrap_or_default());
-    for thread in threads {
-        if let Some(name) = thread.thread.strip_prefix(&prefix)
-            && thread.user == user
-            && found.len() < search.limit()
-            && search
-                .ids
-                .as_ref()
-                .is_none_or(|ids| ids.iter().any(|id| id == name))
+    for (_, _, name) in order {
+        if found.len() < search.limit()
+            && let Some(view) = view(&state, &client, &name).await?
+            && search.matches(&view)
+            && skipped.next().is_none()
         {
-            found.extend(
-                view(&state, &client, name)
-                    .await?
-                    .filter(|view| search.matches(view) && skipped.next().is_none()),
-            );
+            found.push(search.shown(view));
         }
     }
     Ok(Json(found))
 }
 
-pub(crate) async fn state(
+/// True if a checkpoint fits the description of a client. No checkpoint belongs to a subgraph.
+fn fits(checkpoint: Checkpoint<'_>, wanted: &Value) -> bool {
+    let part = |place| first_text(wanted, &[place]).filter(|text| !text.is_empty());
+    part("/checkpoint_ns").is_none()
+        && part("/checkpoint_id").is_none_or(|id| id == checkpoint.id())
+}
+
+pub(crate) async fn state_at(
     State(state): State<HostState>,
     client: Principal,
     Path(thread): Path<String>,
+    Json(request): Json<GraphStateRequest>,
 ) -> Result<Json<Value>, RouteError> {
     let states = read(&state, &client, &thread, true).await?;
-    Ok(Json(states.state(states.newest(), true)))
+    let found = states
+        .all()
+        .chain([Checkpoint::Empty])
+        .find(|checkpoint| fits(*checkpoint, &request.checkpoint));
+    let found = found
+        .ok_or_else(|| RouteError::new(ErrorCode::NotFound, "the thread has no such checkpoint"))?;
+    Ok(Json(selected(
+        states.state(found, true),
+        &request.select.unwrap_or_default(),
+    )))
+}
+
+pub(crate) async fn state_by_id(
+    state: State<HostState>,
+    client: Principal,
+    Path((thread, id)): Path<(String, String)>,
+    Parameters(query): Parameters<GraphStateQuery>,
+) -> Result<Json<Value>, RouteError> {
+    let request = GraphStateRequest {
+        checkpoint: json!({ "checkpoint_id": id }),
+        select: Some(names(query.select.as_deref())),
+    };
+    state_at(state, client, Path(thread), Json(request)).await
+}
+
+pub(crate) async fn state(
+    state: State<HostState>,
+    client: Principal,
+    Path(thread): Path<String>,
+    query: Parameters<GraphStateQuery>,
+) -> Result<Json<Value>, RouteError> {
+    state_by_id(state, client, Path((thread, String::new())), query).await
 }
 
 pub(crate) async fn history(
@@ -253,11 +318,14 @@ pub(crate) async fn history(
     let all = states
         .all()
         .filter(is_wanted)
+        .filter(|checkpoint| fits(*checkpoint, &search.checkpoint))
         .enumerate()
         .map(|(place, checkpoint)| states.state(checkpoint, place == 0));
     let mut found = all
         .filter(|found| search.matches(found))
-        .take(search.limit());
+        .skip(search.offset.unwrap_or_default())
+        .take(search.limit())
+        .map(|found| search.shown(found));
     let (first, mut bytes) = (found.next(), 0);
     let rest = found.take_while(|state| {
         bytes += state.to_string().len();
