@@ -132,6 +132,11 @@ impl Run {
         self.progress.reply()
     }
 
+    /// See [`FlowProgress::is_repeatable`].
+    pub(super) const fn is_repeatable(&self) -> bool {
+        self.progress.is_repeatable()
+    }
+
     /// Waits for the next part.
     pub(super) async fn next(&mut self) -> Result<Part, RouteError> {
         let mut part = self.next_of_all().await;

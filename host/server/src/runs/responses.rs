@@ -1,23 +1,26 @@
 //! OpenAI's Responses. A response is a flow, and responses that follow each other share a thread.
 
-use super::chat::{Replies, WAITING, WITHDRAWN, malformed, named_frame};
-use super::follow::{Part, Run};
+mod reply;
+
+use super::chat::{WAITING, malformed};
 use super::messages::{Chat, first_text, role};
 use super::openai::{NO_CALLS, UNFINISHED, WAIT_MAX, demands_call, may_retry, with_error_body};
 use super::sending::Sending;
 use super::transcript::Answer;
-use super::{Protocol, keep_alive, retries, stream};
+use super::{keep_alive, rejoin, retries, stream};
 use crate::error::RouteError;
 use crate::json::Json;
+use crate::parameters::{Parameters, flag};
 use crate::principal::Principal;
 use crate::state::HostState;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use http::HeaderMap;
-use manes_api::{ApiError, ErrorCode, RunEnd, RunEvent};
+use manes_api::{ErrorCode, RunEnd};
 use manes_engine::content::turn::Follows;
-use manes_format::ids::FlowId;
 use manes_runtime::turns::{self, TURNS_MAX, Turn};
+pub(super) use reply::error_frame;
+use reply::{Reply, failure};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -33,13 +36,13 @@ pub(crate) struct ResponseRequest {
     model: String,
     /// A text, or a list of messages that ends with one of the user.
     input: Value,
-    /// It counts as a system message.
+    /// It counts as a system message, for this response only.
     instructions: Option<String>,
     /// The response that this one follows.
     previous_response_id: Option<String>,
     /// The thread, as a name or as an object with `id`.
     conversation: Value,
-    /// Its key `thread` also names the thread.
+    /// The response returns it. Its key `thread` also names the thread.
     metadata: Value,
     /// With false, the response begins no thread. The ledger records it all the same.
     store: Option<bool>,
@@ -55,6 +58,16 @@ pub(crate) struct ResponseRequest {
     tool_choice: Value,
     /// Only the format `text` is possible.
     text: Value,
+}
+
+/// How a client reads a response.
+#[derive(Debug, Deserialize, JsonSchema)]
+pub(crate) struct ResponseQuery {
+    /// True for server-sent events.
+    #[serde(default, deserialize_with = "flag")]
+    stream: bool,
+    /// The `sequence_number` of the last event that the client has of a response in the background.
+    starting_after: Option<u64>,
 }
 
 impl ResponseRequest {
@@ -73,7 +86,7 @@ impl ResponseRequest {
         };
         // Vercel's client sends the ids of earlier answers instead of their texts.
         let repeats_messages = self.previous_response_id.is_none();
-        let mut previous = self.previous_response_id;
+        let mut previous = self.previous_response_id.clone();
         for item in items
             .iter_mut()
             .filter(|item| first_text(item, &["/type"]) == Some("item_reference"))
@@ -81,11 +94,6 @@ impl ResponseRequest {
             previous = first_text(item, &["/id"]).map(str::to_owned);
             *item = json!({ "role": "assistant", "content": "" });
         }
-        items.splice(
-            ..0,
-            self.instructions
-                .map(|text| json!({ "role": "system", "content": text })),
-        );
         let conversation = first_text(&self.conversation, &["", "/id"]);
         let mut message = Sending {
             chat: Chat::read(&items)?,
@@ -95,6 +103,11 @@ impl ResponseRequest {
                 .or_else(|| first_text(&self.metadata, &["/thread"]))
                 .map(str::to_owned),
             follows: (self.store != Some(false)).then_some(Follows::NewThread),
+            instructions: self.instructions.unwrap_or_default(),
+            echo: json!({
+                "metadata": self.metadata.as_object(), "background": self.background, "previous_response_id": self.previous_response_id,
+                "conversation": conversation.map(|id| json!({ "id": id })),
+            }),
             ..Sending::default()
         };
         if let Some(previous) = previous {
@@ -181,9 +194,9 @@ pub(crate) async fn create(
         request.background == Some(true),
     );
     let message = request.message(&state, &client).await?;
-    let topic = message.topic.clone();
+    let (topic, echo) = (message.topic.clone(), message.echo.clone());
     let mut run = message.send(state.clone(), client, &headers).await?;
-    let mut reply = Reply::new(run.flow(), topic, state.host.now_ns());
+    let mut reply = Reply::new(run.flow(), topic, state.host.now_ns(), echo);
     if streams {
         let run = run
             .stop_for_people()
@@ -221,12 +234,26 @@ pub(crate) async fn show(
     State(state): State<HostState>,
     client: Principal,
     Path(id): Path<String>,
+    Parameters(query): Parameters<ResponseQuery>,
+) -> Result<Response, RouteError> {
+    let turn = find(&state, &client, &id).await?;
+    if !query.stream {
+        return Ok(current(&state, client, &turn).await?.into_response());
+    }
+    let reply = Reply::of(&turn).starting_after(query.starting_after)?;
+    let run = rejoin(state, client, turn.event.flow.to_string(), None).await?;
+    Ok(stream::<Value>(run.stop_for_people(), reply).into_response())
+}
+
+async fn current(
+    state: &HostState,
+    client: Principal,
+    turn: &Turn,
 ) -> Result<Json<Value>, RouteError> {
-    let (Turn { event, .. }, manifest) = (find(&state, &client, &id).await?, state.host.manifest());
-    let mut reply = Reply::new(event.flow, event.topic, event.time_ns);
+    let (mut reply, flow, manifest) = (Reply::of(turn), turn.event.flow, state.host.manifest());
     let answer = state
         .ledger
-        .run(move |ledger| Answer::read(ledger, &manifest, &client, event.flow))
+        .run(move |ledger| Answer::read(ledger, &manifest, &client, flow))
         .await?;
     let (text, status) = match &answer.end {
         Some(RunEnd {
@@ -246,146 +273,7 @@ pub(crate) async fn cancel(
     client: Principal,
     id: Path<String>,
 ) -> Result<Json<Value>, RouteError> {
-    let flow = find(&state, &client, &id).await?.event.flow;
-    super::cancel(&state, &client, flow).await?;
-    show(state, client, id).await
-}
-
-fn failure(end: &RunEnd) -> Option<ApiError> {
-    Some(ApiError::new(
-        end.code.unwrap_or(ErrorCode::Refused),
-        end.error.clone()?,
-    ))
-}
-
-/// OpenAI's clients raise an error only for the key `error`.
-pub(super) fn error_frame(ApiError { code, message }: &ApiError) -> String {
-    let error = json!({ "type": code, "code": code, "message": message, "param": null });
-    named_frame(
-        "error",
-        &json!({ "type": "error", "sequence_number": 0, "code": code, "message": message, "param": null, "error": error }),
-    )
-}
-
-/// A response. All its text is one message.
-#[derive(Debug, Default)]
-struct Reply {
-    flow: FlowId,
-    model: String,
-    created: u64,
-    replies: Replies,
-    text: String,
-    /// The message of the run to which the last text belongs.
-    last: Option<u64>,
-    end: Option<RunEnd>,
-    sequence: u64,
-    frames: String,
-}
-
-impl Reply {
-    fn new(flow: FlowId, model: String, time_ns: u64) -> Self {
-        Self {
-            flow,
-            model,
-            created: time_ns / 1_000_000_000,
-            ..Self::default()
-        }
-    }
-
-    fn part(&self) -> Value {
-        json!({ "type": "output_text", "text": self.text, "annotations": [], "logprobs": [] })
-    }
-
-    fn item(&self, status: &str, content: &[Value]) -> Value {
-        json!({ "type": "message", "id": format!("msg_{}", self.flow), "role": "assistant", "status": status, "content": content })
-    }
-
-    fn object(&self, status: &str) -> Value {
-        let output = (!self.text.is_empty()).then(|| self.item("completed", &[self.part()]));
-        let (input, written) = self
-            .end
-            .as_ref()
-            .map_or((0, 0), |end| (end.input_tokens, end.output_tokens));
-        let error = self
-            .end
-            .as_ref()
-            .and_then(failure)
-            .map(|error| json!({ "code": "server_error", "message": error.message }));
-        json!({
-            "id": format!("resp_{}", self.flow), "object": "response", "created_at": self.created, "model": self.model,
-            "status": status, "output": output.as_slice(), "error": error, "incomplete_details": null,
-            "tools": [], "tool_choice": "none", "parallel_tool_calls": false, "manes": { "flow": self.flow },
-            "usage": {
-                "input_tokens": input, "output_tokens": written, "total_tokens": input + written,
-                "input_tokens_details": { "cached_tokens": 0, "cache_write_tokens": 0 }, "output_tokens_details": { "reasoning_tokens": 0 },
-            },
-        })
-    }
-
-    fn emit(&mut self, kind: &str, key: &str, value: Value) {
-        let (kind, number) = (format!("response.{kind}"), self.sequence);
-        let event = match key {
-            "response" => json!({ "type": kind, "sequence_number": number, key: value }),
-            _ => json!({
-                "type": kind, "sequence_number": number, key: value,
-                "item_id": format!("msg_{}", self.flow), "output_index": 0, "content_index": 0, "logprobs": [],
-            }),
-        };
-        self.frames += &named_frame(&kind, &event);
-        self.sequence += 1;
-    }
-
-    /// Each message of the run begins a paragraph. `None` stands for a text of the host.
-    fn say(&mut self, message: Option<u64>, text: &str) {
-        let is_new = std::mem::replace(&mut self.last, message) != message && !self.text.is_empty();
-        let delta = [if is_new { "\n\n" } else { "" }, text].concat();
-        self.text += &delta;
-        self.emit("output_text.delta", "delta", delta.into());
-    }
-
-    fn close(&mut self, status: &str) {
-        self.emit("output_text.done", "text", json!(self.text));
-        self.emit("content_part.done", "part", self.part());
-        self.emit(
-            "output_item.done",
-            "item",
-            self.item("completed", &[self.part()]),
-        );
-        self.emit("completed", "response", self.object(status));
-    }
-
-    fn add(&mut self, event: RunEvent) {
-        match event {
-            RunEvent::Start { .. } => {
-                self.emit("created", "response", self.object("in_progress"));
-                self.emit("output_item.added", "item", self.item("in_progress", &[]));
-                self.emit("content_part.added", "part", self.part());
-            }
-            RunEvent::Text { message, text, .. } => self.say(Some(message), &text),
-            RunEvent::Withdraw { .. } => self.say(None, WITHDRAWN),
-            RunEvent::End(end) => match failure(self.end.insert(end)) {
-                Some(error) => self.frames += &error_frame(&error),
-                None => self.close("completed"),
-            },
-            _ => {}
-        }
-    }
-}
-
-impl Protocol for Reply {
-    fn write(&mut self, run: &Run, part: Result<Part, RouteError>) -> String {
-        match part {
-            Ok(Part::Events(events)) => self
-                .replies
-                .of(run.reply(), events)
-                .into_iter()
-                .for_each(|event| self.add(event)),
-            Ok(Part::WaitsForPeople) => {
-                self.say(None, WAITING);
-                self.close("in_progress");
-            }
-            Err(RouteError(error)) => return error_frame(&error),
-        }
-        std::mem::take(&mut self.frames)
-    }
+    let turn = find(&state, &client, &id).await?;
+    super::cancel(&state, &client, turn.event.flow).await?;
+    current(&state, client, &turn).await
 }
