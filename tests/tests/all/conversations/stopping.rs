@@ -7,7 +7,7 @@ use crate::front_door::client;
 use crate::users::manes;
 use serde_json::json;
 
-fn until_asked(shop: &Shop, count: usize) {
+pub(super) fn until_asked(shop: &Shop, count: usize) {
     until("a request to the model", || {
         (shop.model.requests().len() >= count).then_some(())
     });

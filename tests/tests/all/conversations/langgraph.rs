@@ -1,0 +1,205 @@
+//! The parameters of LangGraph's clients.
+
+use super::shop::{Shop, counts};
+use super::stopping::until_asked;
+use crate::front_door::client;
+use crate::users::manes;
+use manes_tests::door::DoorClient;
+use serde_json::{Value, json};
+
+const THREADS: &str = "/v1/langgraph/threads";
+const THREAD: &str = "/v1/langgraph/threads/t";
+const RUNS: &str = "/v1/langgraph/threads/t/runs";
+
+fn request(text: &str) -> Value {
+    json!({ "assistant_id": "clerk", "input": { "messages": [text] }, "metadata": { "said": text } })
+}
+
+/// Starts a run in the background, and returns its path.
+fn begin(client: &DoorClient, request: &Value) -> String {
+    format!(
+        "/v1/langgraph{}",
+        client.post(RUNS, request).headers["content-location"]
+    )
+}
+
+fn finish(client: &DoorClient, request: &Value) -> String {
+    let run = begin(client, request);
+    client.get(&format!("{run}/join")).json(200);
+    run
+}
+
+fn roll_back(client: &DoorClient, run: &str) -> u16 {
+    client
+        .post(&format!("{run}/cancel?wait=1&action=rollback"), &json!({}))
+        .status
+}
+
+fn column(list: &Value, place: &str) -> Vec<Value> {
+    list.as_array()
+        .unwrap()
+        .iter()
+        .map(|item| item.pointer(place).unwrap().clone())
+        .collect()
+}
+
+fn listed(client: &DoorClient, query: &str) -> Vec<Value> {
+    column(
+        &client.get(&format!("{RUNS}?{query}")).json(200),
+        "/metadata/said",
+    )
+}
+
+#[test]
+fn a_queued_run_does_not_see_the_one_that_was_rolled_back() {
+    let shop = Shop::new("", "");
+    let ada = &shop.ada;
+    let first = finish(ada, &request("one"));
+    let [open, queued] = ["slowly", "three"].map(|text| begin(ada, &request(text)));
+    until_asked(&shop, 2);
+    assert_eq!(listed(ada, "status=running"), ["slowly"]);
+    assert_eq!(listed(ada, "status=pending"), ["three"]);
+    assert_eq!(listed(ada, "limit=1&offset=1"), ["slowly"]);
+    assert_eq!(ada.get(&format!("{RUNS}?status=done")).status, 400);
+    let reader = client(&shop.desk, &shop.up, "reader --read --topics clerk");
+    for line in [
+        format!("POST {open}/cancel?action=rollback"),
+        format!("GET {open}/stream?cancel_on_disconnect=1"),
+    ] {
+        assert_eq!(reader.send(&line, &[("Manes-User", "ada")], "").status, 403);
+    }
+    assert_eq!(
+        [&first, &open, &open].map(|run| roll_back(ada, run)),
+        [409, 204, 404]
+    );
+    let joined = ada
+        .get(&format!(
+            "{queued}/stream?stream_mode=messages-tuple&stream_mode=updates"
+        ))
+        .text();
+    counts(
+        &joined,
+        &[
+            ("event: messages", 1),
+            ("event: updates", 1),
+            ("event: values", 0),
+        ],
+    );
+    counts(
+        &shop.prompt(),
+        &[("Answer 0.", 1), ("slowly", 0), ("cancelled", 0)],
+    );
+    let left = begin(ada, &request("slowly again"));
+    drop(ada.get(&format!(
+        "{left}/stream?stream_mode=&cancel_on_disconnect=true"
+    )));
+    shop.until_idle();
+    assert_eq!(listed(ada, "status=interrupted"), ["slowly again"]);
+    shop.go.add();
+}
+
+#[test]
+fn a_rollback_restores_the_conversation_keeps_writes_and_outlasts_the_host() {
+    let mut shop = Shop::new("", "");
+    finish(&shop.ada, &request("hello"));
+    let paid = finish(&shop.ada, &request("pay B9"));
+    let mut edit = request("edited");
+    edit["checkpoint_id"] = json!("0000000000000000-0");
+    for run in [finish(&shop.ada, &edit), paid] {
+        assert_eq!(roll_back(&shop.ada, &run), 204);
+    }
+    shop.up.kill();
+    shop.up = shop.desk.up_with(&["--listen", "127.0.0.1:0"]);
+    let ada = DoorClient::new(&shop.up.ready, &shop.ada.token);
+    for text in ["next", "last"] {
+        finish(&ada, &request(text));
+        let expected = [("hello", 1), ("pay B9", 0), ("edited", 0)];
+        counts(&shop.prompt(), &expected);
+        counts(&shop.prompt(), &[("order-1", 1)]);
+        counts(&ada.get(&format!("{THREAD}/state")).text(), &expected);
+    }
+    assert_eq!(listed(&ada, ""), ["last", "next", "hello"]);
+}
+
+#[test]
+fn threads_are_searched_and_their_states_are_read() {
+    let shop = Shop::new("", "");
+    let ada = &shop.ada;
+    let mut strict = request("one");
+    strict["if_not_exists"] = json!("reject");
+    assert_eq!(ada.post(RUNS, &strict).status, 404);
+    for name in ["t", "z", "a/b"] {
+        ada.post(THREADS, &json!({ "thread_id": name })).json(200);
+    }
+    finish(ada, &strict);
+    for line in [format!("POST {RUNS}"), format!("POST {RUNS}/wait")] {
+        ada.send(
+            &line,
+            &[("Idempotency-Key", "k")],
+            &request("two").to_string(),
+        )
+        .json(200);
+    }
+    let search =
+        |client: &DoorClient, body| client.post(&format!("{THREADS}/search"), &body).json(200);
+    for (body, names) in [
+        (json!({}), ["t", "a/b", "z"]),
+        (json!({ "sort_by": "thread_id" }), ["z", "t", "a/b"]),
+        (
+            json!({ "sort_by": "created_at", "sort_order": "asc" }),
+            ["t", "z", "a/b"],
+        ),
+    ] {
+        assert_eq!(column(&search(ada, body), "/thread_id"), names);
+    }
+    assert_eq!(
+        search(
+            ada,
+            json!({ "limit": 1, "select": ["status"], "extract": { "last": "values.messages[-2].content" } })
+        ),
+        json!([{ "status": "idle", "extracted": { "last": "two" } }])
+    );
+    for options in [
+        "bob --chat --topics clerk --users bob",
+        "other --chat --topics clerk --users ada",
+    ] {
+        assert_eq!(
+            search(&client(&shop.desk, &shop.up, options), json!({})),
+            json!([])
+        );
+    }
+    let earlier = ada
+        .post(
+            &format!("{THREAD}/history"),
+            &json!({ "metadata": { "said": "one" } }),
+        )
+        .json(200)[0]
+        .take();
+    let at = |checkpoint: &Value| {
+        ada.post(
+            &format!("{THREAD}/state/checkpoint"),
+            &json!({ "checkpoint": checkpoint }),
+        )
+    };
+    assert_eq!(at(&earlier["checkpoint"]).json(200), earlier);
+    assert_eq!(
+        at(&json!({ "thread_id": "t" })).json(200)["metadata"]["said"],
+        "two"
+    );
+    assert_eq!(at(&json!({ "checkpoint_id": "7" })).status, 404);
+    let id = earlier["checkpoint_id"].as_str().unwrap();
+    assert_eq!(
+        ada.get(&format!("{THREAD}/state/{id}?select=values.messages"))
+            .json(200),
+        json!({ "values": earlier["values"] })
+    );
+    manes(&shop.desk, "forget ada --yes").ok();
+    assert_eq!(
+        shop.staff
+            .get("/v1/memory")
+            .text()
+            .matches("threads/")
+            .count(),
+        0
+    );
+}
