@@ -1,12 +1,18 @@
 """The assistant: it answers a customer with a model, the tools of the shop, and the last turns of their thread."""
 
 import json
+from typing import Any
 
 from manes import Agent, Draft, Event, OverBudget, Reject, emit, memory, models, tools
 
-TURNS_KEPT = 10
+TURNS_KEPT = 8
 
 agent = Agent("support", "Answers the customers of a shop", publishes=["support.done"])
+
+
+def newest(items: list[Any], count: int) -> list[Any]:
+    """Drops the oldest items `count` at a time, because the provider's cache is lost whenever the beginning changes."""
+    return items[max(len(items) // count - 1, 0) * count :]
 
 
 @agent.on("support")
@@ -26,7 +32,7 @@ def answer(question: str, event: Event) -> Draft:
     failed = [message["content"] for message in json.loads(event.extensions.get("manesunfinished", "[]"))]
     turns += [failed[place : place + 2] for place in range(0, len(failed), 2)]
     # Without a thread, and with its first turn, a chat client sends the earlier messages along.
-    for message in json.loads(event.extensions.get("maneshistory", "[]"))[-2 * TURNS_KEPT :]:
+    for message in newest(json.loads(event.extensions.get("maneshistory", "[]")), 2 * TURNS_KEPT):
         if message["role"] in ("user", "assistant"):
             said = message["content"]
             conversation.messages.append(models.User(said) if message["role"] == "user" else models.Turn(said))
@@ -37,5 +43,5 @@ def answer(question: str, event: Event) -> Draft:
     except OverBudget:
         return emit("support.done", "You have reached today's limit. Please write again tomorrow.")
     if event.thread:
-        memory.put("thread/session/turns", [*turns, [question[:2000], text[:2000]]][-TURNS_KEPT:])
+        memory.put("thread/session/turns", newest([*turns, [question[:2000], text[:2000]]], TURNS_KEPT))
     return emit("support.done", text)

@@ -140,10 +140,13 @@ impl History {
         let stored = Stored::of(event);
         let entries = stored.iter().flat_map(|stored| &stored.entries);
         let mut turns: Vec<Turn> = entries.map(|(_, turn)| turn.clone()).collect();
+        let mut removed = 0;
         if turns.is_empty() {
             turns = sent_along(event, &unfinished);
+            removed = room::anchor(&turns, room);
+            turns.drain(..removed);
         }
-        let removed = room::fit(&mut turns, room);
+        removed += room::fit(&mut turns, room);
         // Such a turn may have failed because its message was too long.
         turns.extend(unfinished.into_iter().map(|turn| Turn {
             question: room::shortened(&turn.question, room / 4),

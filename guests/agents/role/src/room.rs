@@ -1,7 +1,15 @@
 //! Fits turns into the room of a history. While they are too large, the part with the highest product of size and age gives way.
+//!
+//! A provider's cache holds the beginning of a conversation, and is lost from the first change on. So turns stay as they are until
+//! the room is full, and then they give up most of it at once.
 
 use crate::turn::{Call, Turn};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
+/// After a step, the history takes one of so many parts of its room.
+const PARTS: usize = 3;
+/// The number of the newest turns that a step removes only if they exceed the whole room.
+const RECENT: usize = 3;
 /// The least size with which a turn counts, for the tokens around its two messages.
 const TURN_BYTES_MIN: usize = 256;
 /// The same tokens of a call.
@@ -20,19 +28,16 @@ const GAP: &str = " [… a part is left out here for lack of room …] ";
 const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
 /// Shortens and removes turns until they fit. Returns the number of the oldest ones that it has removed.
+///
+/// The result is the same as if the turns had come one by one, so a client that sends all of them each time gets the same steps.
 pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
-    let count = turns.len();
-    turns.drain(..count.saturating_sub(room / TURN_BYTES_MIN));
-    while turns.iter().map(bytes).sum::<usize>() > room {
-        let of_oldest = (turns.len() - 1) * TURN_WEIGHT;
-        let weighed = turns.iter_mut().rev().zip(1_usize..).map(|(turn, age)| {
-            // The next message is most likely about the last texts.
-            let spares = age == 1 && turn.question.len() + turn.answer.len() <= room / 8 * 7;
-            (weight(turn, spares).saturating_mul(age), turn, spares)
-        });
-        match weighed.max_by_key(|(weight, ..)| *weight) {
-            Some((weight, turn, spares)) if weight > of_oldest => shrink(turn, spares),
-            _ => drop(turns.remove(0)),
+    let (count, mut taken) = (turns.len(), 0);
+    for turn in std::mem::take(turns) {
+        taken += bytes(&turn);
+        turns.push(turn);
+        if taken > room {
+            step(turns, room);
+            taken = size(turns);
         }
     }
     for turn in &mut *turns {
@@ -41,6 +46,48 @@ pub(crate) fn fit(turns: &mut Vec<Turn>, room: usize) -> usize {
         }
     }
     count - turns.len()
+}
+
+/// Makes room for many further turns.
+fn step(turns: &mut Vec<Turn>, room: usize) {
+    let texts = |turn: &Turn| turn.question.len() + turn.answer.len();
+    let spared_max = room / 8 * 7;
+    let last = turns.last().map_or(0, texts).min(spared_max);
+    let goal = last + (room - last) / PARTS;
+    while size(turns) > goal {
+        let only_shortens = turns.len() <= RECENT && size(turns) <= room;
+        let of_oldest = (turns.len() - 1).max(usize::from(only_shortens)) * TURN_WEIGHT;
+        let weighed = turns.iter_mut().rev().zip(1_usize..).map(|(turn, age)| {
+            // The next message is most likely about the last texts.
+            let spares = age == 1 && (only_shortens || texts(turn) <= spared_max);
+            (weight(turn, spares).saturating_mul(age), turn, spares)
+        });
+        match weighed.max_by_key(|(weight, ..)| *weight) {
+            Some((weight, turn, spares)) if weight > of_oldest => shrink(turn, spares),
+            _ if only_shortens => return,
+            _ => drop(turns.remove(0)),
+        }
+    }
+}
+
+/// The number of a client's turns to skip. The host passes on only the newest part of a very long conversation, and steps that
+/// are counted from its first turn would move with it. The turn with the lowest hash stays the same for a long time.
+pub(crate) fn anchor(turns: &[Turn], room: usize) -> usize {
+    let mut left = size(turns);
+    if left <= room * PARTS {
+        return 0;
+    }
+    let old = turns.iter().enumerate().take_while(|(_, turn)| {
+        left -= bytes(turn);
+        left > room
+    });
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
+    old.min_by_key(|(_, turn)| hasher.hash_one((&turn.question, &turn.answer)))
+        .map_or(0, |(place, _)| place)
+}
+
+fn size(turns: &[Turn]) -> usize {
+    turns.iter().map(bytes).sum()
 }
 
 fn bytes(turn: &Turn) -> usize {
@@ -72,7 +119,7 @@ fn weight(turn: &mut Turn, spares_messages: bool) -> usize {
     of_text.max(turn.calls.len() * CALL_WEIGHT)
 }
 
-/// A text loses a third at once, so that its entry is not written again in each turn.
+/// Takes a third of a text, or the first call.
 fn shrink(turn: &mut Turn, spares_messages: bool) {
     let of_calls = turn.calls.len() * CALL_WEIGHT;
     match heaviest(turn, spares_messages) {
@@ -144,18 +191,48 @@ mod tests {
     fn the_last_draft_of_a_long_chat_stays_whole() {
         let mut turns = vec![Turn::new("q", "a"); 100];
         turns.push(Turn::new("Draft.", &"x".repeat(12_000)));
-        assert_eq!(fit(&mut turns, ROOM), 83);
-        assert_eq!(turns[17].answer.len(), 12_000);
+        assert_eq!(fit(&mut turns, ROOM), 95);
+        assert_eq!(turns[5].answer.len(), 12_000);
+    }
+
+    #[test]
+    fn a_history_stays_whole_until_it_is_full_and_keeps_its_last_turn() {
+        for room in [1 << 10, 4 << 10, ROOM] {
+            let mut turns = Vec::new();
+            for number in 0..300 {
+                let answer = "a".repeat(number * 7919 % [300, 3_000, 30_000][number % 3]);
+                turns.push(Turn::new(&number.to_string(), &answer));
+                let before = turns.clone();
+                fit(&mut turns, room);
+                assert!(size(&turns) <= room && (size(&before) > room || turns == before));
+                assert_eq!(turns.last().unwrap().question, number.to_string());
+            }
+        }
+    }
+
+    #[test]
+    fn the_beginning_rarely_changes_although_a_client_sends_only_its_newest_turns() {
+        let turn =
+            |number: usize| Turn::new(&number.to_string(), &"a".repeat(number * 7919 % 2_000));
+        let all: Vec<Turn> = (0..200).map(turn).collect();
+        let (mut before, mut changes) = (Vec::new(), 0);
+        for sent in all.windows(100) {
+            let mut turns = sent[anchor(sent, ROOM)..].to_vec();
+            fit(&mut turns, ROOM);
+            changes += usize::from(!turns.starts_with(&before));
+            before = turns;
+        }
+        assert!(changes <= 15, "{changes}");
     }
 
     #[test]
     fn large_results_displace_no_recent_message_and_fit_into_an_entry() {
         for (count, room) in [(1, ROOM), (50, ROOM), (1, 2 << 10), (1, 256 << 10)] {
             let call = Call {
-                text: String::new(),
                 name: "a/b".to_owned(),
                 arguments: "{}".to_owned(),
                 result: "\"".repeat(200_000),
+                ..Call::default()
             };
             let mut turns = vec![Turn::new("q", "a"); 3];
             turns[2].calls = vec![call; count];

@@ -19,7 +19,9 @@ use manes_engine::providers::script::OUTSIDE;
 use manes_engine::providers::script::{Stub, StubAnswer, StubScript, is_ambient, text};
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::FlowId;
+use manes_format::value::Value;
 use manes_ledger::{EmbeddedLedger, Ledger};
+use manes_policy::classifier::MEMORY;
 use manes_policy::grants::{DirectoryGrant, Grants};
 use manes_runtime::host::{Host, PreparedManifest, Submission, SubmissionReceipt};
 use manes_runtime::manifest::Manifest;
@@ -75,6 +77,15 @@ pub(super) struct CaseRun {
     pub(super) stuck: bool,
 }
 
+/// True if a role writes its history. The form of that is up to the version of Manes, so a recorded case must not depend on it.
+fn stores_turn(stub: &Stub, roles: &[String]) -> bool {
+    let key = stub.args.iter().flatten().next().and_then(Value::as_str);
+    roles.contains(&stub.agent)
+        && stub.function.unversioned() == MEMORY
+        && ["put", "append", "remove"].contains(&stub.function.name.as_str())
+        && key.is_some_and(|key| key.starts_with("thread/roles/"))
+}
+
 impl CaseRunner {
     /// Runs a case in a separate runtime with a paused clock.
     pub(super) fn play(&self, case: &TestCase) -> anyhow::Result<CaseRun> {
@@ -96,6 +107,7 @@ impl CaseRunner {
         let scratch =
             TempDir::new().context("failed to create a folder for the agents' directories")?;
         let mut manifest = self.staged(case, scratch.path())?;
+        let roles: Vec<String> = manifest.role.keys().cloned().collect();
         let agents = manifest.agent.values_mut();
         agents.for_each(|section| section.concurrency = Some(1));
         let wire = StubNetwork::new(case)?;
@@ -121,7 +133,9 @@ impl CaseRunner {
         let played = submit(&host, case, &mut people).await;
         host.stop().await?;
         let (flows, stuck) = played?;
-        let mut left: Vec<String> = script.unused().iter().map(shown_line).collect();
+        let unused = script.unused();
+        let unused = unused.iter().filter(|stub| !stores_turn(stub, &roles));
+        let mut left: Vec<String> = unused.map(shown_line).collect();
         left.extend(people.unused());
         left.extend(
             wire.unmet()
