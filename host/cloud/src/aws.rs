@@ -177,10 +177,21 @@ pub(crate) async fn sign(
         .extension(PayloadHash::new(hex_sha256(&Ring, body)?)?);
     let (mut parts, ()) = head.body(())?.into_parts();
     parts.headers = std::mem::take(request.headers_mut());
-    let signer = RequestSigner::new("bedrock", region)
-        .with_percent_encoding_mode(PercentEncodingMode::Double)
-        .with_payload_checksum_mode(PayloadChecksumMode::NoHeader)
-        .with_time(time);
+    let is_mantle = request
+        .url()
+        .host_str()
+        .is_some_and(|host| host.contains("bedrock-mantle"));
+    let signer = RequestSigner::new(
+        if is_mantle {
+            "bedrock-mantle"
+        } else {
+            "bedrock"
+        },
+        region,
+    )
+    .with_percent_encoding_mode(PercentEncodingMode::Double)
+    .with_payload_checksum_mode(PayloadChecksumMode::NoHeader)
+    .with_time(time);
     let sets_host = parts.headers.contains_key(http::header::HOST);
     signer
         .sign_request(

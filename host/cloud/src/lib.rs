@@ -145,7 +145,10 @@ impl Identity {
             (_, Some(account)) => Box::pin(account.fetch(&self.machine)).await,
             (_, None) => Box::pin(google::fetch(&self.machine, key)).await,
         };
-        match fetched.map(Arc::new) {
+        match fetched
+            .map(Arc::new)
+            .map_err(|error| self.machine.explained(error))
+        {
             Ok(new) => {
                 *state = State {
                     credential: Some(new.clone()),

@@ -1,11 +1,13 @@
 //! What the search for credentials may use: variables, files, programs and the network.
 
+use crate::CloudError;
 use crate::crypto::Ring;
 use bytes::Bytes;
 use reqsign_command_execute_tokio::TokioCommandExecute;
 use reqsign_core::{Context, Error, FileRead, HttpSend, Result, StaticEnv};
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// The time for a token server or a program to answer.
@@ -18,7 +20,11 @@ pub struct Machine {
     pub(crate) files: Files,
     further: Box<dyn Fn() -> BTreeMap<String, String> + Send + Sync>,
     http: reqwest::Client,
+    outage: Outage,
 }
+
+/// Why the last request failed, if that may pass. The library reports many such failures as lasting ones.
+type Outage = Arc<Mutex<Option<String>>>;
 
 impl Machine {
     /// `further` reads the variables of the project in `folder`, which those of the process override. `http` reaches the token servers.
@@ -30,7 +36,24 @@ impl Machine {
         Self {
             files: Files(folder.to_owned()),
             further: Box::new(further),
+            outage: Outage::default(),
             http,
+        }
+    }
+
+    /// Adds the outage of a server to the error that it caused.
+    pub(crate) fn explained(&self, error: CloudError) -> CloudError {
+        match self
+            .outage
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take()
+        {
+            Some(outage) => CloudError {
+                reason: format!("{} ({outage})", error.reason),
+                may_pass: true,
+            },
+            None => error,
         }
     }
 
@@ -65,6 +88,7 @@ impl Machine {
             .with_command_execute(TokioCommandExecute.with_timeout(TIMEOUT))
             .with_http_send(Network {
                 http: self.http.clone(),
+                outage: self.outage.clone(),
                 moved,
             })
             .with_crypto(Ring)
@@ -93,6 +117,7 @@ impl FileRead for Files {
 
 #[derive(Debug)]
 struct Network {
+    outage: Outage,
     http: reqwest::Client,
     /// The library ignores the configured addresses of some servers.
     moved: Vec<(&'static str, String)>,
@@ -100,6 +125,21 @@ struct Network {
 
 impl HttpSend for Network {
     async fn http_send(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>> {
+        let response = self.send(request).await;
+        *self.outage.lock().unwrap_or_else(PoisonError::into_inner) = match response
+            .as_ref()
+            .map(|response| response.status().as_u16())
+        {
+            Ok(status @ (408 | 429 | 500..)) => Some(format!("status {status}")),
+            Err(error) if error.is_retryable() => Some("the server cannot be reached".to_owned()),
+            _ => None,
+        };
+        response
+    }
+}
+
+impl Network {
+    async fn send(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>> {
         let failed = |error: reqwest::Error| {
             Error::unexpected(error.without_url().to_string()).set_retryable(true)
         };

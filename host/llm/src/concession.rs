@@ -2,7 +2,7 @@
 //!
 //! If the server refuses something that the host itself has chosen, the endpoint asks again without it. Settings of the
 //! manifest are never given up, except that a model which always thinks takes its lowest effort for none, and that a model at
-//! Bedrock which takes no effort is asked without one, with a warning.
+//! Bedrock or Vertex which refuses the effort is asked without one, with a warning.
 //! A translated request was written for another model, so it can also lose its temperature and the force of its `tool_choice`.
 
 use crate::dialect::{Dialect, Format, SchemaSupport};
@@ -22,7 +22,7 @@ impl Dialect {
             sees_pictures: known.sees_pictures,
             takes_thinking: known.takes_thinking,
             takes_betas: known.takes_betas,
-            takes_effort: usual.takes_effort,
+            takes_effort: usual.takes_effort || self.thinks_by_budget,
             max_tokens: if self.limit_is_of_model {
                 self.max_tokens
             } else {
@@ -97,6 +97,11 @@ impl Dialect {
         let mut next = self;
         if is_about_thinking && says(&["signature", "modified"]) {
             next.takes_thinking = false;
+        } else if is_about_thinking && self.thinks_by_budget && prompt.effort.is_some() {
+            // A budget for thinking rules out a temperature, a forced call and a short answer.
+            next.takes_effort = false;
+        } else if is_refusal && self.is_in_cloud && reason.contains("unknown name \"id\"") {
+            next.takes_call_ids = false;
         } else if (is_about_thinking
             && says(&["disabled"])
             && prompt.effort.as_deref() == Some("none"))

@@ -64,10 +64,12 @@ pub(crate) struct Dialect {
     pub(crate) takes_forced_tools: bool,
     /// True if Claude takes a number of tokens for its thinking, instead of an effort.
     pub(crate) thinks_by_budget: bool,
-    /// False if Bedrock knows no effort for the model.
+    /// False if a cloud refuses the effort of reasoning.
     pub(crate) takes_effort: bool,
     /// False if the server refuses a guest's header `anthropic-beta`.
     pub(crate) takes_betas: bool,
+    /// False if Vertex refuses the ids of Gemini's calls.
+    pub(crate) takes_call_ids: bool,
     /// True at Bedrock and Vertex, which offer less than a model's maker.
     pub(crate) is_in_cloud: bool,
 }
@@ -113,6 +115,7 @@ impl Dialect {
             thinks_by_budget: false,
             takes_effort: true,
             takes_betas: true,
+            takes_call_ids: true,
             is_in_cloud: false,
         }
     }

@@ -114,7 +114,14 @@ impl Endpoint {
                 }
                 Err(error) => Err(error),
             };
-            let sent = sent.or_else(|error| answer.end_with(error));
+            // The host cannot add a correction to a guest's own body, so that guest gets the provider's error.
+            let sent = sent.or_else(|error| {
+                if passed_on.is_some() {
+                    Err(error)
+                } else {
+                    answer.end_with(error)
+                }
+            });
             let has_begun = answer.bytes() > 0;
             let error = match sent.and_then(|()| answer.finish(&prompt)) {
                 Ok(answer)
@@ -173,7 +180,7 @@ impl Endpoint {
             ),
             (
                 answered.takes_effort != known.takes_effort,
-                "an effort of reasoning, so the host leaves it out; remove `reasoning_effort`",
+                "the effort of reasoning, so the host leaves it out; remove `reasoning_effort`, or the temperature, low limit or forced call that rules it out",
             ),
             (
                 answered.takes_betas != known.takes_betas,

@@ -181,7 +181,7 @@ impl EndpointError {
                 && code
                     .as_str()
                     .is_some_and(|code| !["", "error"].contains(&code))
-                && !invites_retry(&words) =>
+                && !meaning::invites_retry(&words) =>
             {
                 (None, 400)
             }
@@ -211,11 +211,8 @@ impl EndpointError {
             seconds(detail.get("retryDelay")?.as_str()?.strip_suffix('s')?, 1.0)
         });
         let words = message.to_lowercase();
-        let is_unpaid = kinds(body).any(|kind| kind.contains("_quota"))
-            || words.contains("insufficient balance")
-            || words.contains("credit balance");
         let mut error = Self {
-            meaning: is_unpaid.then_some(Meaning::Lasting).or(meaning),
+            meaning,
             ..Self::from_status(status, delay.or_else(|| wait_in(&words)), &message)
         };
         match error.meaning {
@@ -339,13 +336,6 @@ fn kinds(body: &Json) -> impl Iterator<Item = &str> {
     paths
         .into_iter()
         .filter_map(|path| body.pointer(path)?.as_str())
-}
-
-fn invites_retry(message: &str) -> bool {
-    let message = message.to_lowercase();
-    ["try again", "retry", "temporar"]
-        .iter()
-        .any(|words| message.contains(words))
 }
 
 /// The wait that OpenAI and Azure name in a message. Inside a stream, they may name it nowhere else.

@@ -361,7 +361,14 @@ impl Model {
                         usage,
                     });
                 }
-                Err(why) if mistakes >= if has_calls { CORRECTIONS_MAX } else { 1 } => {
+                Err(why)
+                    if mistakes
+                        >= if has_calls && !is_passed_on {
+                            CORRECTIONS_MAX
+                        } else {
+                            1
+                        } =>
+                {
                     return Err(NoReply::Unusable(ChatError::Malformed(format!(
                         "{}: {why}",
                         self.label

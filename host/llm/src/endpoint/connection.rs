@@ -3,7 +3,7 @@
 use crate::dialect::Format;
 use crate::error::{EndpointError, Meaning};
 use crate::formats::bedrock::BedrockStream;
-use crate::formats::{Readers, WireRequest};
+use crate::formats::{Readers, WireRequest, converse};
 use crate::frames::Frames;
 use crate::listener::Listener;
 use crate::received::Received;
@@ -160,6 +160,9 @@ impl Connection {
             address.query_pairs_mut().append_pair(name, value);
         }
         merge(&mut request.body, &self.extra_body);
+        if request.is_binary {
+            converse::remove_idle_choice(&mut request.body);
+        }
         let mut post = self.http.post(address).json(&request.body);
         if let Some((name, value)) = request.header {
             post = post.header(name, value);

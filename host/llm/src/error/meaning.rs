@@ -19,13 +19,16 @@ pub(crate) enum Meaning {
 /// separators. The first row that matches decides.
 #[rustfmt::skip]
 const CODES: [(Meaning, u16, &[&str]); 15] = [
-    (Meaning::Lasting, 429, &["insufficientquota", "currentquota"]),
+    (Meaning::Lasting, 429, &["insufficientquota", "currentquota", "userquota"]),
     (Meaning::Lasting, 402, &["billing", "balance"]),
     (Meaning::Lasting, 401, &["authenticat", "apikey", "unrecognizedclient", "expiredtoken", "invalidsignature"]),
     (Meaning::Lasting, 400, &["residency", "unsupportedcountry"]),
-    (Meaning::Passing, 429, &["ratelimit", "toomanyrequests", "throttl", "resourceexhausted", "quotaexceeded", "nocapacity", "modelnotready"]),
+    (Meaning::Passing, 429, &[
+        "ratelimit", "toomanyrequests", "throttl", "resourceexhausted", "quotaexceeded", "capacity", "modelnotready", "burst",
+        "limitrequests", "requestlimit", "concurren", "slowdown",
+    ]),
     (Meaning::Passing, 529, &["overloaded"]),
-    (Meaning::Passing, 503, &["unavailable"]),
+    (Meaning::Passing, 503, &["unavailable", "busy", "temporar"]),
     // Azure's filter did not run.
     (Meaning::Passing, 500, &["contentfiltererror"]),
     (Meaning::BrokenCall, 400, &["toolusefailed", "malformedfunctioncall", "malformedtool"]),
@@ -40,25 +43,53 @@ const CODES: [(Meaning, u16, &[&str]); 15] = [
     ]),
 ];
 
-/// The words with which Bedrock and Ollama report a broken call, under the code of a fault in the server.
-const BROKEN_CALL: [&str; 2] = [
-    "invalid sequence as part of ToolUse",
-    "error parsing tool call",
+/// The messages that say more than their codes. They take precedence.
+const MESSAGES: [(Meaning, u16, &[&str]); 3] = [
+    // Bedrock and Ollama report these as faults of the server.
+    (
+        Meaning::BrokenCall,
+        400,
+        &[
+            "invalid sequence as part of tooluse",
+            "error parsing tool call",
+        ],
+    ),
+    (
+        Meaning::Lasting,
+        402,
+        &["insufficient balance", "credit balance"],
+    ),
+    // Alibaba reports its limit for each minute as an empty account.
+    (Meaning::Passing, 429, &["#token-limit"]),
 ];
+
+/// True if a message says that the error passes.
+pub(super) fn invites_retry(message: &str) -> bool {
+    let message = message.to_lowercase();
+    ["try again", "retry", "temporar"]
+        .iter()
+        .any(|words| message.contains(words))
+}
 
 impl Meaning {
     /// The meaning of the first known code, with its status. Callers put the most specific code first.
     pub(super) fn of(codes: &[&str], message: &str) -> Option<(Self, u16)> {
-        if BROKEN_CALL.iter().any(|words| message.contains(words)) {
-            return Some((Self::BrokenCall, 400));
-        }
-        codes.iter().find_map(|code| {
-            let code = code.to_lowercase().replace(['_', '-', ' '], "");
-            let row = CODES
+        let find = |rows: &[(Self, u16, &[&str])], text: &str| {
+            let row = rows
                 .iter()
-                .find(|(.., parts)| parts.iter().any(|part| code.contains(part)));
+                .find(|(.., parts)| parts.iter().any(|part| text.contains(part)));
             row.map(|(meaning, status, _)| (*meaning, *status))
-        })
+        };
+        let mut known = codes
+            .iter()
+            .filter_map(|code| find(&CODES, &code.to_lowercase().replace(['_', '-', ' '], "")));
+        match find(&MESSAGES, &message.to_lowercase()).or_else(|| known.next())? {
+            // A gateway may call the answer of the server behind it invalid.
+            first @ (Self::Request, _) if invites_retry(message) => known
+                .find(|(meaning, _)| *meaning == Self::Passing)
+                .or(Some(first)),
+            first => Some(first),
+        }
     }
 }
 
@@ -87,7 +118,7 @@ mod tests {
             (
                 Passing,
                 429,
-                "rate_limit_error too_many_requests throttlingException RESOURCE_EXHAUSTED",
+                "rate_limit_error too_many_requests throttlingException RESOURCE_EXHAUSTED token_quota_exceeded limit_burst_rate",
             ),
             (Passing, 529, "overloaded_error server_is_overloaded"),
             (Passing, 503, "serviceUnavailableException UNAVAILABLE"),
@@ -139,6 +170,12 @@ mod tests {
         assert!(!passes(json!({ "code": "project_archived" })));
         assert!(passes(
             json!({ "code": "warming_up", "message": "Please try again." })
+        ));
+        assert!(passes(
+            json!({ "code": "invalid_upstream_response", "type": "server_error", "message": "Try again." })
+        ));
+        assert!(passes(
+            json!({ "code": "insufficient_quota", "message": "See error-code#token-limit" })
         ));
         assert!(passes(json!({ "code": "1305" })) && passes(json!("it broke")));
     }

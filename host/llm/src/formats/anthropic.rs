@@ -124,16 +124,28 @@ pub(super) fn reasoning(prompt: &Prompt) -> (Option<&str>, Option<Json>) {
 pub(super) struct CallIds {
     taken: HashSet<String>,
     latest: HashMap<String, String>,
+    /// Further characters that the server accepts.
+    signs: &'static str,
 }
 
 impl CallIds {
+    pub(super) fn keeping(signs: &'static str) -> Self {
+        Self {
+            signs,
+            ..Self::default()
+        }
+    }
+
     /// The id under which the latest call with this id was sent.
     pub(super) fn sent<'a>(&'a self, id: &'a str) -> &'a str {
         self.latest.get(id).map_or(id, String::as_str)
     }
 
     fn add(&mut self, id: &str) -> String {
-        let mut plain = id.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+        let mut plain = id.replace(
+            |c: char| !c.is_ascii_alphanumeric() && c != '-' && !self.signs.contains(c),
+            "_",
+        );
         plain.truncate(ID_CHARS_MAX);
         while plain.is_empty() || !self.taken.insert(plain.clone()) {
             plain = format!("{plain}_{}", self.taken.len());

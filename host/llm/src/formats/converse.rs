@@ -108,6 +108,20 @@ pub(crate) fn review(extra: &mut Map<String, Json>) -> Vec<String> {
     warnings
 }
 
+/// Removes the `toolChoice` of an `extra_body` from a request without tools, where Bedrock refuses it.
+pub(crate) fn remove_idle_choice(body: &mut Json) {
+    if let Json::Object(fields) = body {
+        fields.retain(|name, value| name != "toolConfig" || value.get("tools").is_some());
+    }
+}
+
+/// True if the host knows how to switch the reasoning of this model off.
+pub(crate) fn can_stop_reasoning(model: &str) -> bool {
+    ["claude", "openai.", "amazon."]
+        .iter()
+        .any(|name| model.contains(name))
+}
+
 /// The effort in Bedrock's own field, or else in the further fields, where each maker expects its own form.
 fn reasoning(prompt: &Prompt) -> (Option<&str>, Json) {
     let is = |name| prompt.model.contains(name);
@@ -160,7 +174,12 @@ impl<'a> Conversation<'a> {
     fn of(prompt: &'a Prompt) -> Result<Vec<(&'static str, Vec<Json>)>, EndpointError> {
         let mut writer = Self {
             prompt,
-            ids: CallIds::default(),
+            // Kimi reads the name of a tool from the id of its call.
+            ids: CallIds::keeping(if prompt.model.contains("kimi") {
+                ".:"
+            } else {
+                ""
+            }),
             documents: 0,
         };
         let mut messages = vec![("user", Vec::new())];
@@ -171,9 +190,21 @@ impl<'a> Conversation<'a> {
                 Entry::Assistant(turn) => ("assistant", writer.turn(turn)),
                 Entry::Results(results) => ("user", writer.results(results)?),
             };
-            match messages.last_mut() {
-                Some((last, earlier)) if *last == role => earlier.extend(blocks),
-                _ => messages.push((role, blocks)),
+            for block in blocks {
+                let is_result = |block: &Json| block.get("toolResult").is_some();
+                match messages.last_mut() {
+                    Some((last, earlier)) if *last == role => {
+                        if writer.mixes_results()
+                            || is_result(&block)
+                            || !earlier.last().is_some_and(is_result)
+                        {
+                            earlier.push(block);
+                        } else {
+                            messages.extend([("assistant", Vec::new()), (role, vec![block])]);
+                        }
+                    }
+                    _ => messages.push((role, vec![block])),
+                }
             }
         }
         for (_, blocks) in &mut messages {
@@ -183,6 +214,13 @@ impl<'a> Conversation<'a> {
             }
         }
         Ok(messages)
+    }
+
+    /// True if the model accepts pictures inside the results of tools, and other content in the same message.
+    fn mixes_results(&self) -> bool {
+        ["claude", "nova"]
+            .iter()
+            .any(|name| self.prompt.model.contains(name))
     }
 
     fn parts(&mut self, parts: &[Part]) -> Result<Vec<Json>, EndpointError> {
@@ -230,10 +268,7 @@ impl<'a> Conversation<'a> {
 
     fn results(&mut self, results: &[SentResult]) -> Result<Vec<Json>, EndpointError> {
         let has_tools = !self.prompt.tools.is_empty();
-        let nests_pictures = has_tools
-            && ["claude", "nova"]
-                .iter()
-                .any(|name| self.prompt.model.contains(name));
+        let nests_pictures = has_tools && self.mixes_results();
         let mut blocks = Vec::new();
         for result in results {
             let mut content = vec![json!({ "text": result.text })];

@@ -29,6 +29,21 @@ pub(crate) fn adapt(wire: &mut WireRequest, prompt: &Prompt) {
             .filter_map(Json::as_object_mut)
         {
             content.entry("role").or_insert_with(|| "user".into());
+            if !prompt.dialect.takes_call_ids {
+                content
+                    .get_mut("parts")
+                    .and_then(Json::as_array_mut)
+                    .into_iter()
+                    .flatten()
+                    .for_each(remove_id);
+            }
         }
+    }
+}
+
+fn remove_id(part: &mut Json) {
+    let kinds = part.as_object_mut().into_iter().flatten();
+    for fields in kinds.filter_map(|(_, value)| value.as_object_mut()) {
+        fields.shift_remove("id");
     }
 }

@@ -60,13 +60,22 @@ impl Service {
             url.clone()
         } else if self.format == Format::Converse {
             let region = setting(&section.region, ["AWS_REGION", "AWS_DEFAULT_REGION"]);
-            of_bedrock(
-                identity
-                    .as_ref()
-                    .and_then(Identity::region)
-                    .or(region.as_deref())
-                    .unwrap_or("us-east-1"),
-            )?
+            let region = identity
+                .as_ref()
+                .and_then(Identity::region)
+                .or(region.as_deref())
+                .unwrap_or("us-east-1");
+            let of_sdk = |name| variable(name).filter(|_| !is_earlier_form);
+            match (
+                of_sdk("AWS_ENDPOINT_URL_BEDROCK_RUNTIME"),
+                of_sdk("AWS_USE_FIPS_ENDPOINT"),
+            ) {
+                (Some(address), _) => address,
+                (_, Some(fips)) if fips.eq_ignore_ascii_case("true") => {
+                    of_bedrock(region)?.replacen("runtime", "runtime-fips", 1)
+                }
+                _ => of_bedrock(region)?,
+            }
         } else if self.is_vertex() {
             let project = setting(
                 &section.project,

@@ -131,7 +131,7 @@ fn an_incomplete_answer_is_an_error_that_names_its_cause() {
             "gemini",
             gemini(json!("MALFORMED_FUNCTION_CALL")),
             "MALFORMED_FUNCTION_CALL",
-            1,
+            4,
         ),
         (
             "gemini",

@@ -121,3 +121,30 @@ fn no_setting_is_without_effect_in_silence() {
         json!({ "maxTokens": 32000, "topP": 0.5 })
     );
 }
+
+#[test]
+fn a_request_loses_what_its_other_parts_rule_out() {
+    let model = Mock::new(|request| match request.text.contains("budget_tokens") {
+        true => Reply::error(
+            400,
+            "`temperature` may only be set to 1 when thinking is enabled.",
+        ),
+        false => Converse.say("Hello"),
+    });
+    let settings =
+        "reasoning_effort = 'low'\ntemperature = 0.5\nextra_body.toolConfig.toolChoice.auto = {}";
+    let ran = ask(
+        &clerk(&[&model.model("default", "bedrock/anthropic.claude-haiku-4-5", settings)]),
+        "Hi",
+    )
+    .ok();
+    assert!(ran.stderr.contains("refuses the effort"), "{}", ran.stderr);
+    let body = &model.requests()[1].body;
+    assert_eq!(
+        (
+            &body["inferenceConfig"]["temperature"],
+            body.get("toolConfig")
+        ),
+        (&json!(0.5), None)
+    );
+}

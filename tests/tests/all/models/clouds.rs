@@ -312,3 +312,17 @@ fn the_variables_and_the_section_select_the_address() {
         );
     }
 }
+
+#[test]
+fn an_outage_of_a_token_server_passes() {
+    let server = Mock::new(|request| {
+        if request.number == 0 {
+            Reply::error(503, "later")
+        } else {
+            cloud(request)
+        }
+    });
+    let desk = project(&server, "vertex/gemini-3", "auth = 'google'", "");
+    isolated(ask(&desk, "Hi"), &desk, &server).ok();
+    assert_eq!(authorizations(&server), ["Bearer canary-1"]);
+}
