@@ -13,7 +13,8 @@ SCHEMA = {"type": "array", "minItems": 2, "items": {"type": "integer", "minimum"
 def talk(model: str, event: Event):
     conversation = models.Conversation("Count.", model=model, tools=tools.available(), schema=SCHEMA)
     conversation.messages += [models.User("Hello"), models.Turn(""), models.User(""), models.Turn("Good day")]
-    files = [models.Attachment(kind, b"data") for kind in ["image/png", "text/csv", "application/pdf"]]
+    kinds = ["text/csv"] if model == "cohere" else ["image/png", "text/csv", "application/pdf"]
+    files = [models.Attachment(kind, b"data") for kind in kinds]
     numbers = json.loads(conversation.answer("How many chairs?", *files))
     without_tools = models.Conversation(model=model, schema=SCHEMA).answer("And tables?")
     return emit("talk.done", numbers + json.loads(without_tools))

@@ -18,10 +18,15 @@ import threading
 from collections.abc import Iterable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import get_type_hints
 
+import clouds
+import cohere as co
 from anthropic.types import RawMessageStreamEvent
 from anthropic.types.message_create_params import MessageCreateParamsStreaming
+from botocore.exceptions import ParamValidationError
 from google.genai import types as google
+from google.genai._gaos.types import interactions as ix
 from ollama._types import ChatRequest, ChatResponse
 from openai.types.chat import ChatCompletionChunk
 from openai.types.chat.completion_create_params import CompletionCreateParamsStreaming
@@ -38,6 +43,15 @@ MODELS = {
     "gemini2": "gemini/gemini-2.5-pro",
     "gemini3": "gemini/gemini-3-pro",
     "ollama": "ollama/qwen3",
+    "interactions": "gemini_ix/gemini-3-pro",
+    "cohere": "cohere/command-a",
+    "bedrock-claude": "bedrock/global.anthropic.claude-sonnet-5-5",
+    "bedrock-haiku": "bedrock_api/eu.anthropic.claude-haiku-4-5-20251001-v1:0",
+    "bedrock-nova": "bedrock/eu.amazon.nova-2-lite-v1:0",
+    "bedrock-arn": "bedrock/arn:aws:bedrock:eu-central-1:123456789012:application-inference-profile/a1",
+    "vertex-anthropic": "vertex/claude-sonnet-5-5",
+    "vertex-old-anthropic": "vertex/claude-haiku-4-5@20251001",
+    "vertex-gemini": "vertex/gemini-3-pro",
 }
 
 
@@ -123,6 +137,27 @@ def ollama(body, calls):
     return ChatResponse.model_validate(line).model_dump_json()
 
 
+def interactions(body, calls):
+    # The SDK keeps a step that it cannot read in a wrapper, so a valid request is one that it leaves as it is.
+    parsed = ix.CreateModelInteraction.model_validate(body, extra="forbid")
+    clouds.same(body, parsed.model_dump(mode="json", by_alias=True))
+    clouds.same("Unknown" in repr(parsed), False)
+    call = {"event_type": "step.start", "step": {"type": "function_call", "id": "c", "name": TOOL, "arguments": {}}}
+    step = call if calls else {"event_type": "step.delta", "delta": {"type": "text", "text": ANSWER}}
+    ended = {"id": "i", "status": "requires_action" if calls else "completed"}
+    listed = [step | {"index": 0}, {"event_type": "interaction.completed", "interaction": ended}]
+    return events(ix.StepStart | ix.StepDelta | ix.InteractionCompletedEvent, listed)
+
+
+def cohere(body, calls):
+    parameters = get_type_hints(co.Client.chat_stream)
+    for name in body.keys() - {"stream"}:
+        TypeAdapter(parameters[name]).validate_python(body[name])
+    call = {"event_type": "tool-calls-generation", "tool_calls": [{"name": TOOL, "parameters": {}}]}
+    end = {"event_type": "stream-end", "finish_reason": "COMPLETE", "response": {"text": ""}}
+    return events(co.StreamedChatResponse, [call if calls else {"event_type": "text-generation", "text": ANSWER}, end])
+
+
 def mcp(message):
     schema = {"properties": {"kind": {"type": "str"}, "tags": {"type": "array"}}}
     server = {"name": "shop", "version": "1"}
@@ -140,38 +175,61 @@ class Server(BaseHTTPRequestHandler):
 
     def do_POST(self):
         text = self.rfile.read(int(self.headers["content-length"])).decode()
-        body, name = json.loads(text), self.path.split("/")[1]
+        name = self.path.split("/")[1]
+        body = {} if name == "token" else json.loads(text)
         if name == "mcp":
             status, answer = (200, mcp(body)) if "id" in body else (202, "")
+        elif name == "sdk":
+            self.server.of_sdk.append((self.path, self.headers["authorization"], body))
+            status, answer = 400, "{}"
         else:
-            formats = {"chat": chat, "responses": responses, "anthropic": anthropic, "ollama": ollama}
             try:
-                status, answer = 200, formats.get(name, gemini)(body, "tools" in body and "cGljdHVyZQ" not in text)
+                status, answer = 200, self.answer(name, text, body)
                 self.server.valid.append(name)
-            except (ValueError, KeyError) as error:
+            except (ValueError, KeyError, ParamValidationError) as error:
                 # The host does not try another form of a request after this status.
                 status, answer = 401, "{}"
                 print(f"{name}: {error}\n{text}", file=sys.stderr)
         self.send_response(status)
         self.send_header("content-type", "application/json")
         self.end_headers()
-        self.wfile.write(answer.encode())
+        self.wfile.write(answer if isinstance(answer, bytes) else answer.encode())
+
+    def answer(self, name, text, body):
+        calls = name not in self.server.valid
+        if name == "token":
+            return clouds.token(text)
+        if name.startswith("bedrock"):
+            return clouds.bedrock(self, text, calls and TOOL, ANSWER)
+        if name.startswith("vertex"):
+            body = clouds.vertex(self, body)
+        formats = {each.__name__: each for each in [chat, responses, anthropic, ollama, interactions, cohere]}
+        return formats.get(name.split("-")[-1], gemini)(body, calls)
+
+
+def section(name, url):
+    access = {
+        "bedrock": f'url = "{url}"\nauth = "aws"\nregion = "{clouds.REGION}"',
+        "vertex": f'url = "{url}{clouds.VERTEX}"\nauth = "google"',
+    }.get(name.split("-")[0], f'url = "{url}"')
+    return f'[model.{name}]\nuses = "{MODELS[name]}"\nreasoning_effort = "low"\n{access}\n'
 
 
 def main():
     server = ThreadingHTTPServer(("127.0.0.1", 0), Server)
-    server.valid = []
+    server.valid, server.of_sdk = [], []
     threading.Thread(target=server.serve_forever, daemon=True).start()
     url = f"http://127.0.0.1:{server.server_port}"
     manifest = 'results = ["talk.done"]\n[agent.talker]\nsource = "agent.py"\nsubscribe = ["talk"]\n'
     manifest += 'publish = ["talk.done"]\nmodels = ["*"]\ntools = ["shop/*"]\n'
     manifest += f'[mcp.shop]\nurl = "{url}/mcp"\n[model.default]\nuses = "script"\n'
-    for name, uses in MODELS.items():
-        manifest += f'[model.{name}]\nuses = "{uses}"\nurl = "{url}/{name}"\nreasoning_effort = "low"\n'
+    manifest += "".join(section(name, f"{url}/{name}") for name in MODELS)
+    os.environ |= clouds.AWS | {"GOOGLE_APPLICATION_CREDENTIALS": "key.json"}
     failed = 0
     with tempfile.TemporaryDirectory() as folder:
         shutil.copy(Path(__file__).with_name("agent.py"), folder)
         Path(folder, "manes.toml").write_text(manifest)
+        Path(folder, "key.json").write_text(clouds.key_file(url))
         for name, uses in MODELS.items():
             command = [os.path.abspath(sys.argv[1]), "run", "talk", json.dumps(name)]
             ran = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)

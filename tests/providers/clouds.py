@@ -104,7 +104,8 @@ def vertex(request, body):
         if "claude" in model:
             own = {name: value for name, value in body.items() if name != "anthropic_version"} | {"model": model}
             client = AnthropicVertex(region="eu", project_id="shop", access_token="issued", base_url=f"{url}/v1")
-            client.messages.create(**own)
+            # Manes stays with the version of the API whose answers it reads.
+            client.messages.create(**own, extra_body={"anthropic_version": "vertex-2023-10-16"})
         else:
             settings = body["generationConfig"] | {name: body.get(name) for name in ["systemInstruction", "tools"]}
             config = genai.types.GenerateContentConfig.model_validate_json(json.dumps(settings))
@@ -115,7 +116,8 @@ def vertex(request, body):
     path, authorization, theirs = request.server.of_sdk.pop()
     same(request.path.split("/", 2)[2], path.split("/", 2)[2])
     same(request.headers["authorization"], authorization)
-    same(plain_names(body), plain_names(theirs))
+    for name in body | theirs:
+        same(plain_names({name: body.get(name)}), plain_names({name: theirs.get(name)}))
     return own
 
 
