@@ -120,6 +120,14 @@ impl AbortReason {
         }
     }
 
+    /// The end of a round in which a tool [asks people](crate::content::inquiry). Like a cancelled call, it is made again.
+    pub(crate) fn inquiry() -> Self {
+        Self::Recorded {
+            status: EndStatus::Cancelled,
+            message: "the tool asks a person, and the call continues after the answer".to_owned(),
+        }
+    }
+
     /// True for [`AbortReason::cancellation`].
     #[must_use]
     pub const fn is_cancellation(&self) -> bool {

@@ -7,6 +7,7 @@
 use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
+use crate::content::inquiry::ToolQuestion;
 use crate::content::shown_request::shown_request;
 use crate::interface::InterfaceFunction;
 use crate::journal::CallRecord;
@@ -133,7 +134,8 @@ impl CallPath {
                 // The facts do not have the messages.
                 _ => named(function, args),
             };
-            return Err(self.ask(call, facts, arguments, groups, key).await);
+            let asked = (self.approvers(groups), None);
+            return Err(self.ask(call, facts, arguments, asked, key).await);
         };
         let AnswerBody {
             by,
@@ -162,6 +164,34 @@ impl CallPath {
                 .map_err(|why| Refusal::Deny(AbortReason::Denied(why)))?;
         }
         Ok(CallApproval { by, arguments })
+    }
+
+    /// Asks the next open question of the tool itself. After a refusal, its other questions are left out.
+    pub(super) async fn inquire(
+        &mut self,
+        function: &InterfaceFunction,
+        call: &CallRecord<'_>,
+        key: Digest,
+        args: &[Value],
+    ) -> Result<(), Refusal> {
+        let Some(inquiry) = self.journal.subject().kept.inquiry(&key.to_string()) else {
+            return Ok(());
+        };
+        let facts = self.classify(function, args).facts;
+        let CallFacts::Tool { arguments, .. } = &facts else {
+            return Ok(());
+        };
+        for (key, question) in Vec::from_iter(inquiry.keyed()) {
+            match self.journal.answer(&key).map(|given| given.status) {
+                Some(AnswerStatus::Approved) => {}
+                Some(_) => break,
+                None => {
+                    let asked = (inquiry.approvers.clone(), Some(question.clone()));
+                    return Err(self.ask(call, &facts, arguments.clone(), asked, key).await);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Replaces the arguments of a call. The grants have to allow the new call too, without further groups.
@@ -216,7 +246,7 @@ impl CallPath {
         call: &CallRecord<'_>,
         facts: &CallFacts,
         arguments: Json,
-        groups: &BTreeSet<String>,
+        (approvers, input): (Approvers, Option<ToolQuestion>),
         key: Digest,
     ) -> Refusal {
         // The attempt continues from its records, so they must have the results of all calls.
@@ -226,7 +256,6 @@ impl CallPath {
         if let Err(behind) = self.rehearse().await {
             return Refusal::End(behind);
         }
-        let approvers = self.approvers(groups);
         let question = QuestionBody {
             key,
             args: call.args.to_vec(),
@@ -236,6 +265,7 @@ impl CallPath {
             until_ns: self.journal().system().clock.now_ns()
                 + answer_time_s(&approvers).saturating_mul(1_000_000_000),
             approvers,
+            input,
         };
         match self.journal().question(call, &question).await {
             Ok(()) => Refusal::End(AbortReason::Parked),

@@ -21,6 +21,7 @@ use crate::journal::{CallRecord, Journal, JournalAnswer, RootEvent, StartedMark}
 use crate::limits::{LimitKey, Limits};
 use crate::provider::process::ProgramTurn;
 use crate::provider::{BASE, ProviderFailure, ProviderSet, WASI, is_capability};
+use crate::recorded::ends::is_inquiry;
 use crate::recorded::prior_calls::PriorCalls;
 use crate::scheduling::quota::QuotaShare;
 use manes_format::cbor::CborReader;
@@ -189,14 +190,18 @@ impl CallPath {
                 None => self.handle_call(function, args).await,
             },
         };
-        let outcome = outcome.map_err(wasmtime::Error::new)?;
-        self.absence.end(&self.journal).await;
-        match self.snippet {
-            SnippetRole::Returned => boxed(|| self.finish_snippet(outcome))
-                .await
-                .map_err(wasmtime::Error::new),
-            _ => Ok(outcome),
+        if outcome.is_ok() {
+            self.absence.end(&self.journal).await;
         }
+        let outcome = match (outcome, &self.snippet) {
+            (Ok(first), SnippetRole::Returned) => boxed(|| self.finish_snippet(first)).await,
+            (outcome, _) => outcome,
+        };
+        if let Err(AbortReason::Dropped) = outcome {
+            // A tool can ask at any time, but only calls of endpoints can outlive the instance.
+            let _is_recorded = boxed(|| self.await_calls(|_, call| !call.is_at_endpoint())).await;
+        }
+        outcome.map_err(wasmtime::Error::new)
     }
 
     pub(super) async fn handle_call(
@@ -256,6 +261,12 @@ impl CallPath {
             Err(AbortReason::Diverged(divergence)) if self.journal.is_recovering() => {
                 let why = format!("cannot continue the attempt from its records: {divergence}");
                 return Err(AbortReason::Interrupted(why));
+            }
+            Ok(JournalAnswer::Recorded(RecordedCall {
+                outcome: RecordedOutcome::Ended(why),
+                ..
+            })) if is_inquiry(&why) && call.started.is_none() && self.journal.is_recovering() => {
+                JournalAnswer::MakeAfterRecovery
             }
             answer => answer.inspect_err(|_| self.note_last_call(function, &args, None))?,
         };

@@ -93,6 +93,11 @@ impl CallPath {
                 Err(refusal) => return self.refuse(function, call, refusal).map(Begun::Answered),
             }
         }
+        if let Some(key) = key.filter(|_| self.journal.subject().kept.has_inquiries())
+            && let Err(refusal) = boxed(|| self.inquire(function, &call, key, &args)).await
+        {
+            return self.refuse(function, call, refusal).map(Begun::Answered);
+        }
         let target = classification
             .facts
             .target()

@@ -6,6 +6,7 @@ use super::call::{CallPath, blame};
 use super::once;
 use super::open::{CallNews, CallState};
 use crate::abort::AbortReason;
+use crate::content::inquiry::ASKS;
 use crate::journal::scope::CallScope;
 use crate::journal::{CallEnd, CallRecord, Journal};
 use crate::provider::{PieceSender, Provider, ProviderAnswer, ProviderCall, ProviderFailure, WASI};
@@ -20,7 +21,7 @@ use manes_format::ids::Digest;
 use manes_format::value::Value;
 use manes_policy::classifier::{CallFacts, Effect, PROCESS};
 use manes_policy::function::FunctionId;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use std::borrow::Cow;
 use std::future::pending;
 use tokio::sync::oneshot;
@@ -340,14 +341,24 @@ impl AnnouncedCall<'_> {
             ..
         } = self;
         let ProviderAnswer {
-            outcome: result,
-            notes,
+            outcome: mut result,
+            mut notes,
             cost,
         } = answer;
         let attempt = journal.subject();
         if let Err(ProviderFailure::Ended(AbortReason::Parked)) = &result {
             // The attempt makes this call again when it continues.
             return Err(AbortReason::Parked);
+        }
+        // A capability cannot wait for people, so it gets the error that comes with an inquiry.
+        if let Some(Json::Object(notes)) = notes.as_mut().filter(|_| *scope != CallScope::Agent) {
+            notes.shift_remove(ASKS);
+        }
+        let asks = notes
+            .as_ref()
+            .is_some_and(|notes| notes.get(ASKS).is_some());
+        if asks {
+            result = Err(ProviderFailure::Ended(AbortReason::inquiry()));
         }
         call.notes = notes;
         if let Some(notes) = &call.notes {
@@ -368,10 +379,12 @@ impl AnnouncedCall<'_> {
         if let Some(approval) = &approval {
             call.notes = Some(approval.add_to(call.notes.take()));
         }
-        let is_made = call
-            .notes
-            .as_ref()
-            .is_none_or(|notes| notes.get(NOT_MADE).is_none());
+        // Only the last round of a call counts for budgets.
+        let is_made = !asks
+            && call
+                .notes
+                .as_ref()
+                .is_none_or(|notes| notes.get(NOT_MADE).is_none());
         if let (Some(charge), false) = (&mut call.charge, is_made) {
             // An outcome without a target takes back the call that its intent has counted.
             charge.charge.target.clear();
@@ -400,6 +413,10 @@ impl AnnouncedCall<'_> {
             Err(ended) => CallEnd::Ended(ended),
         };
         journal.outcome(&call, intent, &end)?;
-        result
+        if asks {
+            Err(AbortReason::Dropped)
+        } else {
+            result
+        }
     }
 }

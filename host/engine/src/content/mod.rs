@@ -2,6 +2,7 @@
 
 pub mod event;
 pub mod http;
+pub mod inquiry;
 pub mod json_text;
 pub mod memory_keys;
 pub mod native;

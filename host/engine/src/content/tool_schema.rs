@@ -114,6 +114,17 @@ pub fn check(schema: &str, arguments: &Json) -> Result<(), String> {
     })
 }
 
+/// Like [`check`], and also enforces formats such as `date` and `email`.
+pub(super) fn check_with_formats(schema: &Json, values: &Json) -> Result<(), String> {
+    check(&schema.to_string(), values)?;
+    let strict = jsonschema::options()
+        .should_validate_formats(true)
+        .build(schema);
+    strict.map_or(Ok(()), |strict| {
+        strict.validate(values).map_err(|error| explained(&error))
+    })
+}
+
 fn listed(mut differences: impl Iterator<Item = String>) -> String {
     let mut named: Vec<String> = differences.by_ref().take(DIFFERENCES_MAX).collect();
     named.extend(differences.next().map(|_| "and more".to_owned()));

@@ -2,6 +2,7 @@
 //! errors leave the outcome of a write unknown.
 
 use super::tools::toolbox;
+use crate::content::inquiry::{ANSWERED, ASKS, Inquiry};
 use crate::content::tool_result;
 use crate::interface::WitError;
 use crate::provider::per_user::ActingUser;
@@ -10,13 +11,14 @@ use crate::provider::{
     BoxFuture, GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall,
     ProviderFailure,
 };
-use crate::recorded::ends::NOT_MADE;
+use crate::recorded::ends::{MAY_HAVE_WRITTEN, NOT_MADE};
+use crate::recorded::prior_writes::GivenAnswer;
 use crate::scheduling::gate::GatePass;
 use crate::shared::spending::{Allowance, CallCost};
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 use manes_policy::grants::EffectClaims;
-use serde_json::{Map, Value as Json};
+use serde_json::{Map, Value as Json, json};
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -63,6 +65,18 @@ impl ToolCall<'_> {
     pub fn user(&self) -> Option<ActingUser> {
         ActingUser::of(&self.guest.journal.subject().audience)
     }
+
+    /// What the last round of this call has asked, with the answers up to the first refusal.
+    #[must_use]
+    pub fn answered(&self) -> Option<(Inquiry, Vec<GivenAnswer>)> {
+        let journal = &self.guest.journal;
+        let inquiry = journal.subject().kept.inquiry(self.key)?;
+        let answers = inquiry
+            .keyed()
+            .map_while(|(key, _)| journal.answer(&key))
+            .collect();
+        Some((inquiry, answers))
+    }
 }
 
 #[derive(Debug)]
@@ -84,6 +98,8 @@ pub enum ToolError {
     Unanswered(String),
     /// The call was not made, because it lacks the user's credential.
     NoCredential(NoCredential),
+    /// The call needs the answers of people. The source then gets it again.
+    Asks(Box<Inquiry>),
 }
 
 #[derive(Debug)]
@@ -171,7 +187,18 @@ impl<S: ToolSource> SourceInstance<S> {
             mut notes,
             cost,
         } = self.source.call(call, &self.state).await;
+        if !matches!(result, Err(ToolError::Asks(_)))
+            && self.guest.journal.subject().kept.inquiry(key).is_some()
+        {
+            notes.insert(ANSWERED.to_owned(), json!(key));
+        }
         let outcome = match result {
+            Err(ToolError::Asks(inquiry)) => {
+                notes.insert(ASKS.to_owned(), json!({ key: json!(inquiry).to_string() }));
+                notes.extend(is_write.then(|| (MAY_HAVE_WRITTEN.to_owned(), true.into())));
+                let why = "the tool asks a person, which is possible only in a call that the agent itself makes";
+                Ok(tool_result::error("unavailable", why.to_owned()))
+            }
             Ok(ToolOutput { text, data }) => Ok(tool_result::output(text, data)),
             Err(ToolError::Invalid(why)) => Ok(tool_result::error("invalid", why)),
             Err(ToolError::Failed(why)) => Ok(tool_result::error("failed", why)),

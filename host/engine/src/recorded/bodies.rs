@@ -1,5 +1,6 @@
 //! The bodies of call records and end records, encoded and decoded side by side.
 
+use crate::content::inquiry::ToolQuestion;
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborError, CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey};
@@ -211,6 +212,8 @@ pub struct QuestionBody {
     pub until_ns: u64,
     /// The people who have to approve the call.
     pub approvers: Approvers,
+    /// What the tool itself asks. `key` then names this question, and not the call.
+    pub input: Option<ToolQuestion>,
 }
 
 impl QuestionBody {
@@ -219,12 +222,18 @@ impl QuestionBody {
     pub fn encode(&self) -> Vec<u8> {
         let json = |value: &Json| Item::from_json(value).to_bytes();
         let approvers = serde_json::to_value(&self.approvers).unwrap_or_default();
-        let parts = [
+        let mut parts = vec![
             ("about", Item::Text(self.about.clone()).to_bytes()),
             ("origins", json(&json!(self.origins))),
             ("approvers", json(&approvers)),
             ("arguments", json(&self.arguments)),
         ];
+        if let Some(input) = &self.input {
+            parts.insert(
+                1,
+                ("input", Item::Text(json!(input).to_string()).to_bytes()),
+            );
+        }
         call_body(Some(self.key), Some(StoredArgs::Whole(&self.args)), &parts)
     }
 
@@ -242,6 +251,11 @@ impl QuestionBody {
             origins: serde_json::from_value(part("origins")).ok()?,
             until_ns: envelope.until_ns.unwrap_or_default(),
             approvers: serde_json::from_value(part("approvers")).ok()?,
+            input: part("input")
+                .as_str()
+                .map(serde_json::from_str)
+                .transpose()
+                .ok()?,
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use super::bodies::{CallBody, REFUSED};
 use crate::abort::AbortReason;
+use crate::content::inquiry::ASKS;
 use manes_format::record::{CallStatus, EndStatus};
 use manes_format::value::Value;
 use manes_ledger::Entry;
@@ -27,6 +28,21 @@ pub fn ending(outcome: &Entry) -> Option<EndStatus> {
         .status
         .filter(|status| *status == CallStatus::Ended.number())?;
     Some(status_in(&CallBody::of(outcome)?.ended?))
+}
+
+/// True for the outcome of a round in which a tool has asked people.
+#[must_use]
+pub fn has_asked(outcome: &Entry) -> bool {
+    outcome.envelope.call_status() == Some(CallStatus::Ended)
+        && outcome
+            .body
+            .as_deref()
+            .is_some_and(|body| CallBody::has_note(body, ASKS))
+}
+
+/// True for the `ended` of such a round.
+pub(crate) fn is_inquiry(ended: &str) -> bool {
+    ended == AbortReason::inquiry().text()
 }
 
 /// The status in the `ended` of a call's body.

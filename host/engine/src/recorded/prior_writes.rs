@@ -6,7 +6,7 @@
 //! `on-unknown`: repeat, fail, or ask the operator. Without that setting, a request follows its HTTP method (RFC
 //! 9110, 9.2.2), a file is written again, and every other write fails.
 
-use super::ends::{MAY_HAVE_WRITTEN, ending, was_not_made};
+use super::ends::{MAY_HAVE_WRITTEN, ending, has_asked, was_not_made};
 use crate::recorded::bodies::{AnswerBody, CallBody, QuestionBody};
 use manes_format::ids::Digest;
 use manes_format::record::{AnswerStatus, CallStatus, EndStatus, RecordKind};
@@ -194,6 +194,8 @@ impl PriorWrites {
             Some(CallStatus::Ended) if ending(entry).is_some_and(was_not_made) => {
                 self.was_not_made(key)
             }
+            // The next round continues this write, and does not repeat it.
+            Some(CallStatus::Ended) if has_asked(entry) => self.was_not_made(key),
             Some(CallStatus::Ended | CallStatus::Reused | CallStatus::Unknown) | None => {}
         }
     }
