@@ -92,6 +92,29 @@ pub struct QuestionView {
     /// Leaf hash of the question. `manes answer` takes it as the id, and answers contain it.
     #[schemars(with = "String")]
     pub leaf: Digest,
+    /// What the tool itself asks. It is null for an approval.
+    #[serde(default)]
+    pub input: Option<InputView>,
+}
+
+/// A question that a tool asks in the middle of a call.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct InputView {
+    /// The question. It comes from the tool's server, so show it as plain text.
+    pub message: String,
+    /// The JSON schema of a form. An answer sends the values in `arguments`.
+    pub schema: Option<serde_json::Value>,
+    /// A page that the person has to open before answering. Its scheme is `http` or `https`.
+    pub url: Option<String>,
+    /// True if the client that has started the flow may answer.
+    pub for_user: bool,
+}
+
+impl std::fmt::Display for InputView {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:?}", self.message)?;
+        self.url.iter().try_for_each(|url| write!(f, " <{url}>"))
+    }
 }
 
 /// An answer to a question.
@@ -129,7 +152,7 @@ pub struct DecisionRequest {
     #[serde(default)]
     #[schemars(with = "Option<String>")]
     pub question: Option<Digest>,
-    /// For an approval: the arguments that replace those of the agent, as the text of a JSON object.
+    /// For an approval: the arguments that replace those of the agent, or the values of a form, as the text of a JSON object.
     #[serde(default)]
     pub arguments: Option<String>,
     /// For an approval or a refusal: the reason. The agent gets the reason of a refusal.

@@ -82,6 +82,9 @@ pub enum RunEvent {
         arguments: serde_json::Value,
         /// End of the time for answers, RFC 3339.
         until: String,
+        /// What the tool itself asks. It is null for an approval.
+        #[serde(default)]
+        input: Option<Box<crate::InputView>>,
     },
     /// A question was decided.
     Answer {

@@ -302,7 +302,10 @@ fn branch(
         out.extend(activation.question.as_ref().map(|question| {
             let arguments = excerpt(&plain(&question.arguments.to_string()));
             let id = question.leaf.short();
-            let waits = style.bad("waits for an approval");
+            let waits = style.bad(&match &question.input {
+                Some(input) => format!("asks {}", excerpt(&plain(&input.message))),
+                None => "waits for an approval".to_owned(),
+            });
             format!(
                 "{below}  {}  {}  {}  {waits} · manes answer {id}",
                 question.call,

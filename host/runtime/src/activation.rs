@@ -368,6 +368,7 @@ pub async fn execute(
             .iter()
             .chain([&deployment.grants])
             .any(|grants| grants.need_approvals())
+            || subject.kept.has_inquiries()
         {
             true => ServedCalls::of(&begun.calls),
             false => ServedCalls::forgotten(&begun.calls),

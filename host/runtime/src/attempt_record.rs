@@ -44,7 +44,7 @@ pub struct AttemptRecord {
     pub root: Option<Entry>,
     /// The question for which the attempt waits.
     pub question: Option<OpenQuestion>,
-    /// The questions that were decided, each with its last answer.
+    /// The approvals that were decided, each with its last answer. The questions of a tool are part of its call, and are left out.
     pub decided: Vec<(Entry, Entry)>,
     /// The call in which the attempt has waited last, for people or for tasks.
     pub parked: Option<ParkedCall>,

@@ -67,6 +67,19 @@ pub(crate) async fn decide(
     Path(id): Path<String>,
     Json(request): Json<DecisionRequest>,
 ) -> Result<Json<SubmitReply>, RouteError> {
+    if !client.may(|scopes| scopes.operate || !scopes.approve.is_empty()) {
+        // Such a client must not learn which other activations exist.
+        let id = id.clone();
+        let find = move |ledger: &_| match crate::ids::find_flow(ledger, &id) {
+            Ok(flow) => Ok(query::dead_letters_of(ledger, flow)?.1),
+            Err(_) => Ok(Vec::new()),
+        };
+        let letters = state.ledger.run(find).await?;
+        client.check(
+            "answer anything but an open question to its own user, which needs `--approve` or `--operate`",
+            |_| letters.iter().any(|letter| client.is_asked_as_user(letter)),
+        )?;
+    }
     let activation = events::activation(&state, id).await?;
     let host = &state.host;
     // The outcome shows the whole flow.
@@ -153,7 +166,7 @@ async fn check_groups(
     let letter = letter.ok_or(HostError::NotWaiting { activation })?;
     client.check(
         "answer this question, which needs `--approve` with one of its groups",
-        |_| client.is_asked(&letter),
+        |_| client.is_asked(&letter) || client.is_asked_as_user(&letter),
     )?;
     // The ledger cannot tell the people in groups without keys apart, so one approval counts for all these groups.
     let manifest = state.host.manifest();

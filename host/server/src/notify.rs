@@ -250,7 +250,7 @@ impl Notifier {
                 "question": letter.id, "activation": letter.activation, "flow": letter.flow, "group": group, "agent": agent,
                 "user": letter.user, "about": question.about.chars().take(BLOCK_CHARS_MAX).collect::<String>(),
                 "arguments": (arguments.len() <= ARGUMENTS_BYTES_MAX).then_some(&question.arguments),
-                "until": question.until, "link": link,
+                "until": question.until, "link": link, "input": question.input,
             },
             "text": title,
             "blocks": [

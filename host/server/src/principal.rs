@@ -52,7 +52,7 @@ pub(crate) enum Access {
     Token,
     /// Tokens with topics.
     Topics,
-    /// Tokens that approve or operate.
+    /// Tokens that approve or operate, and those whose users a tool may ask.
     Decide,
     Read,
     Operate,
@@ -67,7 +67,7 @@ impl Access {
             Self::Public => "no token",
             Self::Token => "any token",
             Self::Topics => "a token with `--topics`",
-            Self::Decide => "a token with `--approve` or `--operate`",
+            Self::Decide => "a token with `--approve`, `--operate` or `--topics`",
             Self::Read => "a token with `--read` or `--operate`",
             Self::Operate => "a token with `--operate`",
             Self::Socket => "the Unix socket",
@@ -78,7 +78,9 @@ impl Access {
         match self {
             Self::Public | Self::Token => true,
             Self::Topics => !scopes.topics.is_empty(),
-            Self::Decide => scopes.operate || !scopes.approve.is_empty(),
+            Self::Decide => {
+                scopes.operate || !scopes.approve.is_empty() || !scopes.topics.is_empty()
+            }
             Self::Read => scopes.reads_all(),
             Self::Operate => scopes.operate,
             Self::Socket => false,
@@ -245,6 +247,16 @@ impl Principal {
         source == &*self.name
             && (self.user.is_none() || self.user.as_deref() == user)
             && self.may(|scopes| scopes.has_user(user))
+    }
+
+    /// True if a tool asks the user of a flow that this client has started.
+    pub(crate) fn is_asked_as_user(&self, letter: &DeadLetter) -> bool {
+        let input = letter
+            .question
+            .as_ref()
+            .and_then(|question| question.input.as_ref());
+        input.is_some_and(|input| input.for_user)
+            && self.has_started(&letter.source, letter.user.as_deref())
     }
 
     fn has_submitted(&self, root: &Entry) -> bool {

@@ -240,7 +240,8 @@ fn work_routes() -> Vec<Route<HostState>> {
     vec![
         post("/v1/decisions/{activation}", Decide, letters::decide)
             .about("Answers an activation that waits for people. `approve` and `refuse` need `--approve`, and `repeat`, `done` and `give-up` \
-                    need `--operate`. `wait_ms` counts only for a client that may read all flows. \
+                    need `--operate`. The token that has started a flow can answer what an MCP server asks its user. \
+                    `wait_ms` counts only for a client that may read all flows. \
                     The error is `wrong-state` if the activation does not wait for this answer, and `refused` if the person cannot answer."),
         post("/v1/flows/{flow}/cancel", Token, events::cancel)
             .about("Stops the running attempts of a flow, and discards its queued events. \

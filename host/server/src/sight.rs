@@ -124,8 +124,12 @@ impl Sight {
                 agent,
                 about,
                 arguments,
+                input,
                 ..
-            } => (*agent, *about, *arguments) = (String::new(), REQUEST.to_owned(), Value::Null),
+            } => {
+                (*agent, *about, *arguments) = (String::new(), REQUEST.to_owned(), Value::Null);
+                input.take_if(|input| !input.for_user);
+            }
             RunEvent::Answer { by, .. } if by.is_empty() => {}
             RunEvent::Answer { by, .. } => "staff".clone_into(by),
             RunEvent::Retry { .. } => return false,
@@ -239,6 +243,7 @@ impl Sight {
                     hide_arguments(question);
                     (question.about, question.people) = (REQUEST.to_owned(), json!({}));
                     question.rule.clear();
+                    question.input.take_if(|input| !input.for_user);
                     question.answers.clear();
                 }
             }

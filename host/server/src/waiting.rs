@@ -1,6 +1,6 @@
 //! The reasons why a flow has not ended, as text for people.
 
-use manes_api::{ActivationView, FlowView};
+use manes_api::{ActivationView, FlowView, QuestionView};
 use manes_runtime::host::{Host, HostError};
 
 /// The agents that can keep a flow from ending, with the reason.
@@ -65,6 +65,11 @@ pub(crate) fn answers(flow: &FlowView) -> impl Iterator<Item = String> {
         let question = a.question.as_ref().map(|question| question.leaf.short());
         let id = question.unwrap_or_else(|| a.activation.short());
         let why = match &a.question {
+            Some(QuestionView {
+                about,
+                input: Some(input),
+                ..
+            }) => format!("waits, because {about} asks {input}"),
             Some(question) => format!(
                 "waits for an approval of {} {}",
                 question.about, question.arguments

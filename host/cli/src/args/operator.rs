@@ -71,12 +71,20 @@ pub(crate) struct ForkArgs {
 pub(crate) struct AnswerArgs {
     /// Id of the question, as `manes answer` prints it; the first digits are enough
     pub(crate) id: Option<String>,
-    /// The decision: `yes` or `no` for a call that needs an approval, otherwise `repeat`, `done` or `give-up`
+    /// The decision: `yes` or `no` for an approval or the question of an MCP server, otherwise `repeat`, `done` or `give-up`
     #[arg(value_enum, requires = "id")]
     pub(crate) answer: Option<AnswerChoice>,
     /// With `yes`: change these arguments of the call, as in '{"amount":900}'
     #[arg(long, value_name = "JSON", requires = "answer")]
     pub(crate) change: Option<String>,
+    /// With `yes`: the values for the form of an MCP server, as in '{"seats":2}'
+    #[arg(
+        long,
+        value_name = "JSON",
+        requires = "answer",
+        conflicts_with = "change"
+    )]
+    pub(crate) values: Option<String>,
     /// With `yes` or `no`: the reason. The agent gets the reason of a refusal
     #[arg(long, value_name = "TEXT", requires = "answer")]
     pub(crate) reason: Option<String>,

@@ -8,7 +8,9 @@ use crate::output::print_line;
 use crate::progress::Progress;
 use crate::{context, paths, render};
 use anyhow::Context as _;
-use manes_api::{CallView, DeadLetter, Decision, DecisionRequest, PersonSignature, QuestionView};
+use manes_api::{
+    CallView, DeadLetter, Decision, DecisionRequest, InputView, PersonSignature, QuestionView,
+};
 use manes_format::ids::{Digest, hex};
 use manes_format::keys::{self, answer_payload};
 use manes_ledger::LedgerReader;
@@ -73,8 +75,18 @@ fn request(
     if args.change.is_some() && choice != AnswerChoice::Yes {
         return Err(usage("--change needs the answer `yes`"));
     }
-    let change = args.change.as_deref();
+    let is_input = letter
+        .question
+        .as_ref()
+        .is_some_and(|question| question.input.is_some());
+    if args.values.is_some() && !(is_input && choice == AnswerChoice::Yes) {
+        return Err(usage(
+            "--values needs the answer `yes` to the question of an MCP server",
+        ));
+    }
+    let change = args.change.as_deref().or(args.values.as_deref());
     let arguments = match (&letter.question, change) {
+        (_, Some(values)) if is_input => Some(form_values(values)?),
         (Some(question), Some(change)) => Some(changed(question, change)?),
         _ => None,
     };
@@ -91,6 +103,14 @@ fn request(
         signature,
         wait_ms: Some(args.timeout.saturating_mul(1000)),
     })
+}
+
+/// The values for a form, as they were written. The host checks them against the form.
+fn form_values(text: &str) -> anyhow::Result<String> {
+    match serde_json::from_str(text) {
+        Ok(Json::Object(_)) => Ok(text.to_owned()),
+        _ => Err(usage("--values needs a JSON object, as in '{\"seats\":2}'")),
+    }
 }
 
 /// The arguments of a call with some changes.
@@ -142,7 +162,13 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
         return Ok(CommandExit::Done);
     };
     let style = render::Style::stdout();
-    print_line!("{} asks for", letter.agent);
+    match &question.input {
+        Some(input) => {
+            show_input(&question.about, input);
+            print_line!("{} has called", letter.agent);
+        }
+        None => print_line!("{} asks for", letter.agent),
+    }
     print_line!("  {}", style.name(&render::plain(&question.about)));
     let mut arguments = Vec::new();
     flatten(&question.arguments, String::new(), &mut arguments);
@@ -201,8 +227,51 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
     }
     print_line!("until       {}", question.until);
     let id = letter.id.short();
-    print_line!("answers     manes answer {id} yes · manes answer {id} no --reason TEXT");
+    let has_fields = question.input.iter().flat_map(fields).next().is_some();
+    let values = if has_fields {
+        " --values '{\"FIELD\":VALUE}'"
+    } else {
+        ""
+    };
+    print_line!("answers     manes answer {id} yes{values} · manes answer {id} no --reason TEXT");
     Ok(CommandExit::Done)
+}
+
+/// The names and schemas of the fields in a form.
+fn fields(input: &InputView) -> impl Iterator<Item = (&String, &Json)> + Clone {
+    input
+        .schema
+        .iter()
+        .filter_map(|schema| schema.get("properties")?.as_object())
+        .flatten()
+}
+
+fn show_input(tool: &str, input: &InputView) {
+    print_line!("{} asks", render::plain(tool));
+    for line in input.message.lines() {
+        print_line!("  > {}", render::plain(line));
+    }
+    if let Some(url) = &input.url {
+        print_line!(
+            "  Open this page, then answer `yes`: {}",
+            render::plain(url)
+        );
+    }
+    let required = input
+        .schema
+        .as_ref()
+        .and_then(|schema| schema.get("required")?.as_array());
+    let row = |(name, field): (&String, &Json)| {
+        let is_required = required.is_some_and(|names| names.iter().any(|known| known == name));
+        let need = if is_required { "required" } else { "optional" };
+        (
+            vec![render::plain(name), need.to_owned()],
+            render::plain(&field.to_string()),
+        )
+    };
+    for line in render::table("  ", [8, 8], fields(input).map(row)) {
+        print_line!("    {line}");
+    }
 }
 
 /// The single values in the arguments, with their paths.

@@ -90,10 +90,18 @@ impl Host {
             return Err(HostError::Answer(why.to_owned()));
         }
         let body = QuestionBody::decode(&asked.envelope, asked.body.as_deref());
-        let people = self.current(body.ok_or_else(not_waiting)?.approvers)?;
+        let body = body.ok_or_else(not_waiting)?;
+        let people = self.current(body.approvers)?;
         let arguments = answer.arguments.as_deref();
         let digest = arguments.map(|text| Digest::of(text.as_bytes()));
         self.check_answer(&people, asked.leaf, &answer, digest.as_ref())?;
+        if let Some(input) = body.input.filter(|_| answer.approves) {
+            input.filled(arguments).map_err(|why| {
+                HostError::Answer(format!(
+                    "the answer does not fit the question, which stays open: {why}"
+                ))
+            })?;
+        }
 
         let own = Vote {
             key: answer.signature.map(|(key, _)| key),

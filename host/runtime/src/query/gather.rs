@@ -291,7 +291,9 @@ impl FlowBuilder {
                     match entry.envelope.status == Some(AnswerStatus::Counted.number()) {
                         true => question.answers.push(entry),
                         false => {
-                            attempt.decided.push((question.asked.clone(), entry));
+                            if super::questions::view(&question.asked).input.is_none() {
+                                attempt.decided.push((question.asked.clone(), entry));
+                            }
                             attempt.question = None;
                         }
                     }

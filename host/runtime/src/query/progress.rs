@@ -15,6 +15,7 @@ use manes_api::RunEvent;
 use manes_engine::content::own::{self, Step};
 use manes_engine::content::snippet::{self, Continuation, Pause};
 use manes_engine::recorded::bodies::{AnswerBody, CallBody, EndBody};
+use manes_engine::recorded::ends::has_asked;
 use manes_engine::recorded::model_call::{ModelCall, Said, Usage};
 use manes_engine::shared::live_text::Draft;
 use manes_format::cbor::Item;
@@ -58,6 +59,8 @@ pub struct FlowProgress {
 
 #[derive(Debug, Default)]
 struct Attempt {
+    /// The id that clients know for each call whose tool has asked people, by the number of the call.
+    asking: HashMap<u64, u64>,
     agent: String,
     number: u64,
     arguments: ArgumentReader,
@@ -232,6 +235,7 @@ impl FlowProgress {
                     about: asked.about,
                     arguments: asked.arguments,
                     until: asked.until,
+                    input: asked.input.map(Box::new),
                 })
             }
             RecordKind::Answer => {
@@ -434,6 +438,13 @@ impl Attempt {
             .cause
             .and_then(|intent| self.tools.remove(&intent));
         let (mut call, mut args) = announced.or_else(|| Some((entry.index, args?)))?;
+        // A client sees one call for all of its rounds.
+        let number = entry.envelope.call?;
+        if has_asked(entry) {
+            self.asking.entry(number).or_insert(call);
+            return None;
+        }
+        call = self.asking.get(&number).copied().unwrap_or(call);
         let is_code = args.get(0)?.as_str()?.split('/').next() == Some(snippet::SERVER);
         let pause = outcome.filter(|_| is_code).and_then(|outcome| {
             serde_json::from_str::<Pause>(outcome.pointer("/ok/data/0")?.as_str()?).ok()

@@ -1,7 +1,7 @@
 //! Calls that wait until people approve them.
 
 use crate::attempt_record::{AttemptRecord, OpenQuestion};
-use manes_api::{AnswerView, DeadLetter, QuestionView};
+use manes_api::{AnswerView, DeadLetter, InputView, QuestionView};
 use manes_engine::content::time::rfc3339;
 use manes_engine::recorded::bodies::{AnswerBody, QuestionBody};
 use manes_format::record::AnswerStatus;
@@ -27,6 +27,12 @@ pub(super) fn view(asked: &Entry) -> QuestionView {
         answers: Vec::new(),
         call: envelope.call.unwrap_or_default(),
         leaf: asked.leaf,
+        input: body.input.map(|input| InputView {
+            message: input.message,
+            schema: input.schema,
+            url: input.url,
+            for_user: input.for_user,
+        }),
     }
 }
 
@@ -71,7 +77,10 @@ pub(super) fn letter(asked: &Entry) -> DeadLetter {
         time: rfc3339(envelope.time_ns),
         attempts: envelope.attempt.unwrap_or_default(),
         status: "waiting".to_owned(),
-        message: format!("{} needs an approval", question.about),
+        message: match &question.input {
+            Some(input) => format!("{} asks {input}", question.about),
+            None => format!("{} needs an approval", question.about),
+        },
         stderr: String::new(),
         stack: Vec::new(),
         record: asked.index,
@@ -95,7 +104,8 @@ pub fn obstacle_to_change(
     arguments: &str,
 ) -> Option<String> {
     let asked = &attempt.question.as_ref()?.asked;
-    let question = QuestionBody::decode(&asked.envelope, asked.body.as_deref())?;
+    let question = QuestionBody::decode(&asked.envelope, asked.body.as_deref())
+        .filter(|question| question.input.is_none())?;
     let function = FunctionId::parse(asked.envelope.function.as_deref()?)
         .filter(|function| function.unversioned() == TOOLS)?;
     let args = [question.about, arguments.to_owned()].map(Value::String);

@@ -1,7 +1,7 @@
 //! The part of a run that a chat client shows.
 
 use crate::error::RouteError;
-use manes_api::{ErrorCode, RunEnd, RunEvent};
+use manes_api::{ErrorCode, InputView, RunEnd, RunEvent};
 use manes_runtime::query::Cursor;
 use serde_json::Value as Json;
 use std::collections::{HashMap, HashSet};
@@ -11,6 +11,17 @@ pub(super) const WITHDRAWN: &str = "[The text above is withdrawn.]";
 pub(super) const WAITING: &str = "[This request waits for a person.]";
 /// The id of the message with the results. No record of a call has this position.
 const RESULT: u64 = 0;
+
+/// The note about a wait, with the link that the user has to open. Clients render Markdown, so the server's own text is left out.
+pub(super) fn waiting(input: Option<&InputView>) -> String {
+    match input
+        .filter(|input| input.for_user)
+        .and_then(|input| input.url.as_ref())
+    {
+        Some(url) => format!("A tool asks you to open <{url}>\n\n{WAITING}"),
+        None => WAITING.to_owned(),
+    }
+}
 
 /// Server-sent events that have nothing but data.
 pub(super) fn frames(data: impl Iterator<Item = String>) -> String {

@@ -6,16 +6,17 @@ use crate::principal::Principal;
 use crate::state::HostState;
 use crate::stream::PULSE;
 use crate::watches::{Subject, Watch};
-use manes_api::{ErrorCode, RunEnd, RunEvent};
+use manes_api::{ErrorCode, InputView, RunEnd, RunEvent};
 use manes_engine::content::event::Event;
 use manes_engine::provider::BoxFuture;
 use manes_engine::shared::live_text::DraftReader;
-use manes_format::ids::FlowId;
+use manes_format::ids::{Digest, FlowId};
 use manes_ledger::records::Records as _;
 use manes_ledger::{Ledger, RecordQuery};
 use manes_runtime::host::{Host, HostError, SubmissionReceipt};
 use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord, Subscriptions};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
@@ -61,6 +62,8 @@ pub(super) struct Run {
     /// True if the ledger may have further records of the flow.
     is_behind: bool,
     stops_for_people: bool,
+    /// The open questions of tools.
+    inputs: BTreeMap<Digest, InputView>,
     /// True while dropping this value cancels the flow.
     cancels: bool,
     /// See [`graph_state`]. It is known at the end.
@@ -91,6 +94,7 @@ impl Run {
             has_ended: false,
             is_behind: true,
             stops_for_people: false,
+            inputs: BTreeMap::new(),
             cancels: false,
             graph_state: Value::Null,
             gathers_until: Instant::now(),
@@ -137,6 +141,11 @@ impl Run {
         self.progress.is_repeatable()
     }
 
+    /// What a chat shows for [`Part::WaitsForPeople`].
+    pub(super) fn waiting(&self) -> String {
+        super::chat::waiting(self.inputs.values().find(|input| input.url.is_some()))
+    }
+
     /// Waits for the next part.
     pub(super) async fn next(&mut self) -> Result<Part, RouteError> {
         let mut part = self.next_of_all().await;
@@ -144,6 +153,17 @@ impl Run {
         let sight = &self.client.sight;
         if let Ok(Part::Events(events)) = &mut part {
             events.retain_mut(|(_, event)| sight.event(event));
+            for (_, event) in events {
+                match event {
+                    RunEvent::Approval {
+                        question,
+                        input: Some(input),
+                        ..
+                    } => drop(self.inputs.insert(*question, InputView::clone(input))),
+                    RunEvent::Answer { question, .. } => drop(self.inputs.remove(question)),
+                    _ => {}
+                }
+            }
         }
         part.map_err(|RouteError(error)| sight.error(error).into())
     }
@@ -190,7 +210,14 @@ impl Run {
                 () = drafts => {}
                 () = self.watch.woken() => self.is_behind = true,
                 () = &mut self.ended => (self.has_ended, self.is_behind) = (true, true),
-                Ok(()) = needs_people(&self.state.host, &self.receipt), if asks => return Ok(Part::WaitsForPeople),
+                Ok(()) = needs_people(&self.state.host, &self.receipt), if asks => {
+                    // The router can learn of a question before this run has read it.
+                    let before = self.progress.next();
+                    self.read().await?;
+                    if self.progress.next() == before {
+                        return Ok(Part::WaitsForPeople);
+                    }
+                }
                 () = &mut pulse => return Ok(Part::Events(Vec::new())),
             }
         }

@@ -1,6 +1,6 @@
 //! OpenAI's chat completions and list of models. A model is a topic.
 
-use super::chat::{Replies, WAITING, WITHDRAWN, frames, malformed};
+use super::chat::{Replies, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
 use super::messages::Chat;
 use super::sending::Sending;
@@ -188,7 +188,7 @@ async fn whole_answer(mut run: Run, completion: &Completion, may_retry: bool) ->
             ..
         }))) => return RouteError(completion.failure(code, &why)).into_response(),
         Ok(Ok(Some(end))) => completion.whole(&end.text, "done", Some(&end)),
-        Ok(Ok(None)) => completion.whole(WAITING, "waiting", None),
+        Ok(Ok(None)) => completion.whole(&run.waiting(), "waiting", None),
         Err(_) => completion.whole(UNFINISHED, "open", None),
         Ok(Err(error)) => {
             return ([("x-should-retry", may_retry.to_string())], error).into_response();
@@ -359,7 +359,7 @@ impl Protocol for Completion {
             }
             Ok(Part::WaitsForPeople) => (
                 vec![
-                    self.text(None, WAITING, "open"),
+                    self.text(None, &run.waiting(), "open"),
                     self.chunk(&json!({}), "waiting"),
                 ],
                 true,

@@ -212,7 +212,7 @@ pub(crate) async fn create(
                 return RouteError(error).into_response();
             }
             Ok(Ok(Some(end))) => (reply.end.insert(end).text.clone(), "completed"),
-            Ok(Ok(None)) => (WAITING.to_owned(), "in_progress"),
+            Ok(Ok(None)) => (run.waiting(), "in_progress"),
             Err(_) => (UNFINISHED.to_owned(), "in_progress"),
             Ok(Err(error)) => {
                 return ([("x-should-retry", may_retry(&headers).to_string())], error)

@@ -1,6 +1,6 @@
 //! The stream of UI messages that `useChat` of Vercel's AI SDK reads. A chat is a thread.
 
-use super::chat::{Replies, WAITING, WITHDRAWN, frames, malformed};
+use super::chat::{Replies, WITHDRAWN, frames, malformed, waiting};
 use super::follow::{Part, Run};
 use super::messages::{Chat, first_text};
 use super::sending::Sending;
@@ -220,7 +220,7 @@ impl UiMessage {
                 .push(json!({ "type": "start", "messageId": flow })),
             (_, RunEvent::Message { .. }) => self.close(),
             (_, RunEvent::Withdraw { .. }) => self.note(WITHDRAWN),
-            (_, RunEvent::Approval { .. }) => self.note(WAITING),
+            (_, RunEvent::Approval { input, .. }) => self.note(&waiting(input.as_deref())),
             (
                 _,
                 RunEvent::End(RunEnd {

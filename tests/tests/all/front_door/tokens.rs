@@ -12,7 +12,7 @@ any: GET /v1/runs/{flow}, GET /v1/models, GET /v1/flows, GET /v1/flows/stream, G
 any: POST /v1/flows/{flow}/cancel, POST /v1/flows/{flow}/score, GET /v1/host, GET /v1/client, GET /v1/models/{topic}
 topics: POST /v1/responses, GET /v1/responses/{response}, POST /v1/responses/{response}/cancel, /v1/use-chat/, /v1/langgraph/
 topics: POST /v1/runs, POST /v1/events, POST /v1/chat/completions, POST /v1/ag-ui/{topic}, POST /v1/mcp
-approve operate: POST /v1/decisions/{activation}
+topics approve operate: POST /v1/decisions/{activation}
 read operate: GET /v1/dead-letters, GET /v1/records, GET /v1/records/stream, GET /v1/checkpoint, GET /v1/flows/{flow}/text
 read operate: POST /v1/flows/{flow}/replay, POST /v1/flows/{flow}/policy, POST /v1/flows/{flow}/case, GET /v1/flows/{flow}/grants, GET /v1/usage, GET /v1/baselines
 read operate: GET /v1/comparisons, GET /v1/comparisons/{id}

@@ -5,7 +5,7 @@
 
 use crate::error::RouteError;
 use crate::runs::Protocol;
-use crate::runs::chat::{Replies, WAITING, WITHDRAWN, malformed, named_frame};
+use crate::runs::chat::{Replies, WITHDRAWN, malformed, named_frame};
 use crate::runs::follow::{Part, Run};
 use manes_api::{ApiError, ErrorCode, RunEnd, RunEvent};
 use manes_format::ids::FlowId;
@@ -215,7 +215,7 @@ impl Protocol for Reply {
                 .into_iter()
                 .for_each(|event| self.add(event)),
             Ok(Part::WaitsForPeople) => {
-                self.say(None, WAITING);
+                self.say(None, &run.waiting());
                 self.close("in_progress");
             }
             Err(RouteError(error)) => return error_frame(&error),
