@@ -40,7 +40,7 @@ pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
 pub use front_door::{NotifySection, SignatureScheme, WebhookSection};
 pub use lock::{ComponentLock, LockedComponent, REGISTRY_SCHEME};
 pub use services::{
-    ExposeSection, MCP_CONCURRENCY_DEFAULT, McpSection, ScheduleSection, SecretReference,
+    ExposeSection, MCP_CONCURRENCY_DEFAULT, McpAsk, McpSection, ScheduleSection, SecretReference,
     SecretSection, SecretValue, VariableValue,
 };
 

@@ -219,6 +219,17 @@ impl Manifest {
                 return Err((at(["people", name, "timeout_s"]), message));
             }
         }
+        for (name, server) in &self.mcp {
+            if let Some(group) = server
+                .asked_group()
+                .filter(|group| !self.people.contains_key(*group))
+            {
+                let message = format!(
+                    "the manifest has no section [people.{group}]; add it, or write `ask = true` to ask the user"
+                );
+                return Err((at(["mcp", name, "ask"]), message));
+            }
+        }
         for (name, agent) in &self.agent {
             let grants = self.agent_grants(agent);
             let mut unknown = grants

@@ -67,6 +67,18 @@ pub struct McpSection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = CONCURRENCY_MAX), extend("default" = MCP_CONCURRENCY_DEFAULT))]
     pub concurrency: Option<u32>,
+    /// Lets the server [ask people](mcp-questions.md): `true` for the user of the flow, or the name of a `[people.NAME]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("examples" = [true, "finance"]))]
+    pub ask: Option<McpAsk>,
+    /// Tools that change nothing until all their questions are answered, as a list of names with `*`. The host calls them again if
+    /// the server no longer waits for an answer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("examples" = [["book"]]))]
+    pub asks_first: Vec<String>,
+    /// True to use at most version 2025-11-25 of the protocol, which some servers need to ask people.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub legacy: bool,
     /// [Confines](tools.md#confined-programs) the program: it can use only these folders, and what it needs to start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("examples" = [[{ "host": "notes", "access": "read" }]]))]
@@ -114,6 +126,34 @@ pub struct McpSection {
     )]
     #[schemars(transform = super::schema::limits(LimitKey::applies_to_capability))]
     pub limits: Limits,
+}
+
+/// The people who answer the questions of an MCP server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "write true, or the name of a [people.NAME]")]
+#[schemars(inline)]
+pub enum McpAsk {
+    /// True for the user of the flow.
+    User(bool),
+    /// The name of a group.
+    Group(String),
+}
+
+impl McpSection {
+    /// True if the server may ask people.
+    #[must_use]
+    pub const fn may_ask(&self) -> bool {
+        !matches!(self.ask, None | Some(McpAsk::User(false)))
+    }
+
+    /// The group that answers instead of the user.
+    #[must_use]
+    pub fn asked_group(&self) -> Option<&str> {
+        match &self.ask {
+            Some(McpAsk::Group(group)) => Some(group),
+            _ => None,
+        }
+    }
 }
 
 fn are_default(limits: &Limits) -> bool {

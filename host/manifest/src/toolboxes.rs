@@ -72,6 +72,17 @@ impl McpSection {
                 self.network.is_some() || self.connect.is_some(),
                 "allow requests with `http`",
             ),
+            (
+                "ask",
+                self.may_ask(),
+                "only a `command` or a `url` can ask people",
+            ),
+            (
+                "asks_first",
+                !self.asks_first.is_empty(),
+                "it cannot ask people",
+            ),
+            ("legacy", self.legacy, "remove this line"),
             ("cwd", self.cwd.is_some(), "it starts in /"),
             ("key", self.key.is_some(), "pass a secret in `env`"),
             (

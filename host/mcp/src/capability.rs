@@ -2,6 +2,8 @@
 
 use crate::accepted::{AcceptedTool, ServerTools};
 use crate::connection::{CallError, Connector};
+use crate::dialog::{Dialog, RoundEnd};
+use crate::elicitation::advised;
 use crate::result::ToolResult;
 use crate::users::Connections;
 use manes_engine::content::pictures::PICTURES;
@@ -11,7 +13,7 @@ use manes_engine::providers::tool_source::{
 };
 use manes_engine::recorded::ends::MAY_HAVE_WRITTEN;
 use manes_engine::scheduling::gate::GatePass;
-use rmcp::model::CallToolResult;
+use manes_policy::grants::Approvers;
 use serde_json::{Map, json};
 use std::sync::Arc;
 
@@ -20,6 +22,8 @@ use std::sync::Arc;
 pub(crate) struct McpTools {
     pub(crate) connections: Arc<Connections>,
     pub(crate) accepted: Arc<ServerTools>,
+    /// The group that answers its questions, if its section names one.
+    pub(crate) approvers: Approvers,
 }
 
 /// Waits for the next turn after a rate limit. Returns false for other errors, and if the limit lasts too long.
@@ -52,13 +56,24 @@ impl ToolSource for McpTools {
     }
 
     async fn call(&self, mut call: ToolCall<'_>, (): &()) -> ToolAnswer {
-        let (connector, called) = match Box::pin(self.call_as_user(&mut call)).await {
+        let Connections { shared, held, .. } = &*self.connections;
+        let (server, section) = (&shared.address.name, &shared.address.section);
+        let mut dialog = Box::new(Dialog::new(&call, section, held, &self.approvers));
+        let (connector, called) = match Box::pin(self.call_as_user(&mut call, &mut dialog)).await {
             Ok(made) => made,
+            Err(lack) if dialog.has_run => {
+                (shared.clone(), Err(CallError::Failed(lack.to_string())))
+            }
             Err(lack) => return Err(ToolError::NoCredential(lack)).into(),
+        };
+        let called = match called {
+            Ok(RoundEnd::Asks(inquiry)) => return Err(ToolError::Asks(inquiry)).into(),
+            Ok(RoundEnd::Result(result)) => Ok(result),
+            Err(error) => Err(error),
         };
         let has_failed = match &called {
             Ok(result) => result.is_error == Some(true),
-            Err(error) => matches!(error, CallError::Failed(_)),
+            Err(error) => dialog.has_run || matches!(error, CallError::Failed(_)),
         };
         let mut notes = Map::new();
         notes.extend(
@@ -67,6 +82,19 @@ impl ToolSource for McpTools {
         let bytes_max =
             usize::try_from(call.guest.journal.subject().call_kib << 10).unwrap_or(usize::MAX);
         let cleaned = |text: String| connector.cleaned(&text);
+        // A program may parse a text that is JSON.
+        let remarked = |text: String| match dialog.remark() {
+            Some(remark) if serde_json::from_str::<serde_json::Value>(&text).is_err() => {
+                format!("{text}\n({remark})")
+            }
+            _ => text,
+        };
+        let explained = |error: String| remarked(advised(error, server, section));
+        notes.extend(
+            dialog
+                .remark()
+                .map(|remark| ("remark".to_owned(), json!(remark))),
+        );
         let result = match called.map(|result| ToolResult::new(result, bytes_max)) {
             Ok(ToolResult {
                 text,
@@ -76,15 +104,15 @@ impl ToolSource for McpTools {
                 notes
                     .extend((!pictures.is_empty()).then(|| (PICTURES.to_owned(), json!(pictures))));
                 match has_failed {
-                    true => Err(ToolError::Failed(cleaned(text))),
+                    true => Err(ToolError::Failed(explained(cleaned(text)))),
                     false => Ok(ToolOutput {
-                        text: cleaned(text),
+                        text: remarked(cleaned(text)),
                         data: data.map(cleaned),
                     }),
                 }
             }
             Err(CallError::Unanswered(why)) => Err(ToolError::Unanswered(why)),
-            Err(error) => Err(ToolError::Unavailable(error.into_text())),
+            Err(error) => Err(ToolError::Unavailable(explained(error.into_text()))),
         };
         ToolAnswer {
             notes,
@@ -98,14 +126,27 @@ impl McpTools {
     async fn call_as_user(
         &self,
         call: &mut ToolCall<'_>,
-    ) -> Result<(Arc<Connector>, Result<CallToolResult, CallError>), NoCredential> {
+        dialog: &mut Dialog<'_>,
+    ) -> Result<(Arc<Connector>, Result<RoundEnd, CallError>), NoCredential> {
+        let answered = call.answered();
+        dialog.has_run = answered.is_some();
         let mut chosen = self.connections.choose(call.user()).await?;
-        let mut called = self.call_tool(&chosen.connector, call).await;
+        if let Some((inquiry, answers)) = answered
+            && let Err(why) = dialog.resume(inquiry, &answers).await
+        {
+            return Ok((chosen.connector, Err(CallError::Failed(why))));
+        }
+        if let Some(connector) = dialog.connector() {
+            // The server has its answer, so no check can refuse the call any more.
+            let called = dialog.run(&connector).await;
+            return Ok((connector, called));
+        }
+        let mut called = self.call_tool(&chosen.connector, call, dialog).await;
         if let Err(CallError::Unauthorized(_)) = called
             && let Some(new) = self.connections.renew(&chosen).await?
         {
             chosen = new;
-            called = self.call_tool(&chosen.connector, call).await;
+            called = self.call_tool(&chosen.connector, call, dialog).await;
         }
         if let (Err(CallError::Unauthorized(why)), true) =
             (&mut called, chosen.connector.is_of_user)
@@ -118,10 +159,11 @@ impl McpTools {
 
     async fn call_tool(
         &self,
-        connector: &Connector,
+        connector: &Arc<Connector>,
         call: &mut ToolCall<'_>,
-    ) -> Result<CallToolResult, CallError> {
-        let (tool, arguments, key, pass) = (call.tool, call.arguments, call.key, &mut call.pass);
+        dialog: &mut Dialog<'_>,
+    ) -> Result<RoundEnd, CallError> {
+        let (tool, pass) = (call.tool, &mut call.pass);
         let mut may_reconnect = !connector.is_of_user;
         let current = loop {
             match connector.list().await {
@@ -145,7 +187,7 @@ impl McpTools {
             )));
         }
         let called = loop {
-            match connector.call(tool, arguments, key).await {
+            match dialog.run(connector).await {
                 Err(CallError::Unauthorized(_)) if std::mem::take(&mut may_reconnect) => {}
                 Err(error) if outwait(pass, &error).await => {}
                 called => break called,

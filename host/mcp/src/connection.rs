@@ -1,17 +1,20 @@
 //! A connection to one MCP server.
 
 use crate::accepted::{AcceptedTool, ServerTools};
+use crate::client::{Asked, Client};
+use crate::elicitation::NO_BACK_CHANNEL;
 use crate::http::{HttpClient, HttpError, RATE_LIMIT};
 use crate::lines::lines;
 use crate::login::Login;
 use futures_util::FutureExt as _;
+use manes_engine::provider::BoxFuture;
 use manes_engine::provider::renewable::Renewable;
 use manes_engine::scheduling::gate::Gate;
 use manes_manifest::{MCP_CONCURRENCY_DEFAULT, Manifest, McpSection, SecretValue, UserValues};
 use manes_process::{CLOSE_TIMEOUT, Confinement, Launch, Network, Program};
 use rmcp::model::{
-    CallToolRequestParams, CallToolResponse, CallToolResult, ClientCapabilities, ClientConfig,
-    Implementation, MetaObject, ProtocolVersion, RequestMetaObject,
+    CallToolRequestParams, CallToolResponse, CallToolResult, ClientRequest, InputRequiredResult,
+    PingRequest, ProtocolVersion,
 };
 use rmcp::service::{ClientInitializeError, RoleClient, RunningService, ServiceError};
 use rmcp::transport::auth::AuthClient;
@@ -24,25 +27,18 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard, mpsc};
 use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
 /// Time for a server to start and to list its tools. Some servers first install themselves.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for which an answer waits for a sign that its server has gone.
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after which a server lists its tools again.
 const TOOLS_AGE_MAX: Duration = Duration::from_secs(60);
 /// The least time for which calls wait behind a rate limit. Most limits count the requests of a minute.
 const PATIENCE_MIN: Duration = Duration::from_secs(120);
-/// The key of a call in its metadata. It is the same if the host repeats the call.
-const KEY: &str = "manes/key";
-
-/// The description of Manes for servers.
-fn this_client() -> ClientConfig {
-    let program = Implementation::new("manes", env!("CARGO_PKG_VERSION"));
-    ClientConfig::new(ClientCapabilities::default(), program)
-        .with_protocol_version(ProtocolVersion::LATEST_WITH_INITIALIZE)
-}
 
 const NOT_RUNNING: &str = "it does not answer; is it running?";
 const WRONG_CREDENTIAL: &str = "it does not accept the credential; `key` in its section names a [secret.NAME], and `manes tools --login NAME` logs in with OAuth";
@@ -165,6 +161,9 @@ impl ServerAddress {
 
     /// Connects with the newest version of the protocol that the server knows.
     async fn connect(&self) -> Result<Connection, String> {
+        if self.section.legacy {
+            return self.connect_with(ClientLifecycleMode::Initialize).await;
+        }
         let newest = ClientLifecycleMode::Auto {
             preferred_versions: vec![ProtocolVersion::V_2026_07_28],
             legacy_version: Some(ProtocolVersion::LATEST_WITH_INITIALIZE),
@@ -180,6 +179,8 @@ impl ServerAddress {
     }
 
     async fn connect_with(&self, mode: ClientLifecycleMode) -> Result<Connection, String> {
+        let (client, questions) = Client::new(&self.name, self.section.may_ask());
+        let questions = Arc::new(Mutex::new(questions));
         if let Some(url) = &self.section.url {
             let http = manes_tls::http_client()
                 .default_headers(self.headers.clone())
@@ -194,7 +195,7 @@ impl ServerAddress {
                 Some(login) => login.resume().await.map_err(|error| error.to_string())?,
                 None => None,
             };
-            let (http, client) = (HttpClient(http), this_client());
+            let http = HttpClient(http);
             let serving = match tokens {
                 Some(tokens) => client
                     .serve_with_lifecycle(
@@ -216,17 +217,14 @@ impl ServerAddress {
             return Ok(Connection {
                 service: service.map_err(|_| late())?.map_err(refusal)?,
                 program: None,
+                questions,
                 is_broken: AtomicBool::default(),
                 tools: Mutex::default(),
             });
         }
         let (program, output, input) = Program::start(&self.launch)?;
         let pipes = (StreamReader::new(lines(output)), input);
-        let started = timeout(
-            START_TIMEOUT,
-            this_client().serve_with_lifecycle(pipes, mode),
-        )
-        .await;
+        let started = timeout(START_TIMEOUT, client.serve_with_lifecycle(pipes, mode)).await;
         match started
             .map_err(|_| late())
             .and_then(|service| service.map_err(refusal))
@@ -234,6 +232,7 @@ impl ServerAddress {
             Ok(service) => Ok(Connection {
                 service,
                 program: Some(program),
+                questions,
                 is_broken: AtomicBool::default(),
                 tools: Mutex::default(),
             }),
@@ -252,7 +251,8 @@ fn late() -> String {
 /// An open connection.
 #[derive(Debug)]
 struct Connection {
-    service: RunningService<RoleClient, ClientConfig>,
+    service: RunningService<RoleClient, Client>,
+    questions: Arc<Mutex<mpsc::Receiver<Asked>>>,
     program: Option<Program>,
     /// True after a request has failed on its way.
     is_broken: AtomicBool,
@@ -260,7 +260,14 @@ struct Connection {
     tools: Mutex<Option<(Instant, Arc<ServerTools>)>>,
 }
 
+/// The right to use a connection alone, and to take its questions.
+type Lease = OwnedMutexGuard<mpsc::Receiver<Asked>>;
+
 impl Connection {
+    fn is_usable(&self) -> bool {
+        !self.service.is_transport_closed() && !self.is_broken.load(Ordering::Relaxed)
+    }
+
     /// Ends the server.
     async fn close(mut self) {
         let _ended = self.service.close_with_timeout(CLOSE_TIMEOUT).await;
@@ -276,6 +283,8 @@ impl Connection {
                 let why = error.message.into_owned();
                 return match error.data.as_ref().and_then(|data| data.get(RATE_LIMIT)) {
                     Some(ms) => CallError::Limited(why, ms.as_u64().map(Duration::from_millis)),
+                    // The tool has run up to its question.
+                    None if why.contains(NO_BACK_CHANNEL) => CallError::Failed(why),
                     // With these codes, JSON-RPC refuses a request before it runs.
                     None if matches!(error.code.0, -32700 | -32602..=-32600) => {
                         CallError::Refused(why)
@@ -362,6 +371,8 @@ pub(crate) struct Connector {
     current: Renewable<ServerAddress>,
     pub(crate) gate: Gate,
     open: Mutex<Option<Arc<Connection>>>,
+    /// The connections for calls that cannot share `open`.
+    further: Mutex<Vec<Arc<Connection>>>,
     /// True if it has the credentials of one user, which it cannot renew itself.
     pub(crate) is_of_user: bool,
 }
@@ -377,6 +388,7 @@ impl Connector {
             address,
             current,
             open: Mutex::default(),
+            further: Mutex::default(),
             is_of_user: false,
         }
     }
@@ -395,6 +407,7 @@ impl Connector {
             current,
             gate: self.gate.clone(),
             open: Mutex::default(),
+            further: Mutex::default(),
             is_of_user: true,
         }
     }
@@ -416,11 +429,13 @@ impl Connector {
 
     async fn connection(&self) -> Result<Arc<Connection>, CallError> {
         let mut open = self.open.lock().await;
-        if let Some(connection) = open.as_ref().filter(|open| {
-            !open.service.is_transport_closed() && !open.is_broken.load(Ordering::Relaxed)
-        }) {
+        if let Some(connection) = open.as_ref().filter(|open| open.is_usable()) {
             return Ok(connection.clone());
         }
+        Ok(open.insert(Box::pin(self.connect()).await?).clone())
+    }
+
+    async fn connect(&self) -> Result<Arc<Connection>, CallError> {
         let address = self.current.get();
         let mut connected = address.connect().await;
         if connected.is_err()
@@ -439,9 +454,7 @@ impl Connector {
                 false => CallError::Refused(text),
             }
         })?;
-        let connection = Arc::new(connection);
-        *open = Some(connection.clone());
-        Ok(connection)
+        Ok(Arc::new(connection))
     }
 
     /// The tools that the server has now. A list counts for a minute.
@@ -487,45 +500,144 @@ impl Connector {
         Ok(tools)
     }
 
-    /// Calls a tool. `key` is the same if the host repeats the call.
+    /// A connection on which no other call runs, with its questions. A request of a server does not name the call that it belongs
+    /// to, so on a shared connection, one user could get the question of another.
+    async fn lease(&self, first: Arc<Connection>) -> Result<(Arc<Connection>, Lease), CallError> {
+        let take = |connection: &Arc<Connection>| {
+            let mut lease = connection.questions.clone().try_lock_owned().ok()?;
+            // These belong to no running call.
+            while lease.try_recv().is_ok() {}
+            connection.is_usable().then(|| (connection.clone(), lease))
+        };
+        let mut further = self.further.lock().await;
+        further.retain(|connection| connection.is_usable());
+        if let Some(free) = take(&first).or_else(|| further.iter().find_map(take)) {
+            return Ok(free);
+        }
+        drop(further);
+        let new = Box::pin(self.connect()).await?;
+        let lease = new.questions.clone().lock_owned().await;
+        self.further.lock().await.push(new.clone());
+        Ok((new, lease))
+    }
+
+    /// Prepares one request to a tool. [`SentCall::next`] sends it.
     pub(crate) async fn call(
-        &self,
-        tool: &str,
-        arguments: &str,
-        key: &str,
-    ) -> Result<CallToolResult, CallError> {
+        self: &Arc<Self>,
+        params: CallToolRequestParams,
+    ) -> Result<SentCall, CallError> {
         let connection = self.connection().await?;
-        let mut params = CallToolRequestParams::new(tool.to_owned());
-        params.arguments = serde_json::from_str(arguments).unwrap_or_default();
-        let mut meta = MetaObject::new();
-        meta.insert(KEY.to_owned(), Json::String(key.to_owned()));
-        params.meta = Some(RequestMetaObject(meta));
-        let patience = Duration::from_secs(self.address.section.timeout_s);
-        // If the time is over, the dropped request is cancelled.
-        let answer = timeout(patience, connection.service.call_tool_once(params)).await;
-        let seconds = self.address.section.timeout_s;
-        let name = &self.address.name;
-        let late = |_| {
-            CallError::Unanswered(format!(
-                "no answer within {seconds} seconds; if the tool needs longer, raise `timeout_s` in [mcp.{name}]"
-            ))
+        let server = connection.service.peer_info();
+        let sends_requests = server.is_none_or(|server| server.protocol_version.has_initialize());
+        let (connection, lease) = match sends_requests && self.address.section.may_ask() {
+            true => self
+                .lease(connection)
+                .await
+                .map(|(own, lease)| (own, Some(lease)))?,
+            false => (connection, None),
         };
-        let failure = match answer.map_err(late)? {
-            Ok(CallToolResponse::Complete(result)) => return Ok(result),
-            Ok(_) => CallError::Refused(
-                "the server asks for further input, which is not supported".to_owned(),
-            ),
-            Err(error) => connection.failure(error).await,
-        };
-        let cleaned = |why: &str| format!("the MCP server {name}: {}", self.cleaned(why));
-        Err(failure.with_text(cleaned))
+        let peer = connection.service.peer().clone();
+        Ok(SentCall {
+            response: async move { peer.call_tool_once(params).await }.boxed(),
+            connector: self.clone(),
+            connection,
+            lease,
+        })
     }
 
     /// Ends the server.
     pub(crate) async fn close(&self) {
-        let connection = self.open.lock().await.take().and_then(Arc::into_inner);
-        if let Some(connection) = connection {
-            connection.close().await;
+        let mut all = std::mem::take(&mut *self.further.lock().await);
+        all.extend(self.open.lock().await.take());
+        let closing = all
+            .into_iter()
+            .filter_map(Arc::into_inner)
+            .map(Connection::close);
+        futures_util::future::join_all(closing).await;
+    }
+}
+
+/// What a server says next about a call.
+pub(crate) enum Reply {
+    Result(CallToolResult),
+    /// The request has ended, and the server expects another one.
+    InputRequired(InputRequiredResult),
+    /// The same, after the user has opened these pages: the error -32042.
+    Links(Vec<Json>),
+    /// The request stays open until the server gets an answer.
+    Asked(Asked),
+}
+
+/// A request to a tool. Dropping it cancels the request.
+pub(crate) struct SentCall {
+    response: BoxFuture<'static, Result<CallToolResponse, ServiceError>>,
+    pub(crate) connector: Arc<Connector>,
+    connection: Arc<Connection>,
+    lease: Option<Lease>,
+}
+
+impl SentCall {
+    /// Waits for the server, each time for the whole time limit. Only [`Reply::Asked`] is followed by another reply.
+    pub(crate) async fn next(&mut self) -> Result<Reply, CallError> {
+        let ServerAddress { name, section, .. } = &*self.connector.address;
+        let (seconds, lease) = (section.timeout_s, &mut self.lease);
+        let response = tokio::select! {
+            biased;
+            response = &mut self.response => response,
+            Some(asked) = async { lease.as_mut()?.recv().await } => return Ok(Reply::Asked(asked)),
+            () = tokio::time::sleep(Duration::from_secs(seconds)) => {
+                return Err(CallError::Unanswered(format!(
+                    "no answer within {seconds} seconds; if the tool needs longer, raise `timeout_s` in [mcp.{name}]"
+                )));
+            }
+        };
+        if let Ok(_) | Err(ServiceError::McpError(_)) = response {
+            self.lease = None;
+        }
+        let failure = match response {
+            Ok(CallToolResponse::Complete(result)) => return Ok(Reply::Result(result)),
+            Ok(CallToolResponse::InputRequired(result)) => return Ok(Reply::InputRequired(result)),
+            Ok(_) => CallError::Failed("it answers with a task, which is not supported".to_owned()),
+            Err(error) => match links(&error) {
+                Some(links) => return Ok(Reply::Links(links.clone())),
+                None => self.connection.failure(error).await,
+            },
+        };
+        Err(failure
+            .with_text(|why| format!("the MCP server {name}: {}", self.connector.cleaned(why))))
+    }
+
+    /// False if an answer can no longer reach the tool. After sending the answer, the host could not tell whether it has.
+    pub(crate) async fn is_open(&mut self) -> bool {
+        let mut ended = None;
+        if self.connection.program.is_none() {
+            let ping = ClientRequest::PingRequest(PingRequest::default());
+            let pinged = timeout(PING_TIMEOUT, self.connection.service.send_request(ping)).await;
+            if let Ok(Err(error @ ServiceError::TransportSend(_))) = pinged {
+                ended = Some(Err(error));
+            }
+        }
+        let Some(response) = (&mut self.response).now_or_never().or(ended) else {
+            return self.connection.is_usable();
+        };
+        self.response = std::future::ready(response).boxed();
+        false
+    }
+}
+
+impl Drop for SentCall {
+    fn drop(&mut self) {
+        // The tool may still run, and the next call would get its questions.
+        if self.lease.is_some() {
+            self.connection.is_broken.store(true, Ordering::Relaxed);
         }
     }
+}
+
+fn links(error: &ServiceError) -> Option<&Vec<Json>> {
+    let ServiceError::McpError(error) = error else {
+        return None;
+    };
+    let links = error.data.as_ref()?.get("elicitations")?.as_array();
+    links.filter(|links| error.code.0 == -32042 && !links.is_empty())
 }

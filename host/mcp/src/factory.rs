@@ -82,7 +82,13 @@ impl McpFactory {
         };
         let mut identity = serde_json::to_vec(&(section, &*accepted)).unwrap_or_default();
         identity.extend(connections.credentials.version().bytes());
+        let mut approvers = manifest.people.clone();
+        approvers.retain(|group, _| section.asked_group() == Some(group));
+        if !approvers.is_empty() {
+            identity.extend(serde_json::to_vec(&approvers).unwrap_or_default());
+        }
         let tools = McpTools {
+            approvers,
             connections: connections.clone(),
             accepted,
         };

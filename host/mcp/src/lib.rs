@@ -5,6 +5,10 @@
 //! | `factory` | creates a capability for each `[mcp.NAME]` of a manifest |
 //! | `capability` | answers the calls of `manes:tools/toolbox` |
 //! | `connection` | starts and confines a server, or connects to one, and ends it |
+//! | `client` | describes Manes to a server, and takes its requests |
+//! | `dialog` | the rounds of a call whose server asks people |
+//! | `elicitation` | the questions and answers in the form of the protocol |
+//! | `held` | the calls that stay open while a person thinks |
 //! | `users` | chooses the connection of a call: the shared one, or that of its user |
 //! | `login` | OAuth |
 //! | `accepted` | the tools that the operator has accepted |
@@ -15,8 +19,12 @@
 
 mod accepted;
 mod capability;
+mod client;
 mod connection;
+mod dialog;
+mod elicitation;
 mod factory;
+mod held;
 mod http;
 mod lines;
 mod login;

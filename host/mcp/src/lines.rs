@@ -1,5 +1,6 @@
 //! Reads the messages of a server line by line, and repairs them before they are parsed.
 
+use crate::elicitation::wrap_schema;
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use manes_engine::content::json_text::{protected, repaired, without_nan};
@@ -40,7 +41,7 @@ fn readable(line: &str) -> String {
     } else {
         0
     });
-    let is_whole = json.contains("\"result\"");
+    let is_whole = json.contains("\"result\"") || json.contains("\"requestedSchema\"");
     let json = without_nan(json);
     let json = if json.contains("\"structuredContent\"") {
         protected(&json)
@@ -56,8 +57,12 @@ fn readable(line: &str) -> String {
     }
 }
 
-/// Gives each tool a schema, and turns each block of a result that the protocol does not have into a text.
+/// Protects the schemas of forms, gives each tool a schema, and turns each block of a result that the protocol does not have into a text.
 pub(crate) fn repair(message: &mut Json) {
+    wrap_schema(message);
+    if let Some(Json::Object(requests)) = message.pointer_mut("/result/inputRequests") {
+        requests.values_mut().for_each(wrap_schema);
+    }
     for tool in items(message, "/result/tools").filter_map(Json::as_object_mut) {
         if !tool.get("inputSchema").is_some_and(Json::is_object) {
             tool.insert("inputSchema".to_owned(), json!({ "type": "object" }));

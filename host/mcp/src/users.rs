@@ -2,6 +2,7 @@
 
 use crate::accepted::ServerTools;
 use crate::connection::{Connector, ServerAddress};
+use crate::held::HeldCalls;
 use manes_engine::provider::per_user::{ActingUser, PerUser};
 use manes_engine::provider::user_secret::NoCredential;
 use manes_manifest::{Manifest, McpSection, UserCredentials, UserValues};
@@ -18,6 +19,7 @@ pub(crate) struct Connections {
     /// It has no credential of a user. If users have their own, it only lists tools.
     pub(crate) shared: Arc<Connector>,
     pub(crate) credentials: UserCredentials,
+    pub(crate) held: HeldCalls,
     /// A connection ends its session when it is dropped.
     of_users: PerUser<Mutex<Option<Arc<Connector>>>>,
 }
@@ -48,6 +50,7 @@ impl Connections {
                 manifest, name, &shared, home,
             )?)),
             credentials,
+            held: HeldCalls::default(),
             of_users: PerUser::new(USERS_MAX),
         })
     }
@@ -125,5 +128,7 @@ impl Connections {
             all.extend(known.lock().await.take());
         }
         futures_util::future::join_all(all.iter().map(|connector| connector.close())).await;
+        // This kills their programs. A tool might take the end of its input for an answer.
+        self.held.clear();
     }
 }
