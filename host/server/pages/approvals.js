@@ -2,6 +2,7 @@
 import { html, repeat } from './vendor/lit.js';
 import { getText, post, readsAll, store } from './api.js';
 import { here } from './address.js';
+import { askedInput, inputFields, inputValues } from './input.js';
 import { Page } from './page.js';
 import { exactJson, inert, json, object, singleValues } from './value.js';
 import { clock, headline, many, short } from './words.js';
@@ -9,7 +10,7 @@ import { clock, headline, many, short } from './words.js';
 /**
  * @typedef {{needs: number, keys: Record<string, string>}} Group
  * @typedef {{about: string, arguments: unknown, origins: Record<string, string | null>, people: Record<string, Group>, until: string,
- *   answers: {by: string}[], leaf: string}} Question
+ *   answers: {by: string}[], leaf: string, input: import('./input.js').Input | null}} Question
  * @typedef {{id: string, activation: string, agent: string, flow: string, user: string | null, source: string, request: string | null,
  *   time: string, message: string, question: Question | null, conversation?: Message[]}} Letter
  * @typedef {{role: string, text: string, later: boolean}} Message
@@ -60,7 +61,9 @@ function changedArguments(question, form) {
 }
 
 /** Why this browser cannot answer. Empty if it can. @param {Question} question */
-function obstacle({ people, leaf }) {
+function obstacle({ input, people, leaf }) {
+  // Only the host knows whether this client has started the flow.
+  if (input?.for_user) return '';
   const groups = Object.entries(people);
   if (groups.some(([, { keys }]) => Object.keys(keys).length)) return `This approval needs a personal signature. Run manes answer ${short(leaf)} on the machine that has your key.`;
   /** @type {string[]} */
@@ -105,8 +108,10 @@ class Approvals extends Page {
     if (!question) {
       return html`<section class="question">${head}<h2>${agent} needs a decision</h2><p>${inert(message)}</p><p><code>manes answer ${short(id)}</code></p></section>`;
     }
-    return html`<section class="question">${head}<h2>${agent} wants to call <code>${inert(question.about)}</code></h2>
-      ${askedCall(question, user)}<p class="dim">Needs an approval ${askedPeople(question)}.</p>
+    const about = html`<code>${inert(question.about)}</code>`;
+    const title = question.input ? html`<h2>${about} asks</h2>${askedInput(question.input)}` : html`<h2>${agent} wants to call ${about}</h2>`;
+    return html`<section class="question">${head}${title}
+      ${askedCall(question, user)}<p class="dim">Needs an ${question.input ? 'answer' : 'approval'} ${askedPeople(question)}.</p>
       ${obstacle(question) ? html`<p>${obstacle(question)}</p>` : this.form(letter, question)}</section>`;
   }
 
@@ -123,14 +128,16 @@ class Approvals extends Page {
     const touch = (event) => { event.target.dataset.touched = 'yes'; };
     /** @param {[string, unknown]} field */
     const input = ([name, value]) => html`<label>${inert(name)} <textarea rows="1" .value=${typeof value === 'string' ? value : json(value)} @input=${touch}></textarea></label>`;
-    const label = { change: 'Approve with these values', refuse: 'Refuse the call', approve: 'Approve' }[mode ?? 'approve'];
+    const labels = question.input ? { refuse: 'Decline to answer', approve: 'Continue' } : { refuse: 'Refuse the call', approve: 'Approve' };
+    const label = { change: 'Approve with these values', ...labels }[mode ?? 'approve'];
     return html`<form @submit=${(/** @type {SubmitEvent & {target: HTMLFormElement}} */ event) => this.answer(event, letter, question)}>
+      ${question.input && !mode ? inputFields(question.input) : ''}
       ${mode === 'change' ? fieldsOf(question).map(input) : ''}
       ${mode === 'refuse' ? html`<label>Reason, which the agent gets <input name="reason"></label>` : ''}
       <label>Your name, for the ledger${store.token ? ', if you share your token' : ''} <input name="by" autocomplete="name" .value=${localStorage.getItem(NAME) ?? ''} ?required=${!store.token}></label>
       ${this.errors.has(letter.id) ? html`<p class="bad" role="alert">${inert(this.errors.get(letter.id))}</p>` : ''}
       <div class="acts"><button class="act main ${mode ?? ''}" ?disabled=${this.isSending}>${label}</button>
-        ${mode ? opener('Back') : [fieldsOf(question).length ? opener('Change', 'change') : '', opener('Refuse', 'refuse')]}</div></form>`;
+        ${mode ? opener('Back') : [fieldsOf(question).length && !question.input ? opener('Change', 'change') : '', opener('Refuse', 'refuse')]}</div></form>`;
   }
 
   /** @param {SubmitEvent & {target: HTMLFormElement}} event @param {Letter} letter @param {Question} question */
@@ -142,11 +149,12 @@ class Approvals extends Page {
     this.isSending = true;
     this.requestUpdate();
     try {
-      const args = mode === 'change' ? changedArguments(question, form) : undefined;
+      const values = question.input?.schema && !mode ? inputValues(question.input, fields) : undefined;
+      const args = mode === 'change' ? changedArguments(question, form) : values;
       const decision = mode === 'refuse' ? 'refuse' : 'approve';
       await post(`decisions/${activation}`, { decision, question: question.leaf, arguments: args, reason: fields.get('reason') ?? '', by });
       if (by) localStorage.setItem(NAME, by);
-      this.decided.set(id, `You have ${decision}d ${inert(question.about)}${args ? ` with ${inert(args)}` : ''}.`);
+      this.decided.set(id, `You have ${question.input && !mode ? 'answered' : `${decision}d`} ${inert(question.about)}${args ? ` with ${inert(args)}` : ''}.`);
     } catch (error) {
       this.errors.set(id, error instanceof Error ? error.message : String(error));
     }

@@ -27,8 +27,9 @@ export function apply(lines, event) {
     const text = `${name} ${brief(event.arguments, 70)} → ${status === 'failed' && result ? 'failed: ' : ''}${brief(result ?? status, 70)}`;
     lines.set(`c${event.call}`, { kind: `call ${status}`, text, details: { agent, arguments: event.arguments, result } });
   } else if (event.type === 'approval') {
-    const { about, question } = event;
-    lines.set(question, { kind: 'waits', about, text: `${about} waits for an approval.`, link: `/approvals/${short(question)}` });
+    const { about, input, question } = event;
+    const text = input ? `${about} asks: ${input.message}` : `${about} waits for an approval.`;
+    lines.set(question, { kind: 'waits', about, text, link: `/approvals/${short(question)}` });
   } else if (event.type === 'answer') {
     const decision = event.by ? `${event.approved ? 'Approved' : 'Refused'} by ${event.by}` : 'Nobody has answered in time';
     lines.set(event.question, { kind: 'note', text: `${decision}: ${lines.get(event.question)?.about}` });
