@@ -1,7 +1,7 @@
 # Scenarios of the MCP conformance suite that Manes does not pass, with the reasons.
 
 client:
-  # A server cannot ask the user for input: an agent runs without a user. The host refuses such requests.
+  # `client.py` runs without a person, so its section does not let the server ask.
   - elicitation-sep1034-client-defaults
 
   # A server gets the credential that the manifest names. Manes does not log in with OAuth.

@@ -17,6 +17,7 @@ mod failures;
 mod forks;
 mod mcp;
 mod mcp_errors;
+mod mcp_questions;
 mod mcp_server;
 pub(crate) mod mock;
 mod outside;
