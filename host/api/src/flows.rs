@@ -238,6 +238,12 @@ pub struct FlowView {
     /// Tokens of language models, of requests and answers.
     #[serde(default)]
     pub tokens: u64,
+    /// Tokens of the requests that models have answered, including cached ones. Erased calls do not count.
+    #[serde(default)]
+    pub input_tokens: u64,
+    /// The part of `input_tokens` that providers have read from their caches.
+    #[serde(default)]
+    pub cached_tokens: u64,
     /// Money for language models, in millionths of a US dollar.
     #[serde(default)]
     pub cost: u64,

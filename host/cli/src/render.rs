@@ -193,13 +193,21 @@ pub(crate) fn flow(view: &FlowView, calls: bool, style: Style) -> String {
         other => style.bad(other),
     };
     let elapsed: u64 = view.activations.iter().map(|a| a.elapsed_ns).sum();
+    let share = view
+        .cached_tokens
+        .saturating_mul(100)
+        .checked_div(view.input_tokens);
+    let cached = share
+        .filter(|_| view.cached_tokens > 0)
+        .map(|share| format!("  {share} % of the input cached"))
+        .unwrap_or_default();
     let used = match (view.tokens, view.cost) {
         (0, 0) => String::new(),
         (tokens, 0) => format!("  {tokens} tokens"),
         (tokens, cost) => format!("  {tokens} tokens  {}", dollars(cost)),
     };
     out.push(format!(
-        "flow {}  {status}  {}  {}{used}",
+        "flow {}  {status}  {}  {}{used}{cached}",
         style.name(&view.flow.to_string()),
         count(view.activations.len() as u64, "activation"),
         duration(elapsed)

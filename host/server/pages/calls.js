@@ -1,7 +1,7 @@
 // Recorded calls in the words of people: a tool by its name, and a question to a model as a conversation.
 import { html } from './vendor/lit.js';
 import { brief, inert, value } from './value.js';
-import { count } from './words.js';
+import { cachedShare, count } from './words.js';
 
 /** `wasi:io/streams@0.2#[method]input-stream.read` as the interface and the usual name of the function. */
 export function functionName(text) {
@@ -82,7 +82,7 @@ export function conversation(call) {
   const used = usage && `${count(usage.input)} tokens read, ${count(usage.output)} written${cost ? `, $${(Number(cost) / 1e6).toFixed(4)}` : ''}`;
   return html`<h3>Answer</h3>
     ${turn ? html`<ol class="talk">${said('assistant', turn.text, turn.calls)}</ol>` : value(call.status === 'open' ? 'The model has not answered yet.' : call.outcome)}
-    ${used ? html`<p class="dim">${used}</p>` : ''}
+    ${used ? html`<p class="dim">${used}${usage.cached ? `, ${cachedShare(usage.cached, usage.input)}` : ''}</p>` : ''}
     <h3>Conversation</h3><ol class="talk">${messages.map(message)}</ol>
     <details><summary>Tools and settings</summary>${value(given)}</details>`;
 }

@@ -8,6 +8,9 @@ export const size = (bytes) => (bytes < 1024 ? `${bytes} B` : `${(bytes / 1024).
 /** An amount in millionths of a dollar. */
 export const money = (cost) => `$${(cost / 1e6).toFixed(cost && cost < 1_000_000 ? 4 : 2)}`;
 
+/** The share of a model's input that came from a cache. @param {number} cached @param {number} input @returns {string} */
+export const cachedShare = (cached, input) => `${Math.floor((Number(cached) * 100) / Number(input))} % of the input cached`;
+
 /** A duration in nanoseconds. */
 export function duration(ns) {
   const ms = ns / 1e6;

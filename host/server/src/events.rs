@@ -368,12 +368,12 @@ async fn outcome(
     sight: &Sight,
 ) -> Result<FlowOutcome, RouteError> {
     let SubmissionReceipt { flow, index, .. } = *receipt;
-    let read = move |ledger: &_| -> Result<(FlowRecord, [u64; 2]), RouteError> {
+    let read = move |ledger: &_| -> Result<(FlowRecord, [[u64; 2]; 2]), RouteError> {
         let mut record = match known {
             Some(known) => query::gather_from(ledger, flow, index, known)?,
             None => query::gather(ledger, flow)?,
         };
-        let used = query::used(&record);
+        let used = [query::used(&record), query::model_input(&record)];
         for attempt in &mut record.attempts {
             let calls = attempt.calls.iter();
             let denied = calls.clone().filter(|call| call.envelope.is_denied());
@@ -387,10 +387,11 @@ async fn outcome(
         }
         Ok((record, used))
     };
-    let (mut record, used) = ledger.run(read).await?;
+    let (mut record, [used, input]) = ledger.run(read).await?;
     sight.choose_answers(&mut record);
     let mut flow = query::view(flow, &record);
     [flow.tokens, flow.cost] = used;
+    [flow.input_tokens, flow.cached_tokens] = input;
     for attempt in &mut flow.activations {
         for call in &mut attempt.calls {
             call.args = None;

@@ -127,6 +127,7 @@ pub(crate) async fn show(
         let mut record = query::gather(ledger, flow)?;
         client.sight.choose_answers(&mut record);
         let [tokens, cost] = query::used(&record);
+        let [input_tokens, cached_tokens] = query::model_input(&record);
         if calls == Some(false) {
             for attempt in &mut record.attempts {
                 attempt.calls.clear();
@@ -134,6 +135,8 @@ pub(crate) async fn show(
         }
         let mut view = FlowView {
             tokens,
+            input_tokens,
+            cached_tokens,
             cost,
             ..query::view(flow, &record)
         };

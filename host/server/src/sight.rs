@@ -213,6 +213,8 @@ impl Sight {
             flow.activations.clear();
             flow.scores.retain(|score| score.by == CUSTOMER);
             flow.cost = 0;
+            // The cache could reveal what other customers have asked.
+            flow.cached_tokens = 0;
         }
     }
 

@@ -41,5 +41,5 @@ pub use search::GOOD_SCORE;
 pub use select::{FlowSelection, select, threads};
 pub use subscriptions::Subscriptions;
 pub use usage::{SLOT_MIN, UsageCounter, UsageSums};
-pub use view::{flow_summary, flows, used, view};
+pub use view::{flow_summary, flows, model_input, used, view};
 pub use waits::waits;

@@ -228,11 +228,14 @@ pub fn view(flow: FlowId, record: &FlowRecord) -> FlowView {
         .map(|entry| event(entry, &about, begin))
         .collect();
     let [tokens, cost] = used(record);
+    let [input_tokens, cached_tokens] = model_input(record);
     FlowView {
         flow,
         time: manes_engine::content::time::rfc3339(begin),
         status: status.into(),
         tokens,
+        input_tokens,
+        cached_tokens,
         cost,
         workflow: record.attempts.first().and_then(workflow),
         fork: record.notes.iter().rev().find_map(fork),
@@ -274,6 +277,28 @@ pub fn used(record: &FlowRecord) -> [u64; 2] {
         [
             tokens + call.envelope.tokens.unwrap_or_default(),
             cost + call.envelope.cost.unwrap_or_default(),
+        ]
+    })
+}
+
+/// The tokens that models have read in a flow, and the cached ones among them. A reused answer is not charged, and does not count.
+#[must_use]
+pub fn model_input(record: &FlowRecord) -> [u64; 2] {
+    let calls = record.attempts.iter().flat_map(|attempt| &attempt.calls);
+    let charged = calls.filter(|call| {
+        call.envelope.kind() == RecordKind::Outcome && call.envelope.tokens.is_some()
+    });
+    let counts = charged.filter_map(|call| {
+        let usage = CallBody::of(call)?.notes?.get("usage")?.to_json();
+        Some([
+            usage.get("input")?.as_u64()?,
+            usage.get("cached")?.as_u64()?,
+        ])
+    });
+    counts.fold([0, 0], |[all, known], [input, cached]| {
+        [
+            all.saturating_add(input),
+            known.saturating_add(cached.min(input)),
         ]
     })
 }
