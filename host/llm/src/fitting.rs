@@ -3,12 +3,13 @@
 //! Servers name neither the file nor a size in bytes, so the host tries. It remembers the result for one attempt only, and no
 //! conversation changes what another one sends.
 
+mod ids;
 mod plan;
 
 pub(crate) use plan::{Passage, Plan, Speaker};
 
 use crate::error::EndpointError;
-use crate::types::{Attachment, FileContent, Message, Request};
+use crate::types::{Attachment, FileContent, Message, Request, Usage};
 use serde_json::{Value as Json, json};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -18,6 +19,8 @@ const USUAL_PICTURES: [&str; 4] = ["image/png", "image/jpeg", "image/gif", "imag
 const USUAL_BYTES_MAX: usize = 5 << 20;
 /// The least number of bytes by which the room shrinks.
 const STEP_BYTES: usize = 256;
+/// Number of times that an answer gets more room.
+const CUTS_MAX: usize = 3;
 
 /// Selects files by their age and content.
 type Suspicion<'a> = &'a dyn Fn(usize, &Attachment) -> bool;
@@ -33,6 +36,8 @@ pub(crate) struct Fitting {
     refused: BTreeSet<String>,
     /// The sets of further files that this request has left out. The last one is current.
     tried: Vec<BTreeSet<String>>,
+    /// True if the server has refused the ids of calls.
+    replaces_ids: bool,
 }
 
 impl Fitting {
@@ -51,19 +56,57 @@ impl Fitting {
         {
             next.tried.push(files);
         } else if error.is_context_full() || error.status == Some(413) {
-            let passages = passages(request);
-            let sent = self
-                .plan(request, &passages)
-                .bytes
-                .min(self.room.unwrap_or(usize::MAX));
-            next.room = Some(0);
-            let least = next.plan(request, &passages).bytes;
-            (sent > least).then_some(())?;
-            next.room = Some(sent.midpoint(least).saturating_sub(STEP_BYTES));
+            next.room = Some(self.less_room(request)?);
         } else {
             return None;
         }
         Some(next)
+    }
+
+    /// What to try after an answer was cut off below its `limit`, which suggests that it has reached the end of the context.
+    /// `earlier` are the tokens of the answers that were cut off before. `None` if more room cannot help.
+    pub(crate) fn after_cut(
+        &self,
+        request: &Request,
+        usage: &Usage,
+        limit: u32,
+        earlier: &[u64],
+    ) -> Option<Self> {
+        let tokens = usage.output;
+        // A server may have a lower limit of its own. That is a round number, or at least the same one each time.
+        let is_limit = tokens >= u64::from(limit) * 9 / 10
+            || [1000, 1024]
+                .iter()
+                .any(|unit| tokens > 0 && tokens.is_multiple_of(*unit))
+            || earlier.last().is_some_and(|last| tokens <= *last);
+        (self.shortens_texts && !is_limit && earlier.len() < CUTS_MAX).then_some(())?;
+        Some(Self {
+            room: Some(self.less_room(request)?),
+            ..self.clone()
+        })
+    }
+
+    /// The next room to try. `None` if the request cannot lose more.
+    fn less_room(&self, request: &Request) -> Option<usize> {
+        let passages = passages(request);
+        let sent = self
+            .plan(request, &passages)
+            .bytes
+            .min(self.room.unwrap_or(usize::MAX));
+        let tightest = Self {
+            room: Some(0),
+            ..self.clone()
+        }
+        .plan(request, &passages);
+        (sent > tightest.bytes).then_some(())?;
+        // Each turn of a thread searches anew. With powers of two, it finds the same room as the turn before.
+        let fixed = plan::instruction_bytes(&passages);
+        let round = sent.saturating_sub(fixed).next_power_of_two() / 2;
+        let is_thread = tightest.first_message > 0 && tightest.bytes <= fixed + round / 2;
+        Some(match is_thread {
+            true => fixed + round,
+            false => sent.midpoint(tightest.bytes).saturating_sub(STEP_BYTES),
+        })
     }
 
     /// The next files to leave out. A bad one should cost no good one, least of all the one about which the user asks now.
@@ -116,7 +159,7 @@ impl Fitting {
 
     /// False if the request is sent as the guest has written it.
     pub(crate) fn may_change(&self, request: &Request) -> bool {
-        self.room.is_some() || !request.files.is_empty()
+        self.room.is_some() || self.replaces_ids || !request.files.is_empty()
     }
 
     /// What the model does not get, for the record of the call.
@@ -129,6 +172,22 @@ impl Fitting {
         } = self.plan(request, &passages(request));
         (lost_bytes > 0 || !lost_files.is_empty())
             .then(|| json!({ "bytes": lost_bytes, "files": lost_files }))
+    }
+
+    /// The same for people.
+    pub(crate) fn losses_in_words(&self, request: &Request) -> String {
+        let plan = self.plan(request, &passages(request));
+        let bytes = (plan.lost_bytes > 0).then(|| {
+            format!(
+                "{} bytes of it, because the context is full",
+                plan.lost_bytes
+            )
+        });
+        let files = plan
+            .lost_files
+            .iter()
+            .map(|(id, why)| format!("the attachment #{id}, because {why}"));
+        Vec::from_iter(bytes.into_iter().chain(files)).join(", and ")
     }
 
     /// The request with its files as messages, and without its losses.
@@ -152,6 +211,9 @@ impl Fitting {
                     .messages
                     .extend(files.into_iter().cloned().map(Message::Attachment));
             }
+        }
+        if self.replaces_ids {
+            ids::replace(&mut fitted.messages);
         }
         Cow::Owned(fitted)
     }

@@ -148,13 +148,14 @@ impl ModelCall<'_> {
     fn keep_fitting(&mut self, model: &Model, request: &Request, fitting: &mut Fitting) {
         fitting.answered();
         self.losses = fitting.losses(request);
-        if let Some(losses) = self.losses.as_ref().filter(|_| fitting.follows_refusal()) {
+        if self.losses.is_some() && fitting.follows_refusal() {
             let mut known = self.fittings.lock().unwrap_or_else(PoisonError::into_inner);
             if known.insert(model.name.clone(), fitting.clone()).is_none() {
                 tracing::warn!(
                     target: "manes::manifest",
                     model = model.name,
-                    "the server has refused the whole conversation, and has answered without {losses}"
+                    "the model cannot take the whole conversation, so the host has left out {}",
+                    fitting.losses_in_words(request)
                 );
             }
         }
@@ -307,17 +308,33 @@ impl Model {
     ) -> Result<Reply, NoReply> {
         let mut current = request.clone();
         let mut usage = Usage::default();
-        let (mut mistakes, mut is_correction) = (0, false);
+        let (mut mistakes, mut is_correction, mut cuts) = (0, false, Vec::new());
         loop {
             let answer = self.answer(&current, is_correction, share, call).await;
             let (mut answer, limit) = answer.map_err(NoReply::Failed)?;
-            if answer.usage.input == 0 {
+            let is_counted = answer.usage.input > 0;
+            if !is_counted {
                 answer.usage.input = current.bytes() / TOKEN_BYTES;
             }
             call.cost = sum(call.cost, self.cost(&answer.usage));
             usage.add(&answer.usage);
             usage.cost = self.cost(&usage).money;
             let relayed = call.listener.relayed;
+            if answer.ending == Ending::Length
+                && is_counted
+                && is_within(call.cost, call.allowance)
+                && !relayed.is_some_and(RelayedAnswer::has_begun)
+                && let Some(next) =
+                    share
+                        .fitting
+                        .after_cut(&current, &answer.usage, limit.tokens, &cuts)
+            {
+                let full = EndpointError::refused("the context had no room for the answer");
+                call.note(self, &full, Duration::ZERO);
+                cuts.push(answer.usage.output);
+                (share.fitting, share.may_lose) = (next, true);
+                continue;
+            }
             let is_passed_on = relayed.is_some_and(RelayedAnswer::is_passed_on);
             let is_final = is_passed_on || relayed.is_some_and(RelayedAnswer::has_begun);
             if is_final
@@ -484,6 +501,10 @@ impl Model {
                     call.cost,
                     self.most_after(request, settings.limit, since.elapsed()),
                 );
+            }
+            if share.fitting.gives_up_ids(&error, request) {
+                call.note(self, &error, Duration::ZERO);
+                continue;
             }
             // One user's file must not count as a failure of the server, whatever the status is.
             if let Some(next) = self.refitted(request, share, &error) {

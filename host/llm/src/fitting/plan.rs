@@ -2,6 +2,9 @@
 //!
 //! A part may keep `level / (age + 1)` bytes, and the level is the highest one at which all parts fit. The instructions and the user's
 //! last message stay whole, because an answer to a part of them would look like one to all.
+//!
+//! Ages change with each answer, and a provider's cache is lost from the first change on. So a long thread is shortened in steps:
+//! its newest turns stay whole in one half of the room, and the older ones keep their form until that half is full.
 
 use super::Fitting;
 use crate::files::missing;
@@ -85,26 +88,47 @@ fn bytes_at<'a>(parts: impl IntoIterator<Item = &'a Part<'a>>, level: usize) -> 
         .sum()
 }
 
+/// The highest level at which the parts fit.
+fn level_within(parts: &[Part<'_>], room: usize) -> usize {
+    let bits = (0..usize::BITS).rev().map(|bit| 1 << bit);
+    bits.fold(0, |level, bit| {
+        if bytes_at(parts, level | bit) <= room {
+            level | bit
+        } else {
+            level
+        }
+    })
+}
+
+/// The size of the parts that stay whole.
+fn fixed_bytes(parts: &[Part<'_>]) -> usize {
+    bytes_at(parts.iter().filter(|part| part.age.is_none()), 0)
+}
+
+pub(super) fn instruction_bytes(passages: &[Passage<'_>]) -> usize {
+    let instructions = passages
+        .iter()
+        .filter(|passage| passage.speaker == Speaker::System);
+    instructions
+        .map(|passage| FRAME_BYTES + passage.text.len())
+        .sum()
+}
+
 impl Fitting {
     /// The plan for `passages`, which are those of `request` in any format.
     pub(crate) fn plan<'a>(&self, request: &'a Request, passages: &[Passage<'_>]) -> Plan<'a> {
         let room = self.room.unwrap_or(usize::MAX);
-        let mut parts = self.parts(request, passages, 0);
-        let whole = bytes_at(&parts, usize::MAX);
-        let mut start = Start::default();
-        if whole > room && self.shortens_texts {
-            let fixed = bytes_at(parts.iter().filter(|part| part.age.is_none()), 0);
-            start = oldest_turn(passages, room.saturating_sub(fixed) / 2);
-            parts = self.parts(request, passages, start.passage);
-        }
-        let bits = (0..usize::BITS).rev().map(|bit| 1 << bit);
-        let level = bits.fold(0, |level, bit| {
-            if bytes_at(&parts, level | bit) <= room {
-                level | bit
-            } else {
-                level
-            }
-        });
+        let all = self.parts(request, passages, 0);
+        let whole = bytes_at(&all, usize::MAX);
+        let (start, level, parts) = if whole <= room || !self.shortens_texts {
+            (Start::default(), level_within(&all, room), all)
+        } else if let Some(stepped) = self.in_steps(request, passages, &all, room) {
+            stepped
+        } else {
+            let start = oldest_turn(passages, room.saturating_sub(fixed_bytes(&all)) / 2);
+            let parts = self.parts(request, passages, start.passage);
+            (start, level_within(&parts, room), parts)
+        };
         let bytes = bytes_at(&parts, level);
         let mut plan = Plan {
             first_message: start.message,
@@ -125,6 +149,41 @@ impl Fitting {
             );
         }
         plan
+    }
+
+    /// The first turn, the level and the parts as they were at the last step. `None` if the current turn needs more room.
+    fn in_steps<'a>(
+        &self,
+        request: &'a Request,
+        passages: &[Passage<'_>],
+        all: &[Part<'_>],
+        room: usize,
+    ) -> Option<(Start, usize, Vec<Part<'a>>)> {
+        let half = room.saturating_sub(instruction_bytes(passages)) / 2;
+        let step = last_step(passages, all, half);
+        let start = oldest_turn(passages.get(..=step)?, half / 4 * 3);
+        let newer = passages.get(step..)?;
+        let [questions, answers] = [Speaker::User, Speaker::Model].map(|speaker| {
+            newer
+                .iter()
+                .filter(|passage| passage.speaker == speaker)
+                .count()
+        });
+        let mut parts = self.parts(request, passages, start.passage);
+        for part in &mut parts {
+            // A file to which the newer turns refer stays whole like them.
+            let since = if part.file.is_some() {
+                questions
+            } else {
+                answers
+            };
+            part.age = part
+                .age
+                .filter(|_| part.passage < step)
+                .and_then(|age| age.checked_sub(since));
+        }
+        let level = level_within(&parts, fixed_bytes(&parts) + half);
+        (bytes_at(&parts, level) <= room).then_some((start, level, parts))
     }
 
     /// The instructions, and all parts from the passage `first` on. A file stays at its first reference, where caches have it.
@@ -262,6 +321,32 @@ fn turns(passages: &[Passage<'_>]) -> Vec<Start> {
         }
     }
     starts
+}
+
+/// The first passage of the newest turns. Counted from the beginning, each turn that overfills `room` begins them anew.
+fn last_step(passages: &[Passage<'_>], parts: &[Part<'_>], room: usize) -> usize {
+    let is_said = |part: &&Part<'_>| {
+        passages
+            .get(part.passage)
+            .is_some_and(|passage| passage.speaker != Speaker::System)
+    };
+    let mut parts = parts.iter().filter(is_said).peekable();
+    let starts = turns(passages);
+    let ends = starts
+        .iter()
+        .skip(1)
+        .map(|next| next.passage)
+        .chain([usize::MAX]);
+    let (mut step, mut taken) = (0, 0);
+    for (start, end) in starts.iter().zip(ends) {
+        let turn = std::iter::from_fn(|| parts.next_if(|part| part.passage < end));
+        let bytes = bytes_at(turn, usize::MAX);
+        taken += bytes;
+        if taken > room {
+            (step, taken) = (start.passage, bytes);
+        }
+    }
+    step
 }
 
 /// The first turn that stays, if those before the current one may take `room` in their shortest form.
