@@ -5,6 +5,7 @@
 
 mod connection;
 mod embed;
+mod template;
 
 pub(crate) use connection::{Credentials, secret_header};
 
@@ -46,7 +47,7 @@ impl Endpoint {
         credentials: Renewable<Credentials>,
     ) -> Result<Self, String> {
         let service = Service::parse(section)?;
-        let connection = Connection::new(&service, section, folder, credentials).await?;
+        let connection = Box::pin(Connection::new(&service, section, folder, credentials)).await?;
         let is_openai =
             service.provider == "openai" && connection.base.domain() == Some("api.openai.com");
         let mut dialect = Dialect::guess(service.format, &service.model, is_openai);

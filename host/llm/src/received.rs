@@ -93,6 +93,7 @@ pub(crate) struct Received {
     pub(crate) ending: Option<Ending>,
     /// True if the server reported a failure without its reason, which may still follow.
     pub(crate) has_failed: bool,
+    pub(crate) is_of_llama_cpp: bool,
     /// True if the server has said that nothing follows.
     pub(crate) is_over: bool,
     /// True if the reason for the end says that the answer has calls.

@@ -67,6 +67,33 @@ impl ModelFactory {
         }
     }
 
+    /// The models of agents with tools whose servers would drop the tools. Sections that may need a secret are left out,
+    /// because reading one can run a command of the project.
+    pub async fn dropping_tools(manifest: &Manifest) -> Vec<String> {
+        let agents = manifest
+            .agent
+            .values()
+            .filter(|agent| !agent.tools.is_empty());
+        let rules: Vec<_> = agents.flat_map(|agent| &agent.models).collect();
+        let mut names = Vec::new();
+        for (name, section) in &manifest.model {
+            if section.uses.starts_with("openai/")
+                && section.url.is_some()
+                && section.auth.is_none()
+                && section.key.is_none()
+                && section.proxy.is_none()
+                && section.headers.is_empty()
+                && rules.iter().any(|rule| rule.matches(name))
+                && let Ok(credentials) = credentials(manifest, section)
+                && let Ok(endpoint) = Endpoint::new(section, &manifest.folder, credentials).await
+                && endpoint.drops_tools().await
+            {
+                names.push(name.clone());
+            }
+        }
+        names
+    }
+
     /// With `needed`, other models may lack their credentials, and are then left out.
     async fn models(
         &self,

@@ -13,6 +13,9 @@ use manes_process::{BUBBLEWRAP_CURE, Method};
 use std::time::Duration;
 
 const RULES: &str = "rules";
+const MODELS: &str = "models";
+/// The checks whose open findings are warnings.
+const WARNING: [&str; 2] = [RULES, MODELS];
 
 /// Result of one check.
 struct DoctorCheck {
@@ -60,6 +63,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .into_iter()
         .chain(tools(global).await)
         .chain([confinement(global)])
+        .chain(Box::pin(models(global)).await)
         .chain(rules(global).await);
     let findings: Vec<DoctorCheck> = findings.collect();
     let style = render::Style::stdout();
@@ -67,7 +71,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         let mark = match finding.good {
             Some(true) => style.good("ok     "),
             Some(false) => style.bad("problem"),
-            None if finding.what == RULES => style.bad("warning"),
+            None if WARNING.contains(&finding.what) => style.bad("warning"),
             None => style.dim("-      "),
         };
         print_line!(
@@ -94,7 +98,11 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
             "{}",
             serde_json::Value::from(findings.iter().map(shape).collect::<Vec<_>>())
         );
-    } else if is_healthy && findings.iter().all(|finding| finding.what != RULES) {
+    } else if is_healthy
+        && findings
+            .iter()
+            .all(|finding| !WARNING.contains(&finding.what))
+    {
         print_note!("no problems found");
     }
     Ok(if is_healthy {
@@ -216,6 +224,23 @@ fn manifest(global: &Global) -> DoctorCheck {
         }
         Err(error) => DoctorCheck::bad(what, error.to_string(), "correct the manifest"),
     }
+}
+
+/// The models that would not see the tools of their agents.
+async fn models(global: &Global) -> Vec<DoctorCheck> {
+    let Ok(manifest) = context::manifest(global) else {
+        return Vec::new();
+    };
+    let check = |name| {
+        let found = format!(
+            "the server of [model.{name}] drops the tools, because its chat template lacks them"
+        );
+        let help =
+            "choose a model that can call tools, or start llama-server with --chat-template-file";
+        DoctorCheck::open(MODELS, found, help)
+    };
+    let names = manes_llm::ModelFactory::dropping_tools(&manifest).await;
+    names.into_iter().map(check).collect()
 }
 
 /// The rules that cannot do what they say. They are a problem only if a host would refuse them.

@@ -1,5 +1,6 @@
 //! The way to a model server: it sends a request with its credential, and reads the frames of the answer.
 
+use super::template::{has_timings, is_of_llama_cpp, model_with_tools};
 use crate::dialect::Format;
 use crate::error::{EndpointError, Meaning};
 use crate::formats::bedrock::BedrockStream;
@@ -135,7 +136,11 @@ impl Connection {
     ) -> Result<(), EndpointError> {
         let read = (request.read_text, request.read);
         let binary = request.is_binary.then(BedrockStream::default);
+        let mut offer = model_with_tools(&request.body).filter(|_| self.identity.is_none());
         let response = self.post(request).await?;
+        if let Some(offer) = offer.take_if(|_| is_of_llama_cpp(&response)) {
+            self.check_template(&offer).await?;
+        }
         // Azure sends the wait for a rate limit with status 200.
         let wait = manes_tls::retry_after(response.headers());
         let error = match self.receive(response, read, binary, answer, listener).await {
@@ -144,7 +149,10 @@ impl Connection {
                 None,
                 "the response failed without a reason",
             ),
-            Ok(()) => return Ok(()),
+            Ok(()) => match offer.filter(|_| answer.is_of_llama_cpp) {
+                Some(offer) => return self.check_template(&offer).await,
+                None => return Ok(()),
+            },
             Err(error) => error,
         };
         Err(EndpointError {
@@ -351,6 +359,7 @@ fn add(
     if event.get("error").is_some_and(|error| !error.is_null()) {
         return Err(EndpointError::from_event(&event));
     }
+    answer.is_of_llama_cpp |= has_timings(&event);
     read(answer, &event)?;
     listener.event(&event);
     listener.text(answer.new_text());
