@@ -1,11 +1,13 @@
 //! Whole conversations at the front door.
 
 mod attachments;
+mod caching;
 mod credentials;
 mod customers;
 mod edits;
 mod front_ends;
 mod langgraph;
+mod local;
 mod packing;
 mod resuming;
 mod retention;
