@@ -357,6 +357,12 @@ def test_a_part_of_the_state_that_cannot_be_sent_is_named(serve, notes):
     assert state["left_out"] == ["values.notes"] and "values.notes" in testing.log()[-1].message
 
 
+def test_the_steps_of_a_background_run_do_not_displace_the_state(serve):
+    graph = "single(lambda _: say('done') | dict(city='x' * 150_000))"
+    _, state = serve(graph, input={"notes": "x" * 300_000}, modes=["updates"], stream=["values"])
+    assert state["left_out"] == ["steps"]
+
+
 def test_a_graph_without_messages_returns_only_the_keys_that_the_client_may_see(serve):
     graph = "StateGraph(dict).add_node('a', lambda _: dict(reply='Hi', rest=1, risk=9)).add_edge('__start__', 'a')"
     assert serve(graph, show=["reply"])[0] == "Hi"

@@ -154,7 +154,12 @@ function report(fields, lists) {
     }));
   const parts = [...partsOf(lists, state, ''), ...partsOf(fields, state.values, 'values.')];
   let room = MAX_STATE_BYTES;
-  for (const { name, owner, key, text } of parts.sort((a, b) => a.text.length - b.text.length)) {
+  parts.sort((a, b) => a.text.length - b.text.length);
+  // Steps that only a joining client might want must not displace the state.
+  const { stream } = graphRequest();
+  if (Array.isArray(stream) && !stream.includes('updates') && !stream.includes('custom'))
+    parts.sort((a, b) => Number(a.name === 'steps') - Number(b.name === 'steps'));
+  for (const { name, owner, key, text } of parts) {
     const size = new TextEncoder().encode(name + text).length;
     if (text && size <= room) {
       room -= size;

@@ -16,6 +16,7 @@ from manes._program.graphs import interrupts, request
 from manes.frameworks._releases import Command, id_of, unfinished
 
 _MAX_STATE_BYTES = 512 * 1024
+_STEPS = ("updates", "custom")
 
 
 async def serve(
@@ -26,7 +27,7 @@ async def serve(
     before = await _snapshot(graph, config)
     continues = "resume" in asked or asked.get("proceed")
     given = _continuation(asked, before) if continues else request.with_input(given)
-    modes = [mode for mode in ("updates", "custom") if mode in (asked.get("modes") or ())]
+    modes = [mode for mode in _STEPS if mode in (asked.get("modes") or ())]
     stream_mode = sorted({"values", "updates", *modes})
     chunks = await run(given, stream_mode=stream_mode)
     while await interrupts.may_continue(graph, config):
@@ -139,7 +140,10 @@ def _report(fields: dict[str, Any], **lists: list[Any]) -> str:
     parts = [(name, report, _json({name: value})) for name, value in lists.items()]
     parts += [(f"values.{key}", report["values"], _json({key: fields[key]})) for key in fields]
     room = _MAX_STATE_BYTES
-    for name, owner, text in sorted(parts, key=lambda part: len(part[2] or "")):
+    # Steps that only a joining client might want must not displace the state.
+    streamed = request.options().get("stream")
+    last = "steps" if isinstance(streamed, list) and not any(m in streamed for m in _STEPS) else ""
+    for name, owner, text in sorted(parts, key=lambda part: (part[0] == last, len(part[2] or ""))):
         if text and (size := len(text.encode())) <= room:
             room -= size
             owner.update(json.loads(text))
