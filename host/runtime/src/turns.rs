@@ -168,17 +168,30 @@ pub fn parent(turns: &[Turn], turn: &Turn) -> Option<u64> {
 }
 
 /// True if these records say that the client has rolled a flow back. Only the host's own records count.
+///
+/// A turn can outlive its mark, if the host crashes before it cancels the turn. What an agent then stores in the thread voids the mark.
 #[must_use]
-pub fn is_rolled_back(flow: FlowId, records: &[Entry]) -> bool {
-    let of_host = records.iter().filter(|Entry { envelope, .. }| {
-        envelope.kind() == RecordKind::Memory
-            && envelope.activation.is_none()
-            && envelope.flow == Some(flow)
-    });
+pub fn is_rolled_back<'a>(flow: FlowId, records: impl IntoIterator<Item = &'a Entry>) -> bool {
+    let body = |record: &Entry| MemoryBody::decode(record.body.as_deref()?);
+    let (of_host, of_agents): (Vec<&Entry>, Vec<&Entry>) = records
+        .into_iter()
+        .filter(|record| {
+            record.envelope.kind() == RecordKind::Memory && record.envelope.flow == Some(flow)
+        })
+        .partition(|record| record.envelope.activation.is_none());
     of_host
-        .filter_map(|record| MemoryBody::decode(record.body.as_deref()?))
-        .rfind(|body| body.key.ends_with(ROLLED_BACK))
-        .is_some_and(|body| body.value == Some(flow.to_string()))
+        .into_iter()
+        .filter_map(|record| Some((record.index, body(record)?)))
+        .rfind(|(_, mark)| mark.key.ends_with(ROLLED_BACK))
+        .is_some_and(|(position, mark)| {
+            let later = of_agents
+                .into_iter()
+                .filter(|record| record.index > position);
+            mark.value == Some(flow.to_string())
+                && !later
+                    .filter_map(body)
+                    .any(|stored| stored.key.starts_with("threads/"))
+        })
 }
 
 /// Removes the turns that were rolled back.

@@ -1,4 +1,6 @@
 //! The parameters of requests in the protocols of other parties, whose clients spell lists and flags in several ways.
+//!
+//! These clients change independently of the host, so an option with an unknown value counts as absent.
 
 use crate::error::RouteError;
 use axum::extract::FromRequestParts;
@@ -6,6 +8,7 @@ use http::request::Parts;
 use manes_api::ErrorCode;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize as _, Deserializer};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::error::Error;
 
@@ -22,6 +25,10 @@ fn parse<T: DeserializeOwned>(query: &str) -> Result<T, Box<dyn Error>> {
             .and_modify(|earlier| earlier.extend([",", &value]))
             .or_insert(value);
     }
+    joined.retain(|name, value| {
+        serde_urlencoded::to_string([(name, &*value)])
+            .is_ok_and(|alone| usable(name, serde_urlencoded::from_str::<T>(&alone).ok()).is_some())
+    });
     Ok(serde_urlencoded::from_str(&serde_urlencoded::to_string(
         joined,
     )?)?)
@@ -40,6 +47,27 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Parameters<T> {
                 )
             })
     }
+}
+
+/// Warns if the value of an option could not be read. The log omits the value, because nothing erases it there.
+pub(crate) fn usable<T>(name: &str, read: Option<T>) -> Option<T> {
+    if read.is_none() {
+        tracing::warn!("a client has sent an unsupported value for {name}, which the host ignores");
+    }
+    read
+}
+
+/// The value of an option, if it is among the known ones.
+pub(crate) fn one_of<'a>(name: &str, given: Option<&'a str>, known: &[&str]) -> Option<&'a str> {
+    usable(name, Some(given?).filter(|given| known.contains(given)))
+}
+
+/// Reads an option in a body, whatever its type is.
+pub(crate) fn option<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    given: D,
+) -> Result<Option<T>, D::Error> {
+    let read = serde_json::from_value::<Option<T>>(Value::deserialize(given)?);
+    Ok(usable("an option in a body", read.ok()).flatten())
 }
 
 pub(crate) fn flag<'de, D: Deserializer<'de>>(parameter: D) -> Result<bool, D::Error> {

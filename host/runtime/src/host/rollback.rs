@@ -34,7 +34,7 @@ impl Host {
     /// Cancels a turn, and removes it from the conversations of its thread. The caller must not give up this future.
     ///
     /// # Errors
-    /// [`HostError::Rollback`] if the conversations cannot do without the turn.
+    /// [`HostError::Rollback`] if the conversations cannot do without the turn. It is cancelled all the same.
     pub async fn roll_back_turn(&self, turn: &Turn, principal: &str) -> Result<(), HostError> {
         let (flow, position, audience) = (turn.event.flow, turn.position, turn.event.audience());
         let thread = audience
@@ -76,6 +76,7 @@ impl Host {
                 .ask(|reply| RouterCommand::IsOpen { flow, reply })
                 .await?;
             if !is_open || undoing().await?.is_none_or(|changes| !changes.is_empty()) {
+                self.cancel_if_open(flow, principal).await?;
                 return Err(HostError::Rollback(BUILT_UPON));
             }
             // The next turn begins as soon as this one has ended.
@@ -86,9 +87,10 @@ impl Host {
             return Err(HostError::Rollback("it has not ended yet; try again"));
         }
         match undoing().await? {
-            Some(changes) if !has_later => Ok(mark(flow.to_string(), changes).await?),
+            Some(changes) if !has_later || changes.is_empty() => {
+                Ok(mark(flow.to_string(), changes).await?)
+            }
             None if !has_later => Err(HostError::Rollback(ERASED)),
-            Some(changes) if changes.is_empty() => Ok(()),
             // The turn has succeeded just before its cancellation.
             _ => {
                 mark(String::new(), BTreeMap::new()).await?;

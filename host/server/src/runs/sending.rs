@@ -138,14 +138,16 @@ fn stored(echo: Value) -> Result<Option<String>, RouteError> {
         return Ok(None);
     };
     parts.retain(|_, part| !part.is_null());
-    let text = (!parts.is_empty()).then(|| Value::from(parts).to_string());
-    if text
-        .as_ref()
-        .is_some_and(|text| text.len() > ECHO_KIB_MAX << 10)
-    {
-        let why =
-            format!("the metadata or the data parts of a message can have {ECHO_KIB_MAX} KiB");
+    let is_large = |part: &Value| part.to_string().len() > ECHO_KIB_MAX << 10;
+    if parts.get("parts").is_some_and(is_large) {
+        let why = format!("the data parts of a message can have {ECHO_KIB_MAX} KiB");
         return Err(RouteError::new(ErrorCode::TooLarge, why));
     }
-    Ok(text)
+    // Frameworks fill the metadata by themselves, and the run does not depend on it.
+    for (name, part) in parts.iter_mut().filter(|(_, part)| is_large(part)) {
+        let why = format!("`{name}` is larger than {ECHO_KIB_MAX} KiB");
+        tracing::warn!("a part of a request is not stored, because {why}");
+        *part = json!({ "manes_left_out": why });
+    }
+    Ok((!parts.is_empty()).then(|| Value::from(parts).to_string()))
 }

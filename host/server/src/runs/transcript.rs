@@ -141,7 +141,8 @@ impl Answer {
         let mut record = query::gather(ledger, flow)?;
         client.sight.choose_answers(&mut record);
         let (mut answer, mut progress) = (Self::default(), FlowProgress::new(None, manifest));
-        answer.is_rolled_back = turns::is_rolled_back(flow, &record.scores);
+        let stored = record.attempts.iter().flat_map(|attempt| &attempt.memory);
+        answer.is_rolled_back = turns::is_rolled_back(flow, stored.chain(&record.scores));
         if record.open {
             answer.is_queued = record.attempts.is_empty();
             answer.waits_for_people = !query::dead_letters_of(ledger, flow)?.1.is_empty();

@@ -79,8 +79,11 @@ pub(crate) async fn resume(
         .await?
         .exchanges
         .pop();
-    let lacking = last
-        .filter(|last| state.owed_answers.claim(last.turn.event.flow) || last.answer.end.is_none());
+    let lacking = last.filter(|last| {
+        state
+            .owed_answers
+            .claim(last.turn.event.flow, last.answer.end.is_none())
+    });
     Ok(match lacking {
         Some(open) => respond(rejoin(state, client, open.turn.event.flow.to_string(), None).await?),
         None => StatusCode::NO_CONTENT.into_response(),

@@ -4,6 +4,11 @@ use super::shop::{Shop, counts};
 use super::stopping::until_asked;
 use crate::front_door::client;
 use crate::users::manes;
+use manes_engine::recorded::bodies::MemoryBody;
+use manes_format::ids::{ActivationId, Digest, FlowId};
+use manes_format::record::{Envelope, RecordKind};
+use manes_ledger::Entry;
+use manes_runtime::turns::is_rolled_back;
 use manes_tests::door::DoorClient;
 use serde_json::{Value, json};
 
@@ -60,14 +65,18 @@ fn a_queued_run_does_not_see_the_one_that_was_rolled_back() {
     assert_eq!(listed(ada, "status=running"), ["slowly"]);
     assert_eq!(listed(ada, "status=pending"), ["three"]);
     assert_eq!(listed(ada, "limit=1&offset=1"), ["slowly"]);
-    assert_eq!(ada.get(&format!("{RUNS}?status=done")).status, 400);
+    assert!(listed(ada, "status=done").is_empty());
     let reader = client(&shop.desk, &shop.up, "reader --read --topics clerk");
-    for line in [
-        format!("POST {open}/cancel?action=rollback"),
-        format!("GET {open}/stream?cancel_on_disconnect=1"),
+    for (line, status) in [
+        (format!("GET {open}/stream?cancel_on_disconnect=1"), 200),
+        (format!("POST {open}/cancel?action=rollback"), 403),
     ] {
-        assert_eq!(reader.send(&line, &[("Manes-User", "ada")], "").status, 403);
+        assert_eq!(
+            reader.send(&line, &[("Manes-User", "ada")], "").status,
+            status
+        );
     }
+    assert_eq!(listed(ada, "status=running"), ["slowly"]);
     assert_eq!(
         [&first, &open, &open].map(|run| roll_back(ada, run)),
         [409, 204, 404]
@@ -201,5 +210,76 @@ fn threads_are_searched_and_their_states_are_read() {
             .matches("threads/")
             .count(),
         0
+    );
+}
+
+#[test]
+fn unsupported_options_and_large_metadata_fail_no_request() {
+    let shop = Shop::new("", "[role.clerks]\nprompt = \"Help.\"");
+    let app = &client(
+        &shop.desk,
+        &shop.up,
+        "both --chat --topics clerk,clerks --users ada",
+    );
+    let mut large = request("one");
+    (large["metadata"]["page"], large["if_not_exists"]) = (json!("x".repeat(300_000)), json!(true));
+    let run = finish(app, &large);
+    for query in ["limit=-1&offset=null", "limit=1e%2B21"] {
+        counts(
+            &app.get(&format!("{RUNS}?{query}")).text(),
+            &[("manes_left_out", 1)],
+        );
+    }
+    let joined = app.get(&format!(
+        "{run}/stream?stream_mode=debug&cancel_on_disconnect=None"
+    ));
+    assert!(joined.text().contains("Answer 0."));
+    assert_eq!(
+        app.post(&format!("{run}/cancel?action=stop"), &json!({}))
+            .status,
+        204
+    );
+    let odd = json!({ "sort_by": "rank", "sort_order": "", "select": "all", "extract": [], "name": null });
+    let found = app.post(&format!("{THREADS}/search"), &odd).json(200);
+    assert_eq!(column(&found, "/thread_id"), ["t"]);
+    for (body, names) in [
+        (odd, &["clerk", "clerks"][..]),
+        (json!({ "name": "LERK" }), &["clerk", "clerks"]),
+        (json!({ "name": "clerk", "limit": -1 }), &["clerk"]),
+    ] {
+        let found = app.post("/v1/langgraph/assistants/search", &body).json(200);
+        assert_eq!(column(&found, "/name"), names);
+    }
+}
+
+#[test]
+fn a_turn_that_outlives_its_rollback_stays_visible() {
+    let flow = FlowId::default();
+    let stored = |index, name: &str, activation| {
+        let body = MemoryBody {
+            key: format!("threads/ada/t/{name}"),
+            value: Some(flow.to_string()),
+            version: 1,
+        };
+        let envelope = Envelope {
+            flow: Some(flow),
+            activation,
+            ..Envelope::new(RecordKind::Memory, 0)
+        };
+        Entry {
+            index,
+            envelope: envelope.into(),
+            leaf: Digest::default(),
+            body: Some(body.encode().into()),
+        }
+    };
+    let records = [
+        stored(0, ".rolled-back", None),
+        stored(1, "roles/clerk", Some(ActivationId::default())),
+        stored(2, ".rolled-back", None),
+    ];
+    assert_eq!(
+        [1, 2, 3].map(|count| is_rolled_back(flow, &records[..count])),
+        [true, false, true]
     );
 }

@@ -1,6 +1,6 @@
 //! Clients of Responses and `useChat` come back for an answer, and for what they have sent.
 
-use super::shop::{Shop, counts};
+use super::shop::{Shop, counts, messages};
 use crate::front_door::start;
 use crate::models::mock::{Mock, Reply, clerk};
 use crate::waiting::Counter;
@@ -116,7 +116,7 @@ fn a_response_keeps_its_metadata_and_does_not_pass_its_instructions_on() {
         &[
             ("Lasting", 1),
             ("T7", 0),
-            ("My instructions", 0),
+            ("for this answer", 0),
             ("cannot see", 0),
         ],
     );
@@ -133,7 +133,10 @@ fn a_page_gets_the_answer_that_ends_between_its_two_requests() {
         &json!({ "id": "t", "messages": sent, "resumable": true }),
     ));
     let get = |rest: &str| shop.ada.get(&format!("/v1/use-chat/clerk/t{rest}"));
-    assert_eq!(get("").json(200), sent);
+    // One of these pages never asks for the stream.
+    for _ in 0..2 {
+        assert_eq!(get("").json(200), sent);
+    }
     shop.go.add();
     shop.until_idle();
     for rest in ["/stream", ""] {
@@ -141,4 +144,18 @@ fn a_page_gets_the_answer_that_ends_between_its_two_requests() {
     }
     assert_eq!(get("/stream").status, 204);
     counts(&shop.prompt(), &[("socks", 0), ("attachment", 0)]);
+}
+
+#[test]
+fn a_page_that_has_joined_an_answer_does_not_get_it_again() {
+    let shop = Shop::new("", "");
+    let request = json!({ "id": "t", "messages": messages(&["slowly"]), "resumable": true });
+    drop(shop.ada.post("/v1/use-chat/clerk", &request));
+    shop.ada.get("/v1/use-chat/clerk/t").json(200);
+    let resume = || shop.ada.get("/v1/use-chat/clerk/t/stream");
+    let joined = resume();
+    shop.go.add();
+    counts(&joined.text(), &[("Answer 0.", 1)]);
+    shop.until_idle();
+    assert_eq!(resume().status, 204);
 }

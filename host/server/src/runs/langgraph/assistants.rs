@@ -1,6 +1,6 @@
 //! The routes of assistants.
 
-use super::search::GraphSearch;
+use super::search::AssistantSearch;
 use crate::error::RouteError;
 use crate::json::Json;
 use crate::principal::Principal;
@@ -19,7 +19,7 @@ fn view(name: &str) -> Value {
 pub(crate) async fn search(
     State(state): State<HostState>,
     client: Principal,
-    Json(search): Json<GraphSearch>,
+    Json(AssistantSearch(search)): Json<AssistantSearch>,
 ) -> Result<(HeaderMap, Json<Vec<Value>>), RouteError> {
     // Topics have no times, so each of these orders is that of the names.
     let key = search.sort_key(&[
@@ -28,14 +28,14 @@ pub(crate) async fn search(
         "name",
         "created_at",
         "updated_at",
-    ])?;
+    ]);
     let mut topics = topics(&state.host, &client).await?;
-    if search.descends()?.unwrap_or(key.is_some()) {
+    if search.descends().unwrap_or(key.is_some()) {
         topics.reverse();
     }
     let part = search.name.as_deref().unwrap_or_default();
-    if key.is_none() {
-        topics.sort_by_key(|topic| topic.as_str() != part);
+    if topics.iter().any(|topic| topic.as_str() == part) {
+        topics.retain(|topic| topic.as_str() == part);
     }
     let (part, offset) = (part.to_lowercase(), search.offset.unwrap_or_default());
     let mut found = topics

@@ -2,13 +2,13 @@
 
 use super::events::GraphEvents;
 use super::input::{GraphRunRequest, MODES};
-use super::search::{one_of, selected};
+use super::search::selected;
 use super::states::{metadata, status};
 use super::threads::{self, read};
 use crate::error::RouteError;
 use crate::events::random_id;
 use crate::json::Json;
-use crate::parameters::{Parameters, flag, names};
+use crate::parameters::{Parameters, flag, names, one_of};
 use crate::principal::Principal;
 use crate::runs::follow::{Part, Run};
 use crate::runs::transcript::Exchange;
@@ -26,15 +26,6 @@ use manes_runtime::host::HostError;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
-
-const STATUSES: [&str; 6] = [
-    "pending",
-    "running",
-    "error",
-    "success",
-    "timeout",
-    "interrupted",
-];
 
 /// The runs that a client wants, the newest first.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -77,7 +68,7 @@ async fn start(
         "if_not_exists",
         request.if_not_exists.as_deref(),
         &["create", "reject"],
-    )?;
+    );
     let states = read(state, client, thread, true).await?;
     if if_missing == Some("reject") && states.transcript.exchanges.is_empty() {
         threads::existing(state, client, thread).await?;
@@ -255,7 +246,7 @@ pub(crate) async fn list(
     Path(thread): Path<String>,
     Parameters(query): Parameters<GraphRunsQuery>,
 ) -> Result<Json<Vec<Value>>, RouteError> {
-    let wanted = one_of("status", query.status.as_deref(), &STATUSES)?;
+    let wanted = query.status.as_deref();
     let fields = names(query.select.as_deref());
     let exchanges = read(&state, &client, &thread, false)
         .await?
@@ -282,7 +273,7 @@ pub(crate) async fn show(
     Ok(Json(view(&thread, states.transcript.of_flow(&run)?)))
 }
 
-/// Follows a run. With `cancels`, it is cancelled if the client leaves.
+/// Follows a run. With `cancels`, it is cancelled if the client leaves and may cancel it.
 async fn existing(
     state: &HostState,
     client: &Principal,
@@ -301,8 +292,14 @@ async fn existing(
     if !cancels {
         return Ok(run);
     }
-    runs::check_own(state, client, flow).await?;
-    Ok(run.cancel_on_leaving(true))
+    match runs::check_own(state, client, flow).await {
+        Err(RouteError(error))
+            if matches!(error.code, ErrorCode::Forbidden | ErrorCode::NotFound) =>
+        {
+            Ok(run)
+        }
+        checked => checked.map(|()| run.cancel_on_leaving(true)),
+    }
 }
 
 pub(crate) async fn join_stream(
@@ -311,11 +308,9 @@ pub(crate) async fn join_stream(
     Path((thread, run)): Path<(String, String)>,
     Parameters(query): Parameters<GraphJoinQuery>,
 ) -> Result<Response, RouteError> {
-    let modes = names(query.stream_mode.as_deref());
-    // Pages name every mode that they can show, so one that the host offers is enough.
-    if !modes.iter().any(|mode| MODES.contains(&mode.as_str())) {
-        one_of("stream_mode", modes.first().map(String::as_str), &MODES)?;
-    }
+    let mut modes = names(query.stream_mode.as_deref());
+    // Pages name every mode that they can show.
+    modes.retain(|mode| MODES.contains(&mode.as_str()));
     let run = existing(&state, &client, &thread, &run, query.cancel_on_disconnect).await?;
     streamed(&state, &client, &thread, run, modes).await
 }
@@ -340,7 +335,7 @@ pub(crate) async fn cancel(
         "action",
         query.action.as_deref(),
         &["interrupt", "rollback"],
-    )? == Some("rollback")
+    ) == Some("rollback")
     {
         let states = read(&state, &client, &thread, false).await?;
         let turn = states.transcript.of_flow(&run)?.turn.clone();

@@ -1,12 +1,10 @@
 //! The filters, the order and the fields of lists.
 
-use crate::error::RouteError;
-use crate::runs::chat::malformed;
+use crate::parameters::{one_of, option, usable};
 use crate::runs::messages::first_text;
 use schemars::JsonSchema;
-use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 /// The number of threads or states in an answer, unless the request has a `limit`.
@@ -39,18 +37,40 @@ pub(crate) struct GraphSearch {
     /// With a `checkpoint_id`, the history contains only that state.
     pub(super) checkpoint: Value,
     /// The topic of an assistant.
+    #[serde(deserialize_with = "option")]
     pub(super) graph_id: Option<String>,
-    /// A part of an assistant's name, in any case.
+    /// The name of an assistant, or else a part of it in any case.
+    #[serde(deserialize_with = "option")]
     pub(super) name: Option<String>,
     /// The field that orders assistants or threads. Without it, the thread with the newest message comes first.
+    #[serde(deserialize_with = "option")]
     sort_by: Option<String>,
     /// `asc` or `desc`.
+    #[serde(deserialize_with = "option")]
     sort_order: Option<String>,
     /// The fields of each result.
+    #[serde(deserialize_with = "option")]
     select: Option<Vec<String>>,
     /// Up to 10 paths such as `values.messages[-1]`, by the names under which `extracted` returns their values.
     #[serde(deserialize_with = "paths")]
     extract: Option<Paths>,
+}
+
+// A search for assistants, in which every key is an option. Its schema is that of the other searches.
+#[derive(Debug, JsonSchema)]
+#[schemars(transparent)]
+pub(crate) struct AssistantSearch(pub(super) GraphSearch);
+
+impl<'de> Deserialize<'de> for AssistantSearch {
+    fn deserialize<D: Deserializer<'de>>(given: D) -> Result<Self, D::Error> {
+        let mut keys: Metadata = option(given)?.unwrap_or_default();
+        keys.retain(|name, value| {
+            usable(name, GraphSearch::deserialize(json!({ name: value })).ok()).is_some()
+        });
+        Ok(Self(
+            GraphSearch::deserialize(Value::from(keys)).unwrap_or_default(),
+        ))
+    }
 }
 
 impl GraphSearch {
@@ -70,13 +90,13 @@ impl GraphSearch {
         self.limit.unwrap_or(LIMIT).min(LIMIT_MAX)
     }
 
-    pub(super) fn sort_key(&self, known: &[&str]) -> Result<Option<&str>, RouteError> {
+    pub(super) fn sort_key(&self, known: &[&str]) -> Option<&str> {
         one_of("sort_by", self.sort_by.as_deref(), known)
     }
 
-    pub(super) fn descends(&self) -> Result<Option<bool>, RouteError> {
+    pub(super) fn descends(&self) -> Option<bool> {
         let order = self.sort_order.as_deref().map(str::to_lowercase);
-        Ok(one_of("sort_order", order.as_deref(), &["asc", "desc"])?.map(|order| order == "desc"))
+        one_of("sort_order", order.as_deref(), &["asc", "desc"]).map(|order| order == "desc")
     }
 
     /// A result with the fields that the client wants.
@@ -96,27 +116,8 @@ impl GraphSearch {
 }
 
 fn paths<'de, D: Deserializer<'de>>(given: D) -> Result<Option<Paths>, D::Error> {
-    match Option::<Paths>::deserialize(given)? {
-        Some(paths) if paths.len() > PATHS_MAX => Err(D::Error::custom(format!(
-            "`extract` can have {PATHS_MAX} paths"
-        ))),
-        paths => Ok(paths),
-    }
-}
-
-/// Fails if a parameter has another value than these.
-pub(super) fn one_of<'a>(
-    name: &str,
-    given: Option<&'a str>,
-    known: &[&str],
-) -> Result<Option<&'a str>, RouteError> {
-    match given.is_none_or(|given| known.contains(&given)) {
-        true => Ok(given),
-        false => Err(malformed(&format!(
-            "`{name}` must be one of: {}",
-            known.join(", ")
-        ))),
-    }
+    let paths: Option<Paths> = option(given)?;
+    Ok(paths.and_then(|paths| usable("extract", (paths.len() <= PATHS_MAX).then_some(paths))))
 }
 
 /// Narrows a view to these fields, unless there are none. `values.KEY` is one key of the state.

@@ -222,7 +222,7 @@ pub(crate) async fn search(
         "created_at",
         "updated_at",
         "state_updated_at",
-    ])?;
+    ]);
     let mut threads = candidates(&state, &client).await?;
     threads.retain(|name, _| search.ids.as_ref().is_none_or(|ids| ids.contains(name)));
     let mut order = Vec::new();
@@ -237,7 +237,7 @@ pub(crate) async fn search(
         order.push((rank, time, name));
     }
     order.sort();
-    if search.descends()?.unwrap_or(true) {
+    if search.descends().unwrap_or(true) {
         order.reverse();
     }
     let (mut found, mut skipped) = (Vec::new(), 0..search.offset.unwrap_or_default());
