@@ -11,6 +11,7 @@ use reqsign_aws_v4::{
 use reqsign_core::hash::hex_sha256;
 use reqsign_core::time::Timestamp;
 use reqsign_core::{Context, Error, ProvideCredentialDyn, SignRequest as _};
+use tokio::time::Instant;
 
 /// The beginnings of host names, and the variables that can move these servers.
 const ENDPOINTS: [(&str, &str); 3] = [
@@ -18,6 +19,9 @@ const ENDPOINTS: [(&str, &str); 3] = [
     ("portal.sso.", "AWS_ENDPOINT_URL_SSO"),
     ("oidc.", "AWS_ENDPOINT_URL_SSO_OIDC"),
 ];
+const VARIABLES: &str = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+const MISSING: &str =
+    "they are missing or incomplete; `aws configure list` shows what is configured";
 
 type Source = Box<dyn ProvideCredentialDyn<Credential = Keys>>;
 
@@ -94,13 +98,16 @@ impl Account {
         let profile = self.read_profile(machine).await?;
         let context = self.context(machine, profile.endpoint_url());
         let (name, source) = self.source(&context, &profile);
+        machine.check_source(&name)?;
         let keys = source.provide_credential_dyn(&context).await;
-        let keys = keys.and_then(|keys| {
-            keys.ok_or_else(|| Error::config_invalid("they are missing or incomplete"))
-        });
+        let keys = keys.and_then(|keys| keys.ok_or_else(|| Error::config_invalid(MISSING)));
         let keys = keys
             .map_err(|error| CloudError::of(&format!("no AWS credentials from {name}"), &error))?;
+        let is_in_file = name == VARIABLES
+            || (keys.expires_in.is_none() && profile.get("aws_access_key_id").is_some());
+        machine.keep_source(name);
         Ok(Credential(Kind::Aws {
+            read_at: is_in_file.then(Instant::now),
             keys,
             region: self.region.clone(),
         }))
@@ -109,12 +116,14 @@ impl Account {
     /// The first source that is configured, and its name for messages.
     fn source(&self, context: &Context, profile: &Profile) -> (String, Source) {
         let is_set = |name| self.profile.is_none() && context.env_var(name).is_some();
-        let of_profile = format!("the profile {:?}", profile.name());
+        let sign_on = profile
+            .get("sso_role_name")
+            .map_or("", |_| ", which needs a current `aws sso login`");
+        let of_profile = format!("the profile `{}`{sign_on}", profile.name());
         let (name, source): (&str, Source) = match source_in(profile) {
-            _ if is_set("AWS_ACCESS_KEY_ID") => (
-                "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
-                Box::new(EnvCredentialProvider),
-            ),
+            _ if is_set("AWS_ACCESS_KEY_ID") || is_set("AWS_SECRET_ACCESS_KEY") => {
+                (VARIABLES, Box::new(EnvCredentialProvider))
+            }
             _ if is_set("AWS_WEB_IDENTITY_TOKEN_FILE") && profile.get("role_arn").is_none() => (
                 "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN",
                 Box::new(AssumeRoleWithWebIdentityCredentialProvider::default()),
@@ -127,12 +136,12 @@ impl Account {
                 || is_set("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") =>
             {
                 (
-                    "the container's role",
+                    "the role of the container",
                     Box::new(ECSCredentialProvider::default()),
                 )
             }
             None => (
-                "AWS_ACCESS_KEY_ID, a profile or the machine's role",
+                "AWS_ACCESS_KEY_ID, a profile or the role of the machine",
                 Box::new(IMDSv2CredentialProvider::default()),
             ),
         };

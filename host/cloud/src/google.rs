@@ -61,15 +61,19 @@ pub(crate) async fn fetch(
         Some((name, Err(error))) => (name, Err(error)),
         None => (
             format!(
-                "{FILE_VARIABLE}, `gcloud auth application-default login` or the machine's account"
+                "{FILE_VARIABLE}, `gcloud auth application-default login` or the account of the machine"
             ),
             of_machine(machine).await,
         ),
     };
+    machine.check_source(&name)?;
     let with_token = |found: reqsign_google::Credential| {
         Some(Credential(Kind::Google {
             token: found.token()?.clone(),
-            quota_project: found.quota_project_id().map(str::to_owned),
+            quota_project: machine
+                .variables()
+                .remove("GOOGLE_CLOUD_QUOTA_PROJECT")
+                .or_else(|| found.quota_project_id().map(str::to_owned)),
         }))
     };
     let fetched = fetched.and_then(|found| {
@@ -77,7 +81,9 @@ pub(crate) async fn fetch(
             .and_then(with_token)
             .ok_or_else(|| Error::config_invalid("they are missing"))
     });
-    fetched.map_err(|error| CloudError::of(&format!("no Google credentials from {name}"), &error))
+    fetched
+        .map_err(|error| CloudError::of(&format!("no Google credentials from {name}"), &error))
+        .inspect(|_| machine.keep_source(name))
 }
 
 async fn of_file(machine: &Machine, file: &Json) -> Result<Option<reqsign_google::Credential>> {

@@ -20,6 +20,8 @@ use tokio::time::Instant;
 
 /// A credential is renewed this long before it expires.
 const MARGIN: Duration = Duration::from_secs(120);
+/// Keys in a file are read again after this time, as the secrets of a manifest are.
+const FILE_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Why there is no credential.
 #[derive(Debug, Clone)]
@@ -42,7 +44,11 @@ impl CloudError {
             reason: codes.fold(format!("{what}: {error}"), |text, note| {
                 format!("{text} ({note})")
             }),
-            may_pass: error.is_retryable(),
+            may_pass: error.is_retryable()
+                || error
+                    .context()
+                    .iter()
+                    .any(|note| note.contains("IDPCommunicationError")),
         }
     }
 }
@@ -136,7 +142,7 @@ impl Identity {
             is_other_key || refused.is_some_and(|refused| refused.secrets() == known.secrets())
         });
         let known = state.credential.clone();
-        if let Some(known) = known.clone().filter(|known| known.lasts(MARGIN)) {
+        if let Some(known) = known.clone().filter(|known| known.is_fresh()) {
             return Ok(known);
         }
         let fetched = match (&state.failure, &self.aws) {
@@ -182,6 +188,8 @@ pub struct Credential(Kind);
 enum Kind {
     Aws {
         keys: reqsign_aws_v4::Credential,
+        /// The time at which the keys were read, if that needed no server or program.
+        read_at: Option<Instant>,
         region: String,
     },
     Google {
@@ -197,7 +205,9 @@ impl Credential {
     /// The credential contains a character that no header can carry.
     pub async fn authorize(&self, request: &mut reqwest::Request) -> Result<(), CloudError> {
         let done = match &self.0 {
-            Kind::Aws { keys, region } => aws::sign(request, keys, region, Timestamp::now()).await,
+            Kind::Aws { keys, region, .. } => {
+                aws::sign(request, keys, region, Timestamp::now()).await
+            }
             Kind::Google {
                 token,
                 quota_project,
@@ -238,6 +248,11 @@ impl Credential {
             ],
             Kind::Google { token, .. } => vec![token.access_token()],
         }
+    }
+
+    fn is_fresh(&self) -> bool {
+        self.lasts(MARGIN)
+            && !matches!(self.0, Kind::Aws { read_at: Some(at), .. } if at.elapsed() > FILE_AGE_MAX)
     }
 
     fn lasts(&self, time: Duration) -> bool {

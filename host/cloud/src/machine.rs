@@ -7,7 +7,7 @@ use reqsign_command_execute_tokio::TokioCommandExecute;
 use reqsign_core::{Context, Error, FileRead, HttpSend, Result, StaticEnv};
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 /// The time for a token server or a program to answer.
@@ -20,11 +20,13 @@ pub struct Machine {
     pub(crate) files: Files,
     further: Box<dyn Fn() -> BTreeMap<String, String> + Send + Sync>,
     http: reqwest::Client,
-    outage: Outage,
+    failure: LastFailure,
+    /// The name of the source that delivered the first credential.
+    source: OnceLock<String>,
 }
 
-/// Why the last request failed, if that may pass. The library reports many such failures as lasting ones.
-type Outage = Arc<Mutex<Option<String>>>;
+/// Why the last request failed. The library leaves out a server's reasons, and reports many outages as lasting errors.
+type LastFailure = Arc<Mutex<Option<CloudError>>>;
 
 impl Machine {
     /// `further` reads the variables of the project in `folder`, which those of the process override. `http` reaches the token servers.
@@ -36,22 +38,35 @@ impl Machine {
         Self {
             files: Files(folder.to_owned()),
             further: Box::new(further),
-            outage: Outage::default(),
+            failure: LastFailure::default(),
+            source: OnceLock::new(),
             http,
         }
     }
 
-    /// Adds the outage of a server to the error that it caused.
+    pub(crate) fn keep_source(&self, name: String) {
+        self.source.get_or_init(|| name);
+    }
+
+    /// Fails if the first source has gone, so that another one would take its place.
+    pub(crate) fn check_source(&self, name: &str) -> std::result::Result<(), CloudError> {
+        self.source.get().filter(|first| *first != name).map_or(Ok(()), |first| {
+            let reason = format!("the credentials came from {first}; restore them, or restart the host to use {name}");
+            Err(CloudError { reason, may_pass: false })
+        })
+    }
+
+    /// Adds the failure of a request to the error that it caused.
     pub(crate) fn explained(&self, error: CloudError) -> CloudError {
         match self
-            .outage
+            .failure
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take()
         {
-            Some(outage) => CloudError {
-                reason: format!("{} ({outage})", error.reason),
-                may_pass: true,
+            Some(failure) => CloudError {
+                reason: format!("{} ({})", error.reason, failure.reason),
+                may_pass: error.may_pass || failure.may_pass,
             },
             None => error,
         }
@@ -88,7 +103,7 @@ impl Machine {
             .with_command_execute(TokioCommandExecute.with_timeout(TIMEOUT))
             .with_http_send(Network {
                 http: self.http.clone(),
-                outage: self.outage.clone(),
+                failure: self.failure.clone(),
                 moved,
             })
             .with_crypto(Ring)
@@ -111,13 +126,14 @@ impl Files {
 
 impl FileRead for Files {
     async fn file_read(&self, path: &str) -> Result<Vec<u8>> {
-        Ok(self.read(path.as_ref())?)
+        self.read(path.as_ref())
+            .map_err(|error| std::io::Error::new(error.kind(), format!("{path}: {error}")).into())
     }
 }
 
 #[derive(Debug)]
 struct Network {
-    outage: Outage,
+    failure: LastFailure,
     http: reqwest::Client,
     /// The library ignores the configured addresses of some servers.
     moved: Vec<(&'static str, String)>,
@@ -126,13 +142,27 @@ struct Network {
 impl HttpSend for Network {
     async fn http_send(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>> {
         let response = self.send(request).await;
-        *self.outage.lock().unwrap_or_else(PoisonError::into_inner) = match response
-            .as_ref()
-            .map(|response| response.status().as_u16())
-        {
-            Ok(status @ (408 | 429 | 500..)) => Some(format!("status {status}")),
-            Err(error) if error.is_retryable() => Some("the server cannot be reached".to_owned()),
-            _ => None,
+        *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = match &response {
+            Ok(response) if response.status().is_success() => None,
+            Ok(response) => {
+                let (status, body) = (
+                    response.status().as_u16(),
+                    serde_json::from_slice::<serde_json::Value>(response.body())
+                        .unwrap_or_default(),
+                );
+                let description = body.get("error_description").and_then(|text| text.as_str());
+                let reason = format!(
+                    "status {status}{}",
+                    description
+                        .map(|text| format!(": {text}"))
+                        .unwrap_or_default()
+                );
+                Some(CloudError {
+                    reason,
+                    may_pass: matches!(status, 408 | 429 | 500..),
+                })
+            }
+            Err(error) => Some(CloudError::of("no answer", error)),
         };
         response
     }

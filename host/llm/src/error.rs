@@ -280,7 +280,9 @@ impl EndpointError {
             _ if self.meaning == Some(Meaning::Content) => {
                 return format!("{} (the provider refused the content)", self.reason);
             }
-            Some(401 | 403) => "the credential of the model; with a `url`, only its `key` is sent",
+            Some(401 | 403) => {
+                "the credential of the model; with a `url`, only its `key` is sent, unless the section sets `auth`"
+            }
             Some(407) => "`proxy` in the section of the model, or MANES_PROXY",
             Some(402 | 429) => "the account at the provider",
             Some(300..=399 | 404 | 405) => "`uses` and `url` in the section of the model",

@@ -165,7 +165,10 @@ impl ModelFactory {
             models.insert(name, model);
         }
         let models = ModelSet(models);
-        for warning in missing_prices(manifest, &models) {
+        for warning in missing_prices(manifest, &models)
+            .into_iter()
+            .chain(missing_guardrails(&models))
+        {
             // Also commands that show no other warning of their host show this one.
             tracing::warn!(target: "manes::manifest", "{warning}");
         }
@@ -317,6 +320,20 @@ fn missing_prices(manifest: &Manifest, models: &ModelSet) -> BTreeSet<String> {
     warnings
 }
 
+/// Warns of each fallback that would answer without the guardrail of its model.
+fn missing_guardrails(models: &ModelSet) -> Vec<String> {
+    let is_guarded = |model: &&Model| {
+        ["guardrailConfig", "modelArmorConfig"]
+            .iter()
+            .any(|field| model.section.extra_body.contains_key(*field))
+    };
+    let warnings = models.0.values().filter(is_guarded).flat_map(|Model { name, .. }| {
+        let unguarded = models.chain(name).into_iter().filter(move |other| !is_guarded(other));
+        unguarded.map(move |other| format!("[model.{name}] sets a guardrail, but its fallback [model.{}] answers without one", other.name))
+    });
+    warnings.collect()
+}
+
 /// The values of a section that may come from secrets.
 pub(crate) fn credentials(
     manifest: &Manifest,
@@ -328,6 +345,14 @@ pub(crate) fn credentials(
 
 fn read_credentials(manifest: &Manifest, section: &ModelSection) -> Result<Credentials, String> {
     let key = key(manifest, section)?;
+    if section.auth.is_none()
+        && section.cloud().is_some()
+        && key
+            .as_ref()
+            .is_some_and(|key| key.reveal().starts_with('{'))
+    {
+        return Err("the credential is a key file, which must not be sent as a token; add auth = \"google\"".to_owned());
+    }
     let mut secrets: Vec<SecretValue> = key.iter().cloned().collect();
     let mut read = |value: &VariableValue| manifest.variable(value, &mut secrets);
     let headers = section.headers.iter();

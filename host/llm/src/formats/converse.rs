@@ -93,9 +93,20 @@ pub(super) fn request(prompt: &Prompt) -> Result<WireRequest, EndpointError> {
 /// Removes the fields from an `extra_body` on which records and budgets rely. Returns a warning for each field without effect.
 pub(crate) fn review(extra: &mut Map<String, Json>) -> Vec<String> {
     let unknown = extra.keys().filter(|name| !FIELDS.contains(&name.as_str()));
-    let mut warnings: Vec<String> = unknown
-        .map(|name| format!("Bedrock ignores extra_body.{name}; a setting of the model belongs in extra_body.additionalModelRequestFields"))
-        .collect();
+    let warning = |name: &String| {
+        let plain = name.replace(['_', '-'], "").to_lowercase();
+        let is_meant = |field: &&str| {
+            field.to_lowercase() == plain
+                || (*field == "guardrailConfig" && plain.starts_with("guard"))
+        };
+        match FIELDS.into_iter().find(is_meant) {
+            Some(field) => format!("Bedrock ignores extra_body.{name}; did you mean {field}?"),
+            None => format!(
+                "Bedrock ignores extra_body.{name}; a setting of the model belongs in extra_body.additionalModelRequestFields"
+            ),
+        }
+    };
+    let mut warnings: Vec<String> = unknown.map(warning).collect();
     for (table, name) in [("inferenceConfig", "maxTokens"), ("toolConfig", "tools")] {
         let removed = extra
             .get_mut(table)

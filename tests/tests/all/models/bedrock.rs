@@ -148,3 +148,24 @@ fn a_request_loses_what_its_other_parts_rule_out() {
         (&json!(0.5), None)
     );
 }
+
+#[test]
+fn a_guardrail_that_may_not_apply_causes_a_warning() {
+    let model = Mock::new(|_| Converse.say("Hello"));
+    let first = model.model(
+        "default",
+        "bedrock/m",
+        "fallback = ['other']\nextra_body.guardrailConfig.guardrailVersion = '1'",
+    );
+    let other = model.model(
+        "other",
+        "bedrock/m",
+        "extra_body.guardrail_config.guardrailVersion = '1'",
+    );
+    let log = ask(&clerk(&[&first, &other]), "Hi").ok().stderr;
+    assert!(
+        log.contains("[model.other] answers without one")
+            && log.contains("did you mean guardrailConfig?"),
+        "{log}"
+    );
+}

@@ -4,7 +4,7 @@
 use super::files_with;
 use super::mock::{Mock, Reply, Request, ask, clerk};
 use super::wires::Wire;
-use crate::cli::cmd::Cmd;
+use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up};
 use serde_json::json;
 use std::fs;
@@ -164,12 +164,12 @@ fn a_source_that_fails_is_named_and_no_other_identity_is_used() {
         (
             "auth = 'aws'\nprofile = 'typo'",
             "AWS_REGION=eu-west-1",
-            "the profile \"typo\"",
+            "the profile `typo`",
         ),
         (
             "auth = 'aws'\nprofile = 'broken'",
             "AWS_REGION=eu-west-1",
-            "the profile \"broken\"",
+            "the profile `broken`",
         ),
         (
             "auth = 'aws'",
@@ -181,6 +181,11 @@ fn a_source_that_fails_is_named_and_no_other_identity_is_used() {
             "auth = 'google'",
             "GOOGLE_APPLICATION_CREDENTIALS=none.json",
             "the file in GOOGLE_APPLICATION_CREDENTIALS",
+        ),
+        (
+            "key = 'secret:k'\n[secret.k]\nfile = 'keys.json'",
+            "",
+            "is a key file",
         ),
         ("profile = 'base'", "", "needs auth"),
     ] {
@@ -325,4 +330,32 @@ fn an_outage_of_a_token_server_passes() {
     let desk = project(&server, "vertex/gemini-3", "auth = 'google'", "");
     isolated(ask(&desk, "Hi"), &desk, &server).ok();
     assert_eq!(authorizations(&server), ["Bearer canary-1"]);
+}
+
+#[test]
+fn a_running_host_follows_rotated_keys_but_stays_with_their_source() {
+    let server = Mock::new(|request| match request.text.contains("revoked") {
+        true => Reply::error(403, "The security token is invalid."),
+        false => cloud(request),
+    });
+    let variables = |id| format!("AWS_ACCESS_KEY_ID={id}\nAWS_SECRET_ACCESS_KEY=canary");
+    let desk = project(
+        &server,
+        "bedrock/m",
+        "auth = 'aws'\nregion = 'eu-west-1'",
+        &variables("OLD"),
+    );
+    let _up = Up::ready(isolated(Cmd::manes(&desk).arg("up"), &desk, &server));
+    let turn = |text| isolated(ask(&desk, text), &desk, &server);
+    turn("Hi").ok();
+    fs::write(desk.folder().join(".env"), variables("NEW")).unwrap();
+    until("the new key", || {
+        turn("Hi").ok();
+        authorizations(&server)
+            .pop()
+            .filter(|header| header.contains("NEW"))
+    });
+    fs::write(desk.folder().join(".env"), "AWS_PROFILE=base").unwrap();
+    turn("revoked").refuses(3, &["restart the host to use the profile `base`"]);
+    assert!(!authorizations(&server).concat().contains("BASE"));
 }
