@@ -44,6 +44,7 @@ def booked(note: str, answer: Json) -> Json:
 
 def ask_in_request(note: str, question: Json) -> Json:
     log("begin")
+    Path(f"{note}.pid").write_text(str(os.getpid()))
     send(id="question", **question)
     answer = json.loads(input())
     return booked(note, answer["result"]) if "result" in answer else {"error": answer["error"]}

@@ -67,7 +67,11 @@ impl ToolSource for McpTools {
             Err(lack) => return Err(ToolError::NoCredential(lack)).into(),
         };
         let called = match called {
-            Ok(RoundEnd::Asks(inquiry)) => return Err(ToolError::Asks(inquiry)).into(),
+            Ok(RoundEnd::Asks(inquiry)) => {
+                let attempt = call.guest.journal.subject();
+                held.release_at(inquiry.id, attempt.shared.ends.of(attempt.activation));
+                return Err(ToolError::Asks(inquiry)).into();
+            }
             Ok(RoundEnd::Result(result)) => Ok(result),
             Err(error) => Err(error),
         };

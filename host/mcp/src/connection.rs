@@ -251,9 +251,10 @@ fn late() -> String {
 /// An open connection.
 #[derive(Debug)]
 struct Connection {
+    /// It is dropped first, because a tool might take the end of its input for an answer.
+    program: Option<Program>,
     service: RunningService<RoleClient, Client>,
     questions: Arc<Mutex<mpsc::Receiver<Asked>>>,
-    program: Option<Program>,
     /// True after a request has failed on its way.
     is_broken: AtomicBool,
     /// The tools of the server, and the time at which it listed them.
@@ -543,6 +544,12 @@ impl Connector {
             connection,
             lease,
         })
+    }
+
+    /// Ends the connections that no call can use any more.
+    pub(crate) async fn drop_broken(&self) {
+        self.further.lock().await.retain(|other| other.is_usable());
+        self.open.lock().await.take_if(|open| !open.is_usable());
     }
 
     /// Ends the server.

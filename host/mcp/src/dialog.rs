@@ -54,6 +54,8 @@ enum Next {
 struct State {
     next: Next,
     inquiries: u32,
+    /// The hash of the arguments about which the server has asked.
+    arguments: Digest,
     /// The answers since the call last began.
     given: Vec<(ToolQuestion, Json)>,
     /// The answers from before that. Each counts once, for an equal question.
@@ -125,6 +127,10 @@ impl<'a> Dialog<'a> {
     ) -> Result<(), String> {
         self.state = serde_json::from_value(inquiry.state)
             .map_err(|error| format!("the record of its question is unreadable: {error}"))?;
+        // A newer rule can demand an approval between two rounds, and the server would go on with the first arguments.
+        if self.state.arguments != self.arguments() {
+            return Err("the call was not continued, because a person changed its arguments after the tool had begun".to_owned());
+        }
         self.refusal = answers.iter().find_map(elicitation::refusal);
         let mut answered = Vec::new();
         for (place, question) in inquiry.questions.into_iter().enumerate() {
@@ -146,6 +152,10 @@ impl<'a> Dialog<'a> {
             },
         }
         Ok(())
+    }
+
+    fn arguments(&self) -> Digest {
+        Digest::of(json!(self.params.arguments).to_string().as_bytes())
     }
 
     /// The connector of the request that is still open.
@@ -327,6 +337,7 @@ impl<'a> Dialog<'a> {
         }
         self.state.inquiries += 1;
         self.state.next = next;
+        self.state.arguments = self.arguments();
         Ok(RoundEnd::Asks(Box::new(Inquiry {
             id: self.id,
             questions,

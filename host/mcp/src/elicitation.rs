@@ -4,6 +4,7 @@ use manes_engine::content::inquiry::ToolQuestion;
 use manes_engine::recorded::prior_writes::GivenAnswer;
 use manes_format::record::AnswerStatus;
 use manes_manifest::McpSection;
+use manes_policy::grants::DECLINED;
 use reqwest::Url;
 use serde_json::{Value as Json, json};
 
@@ -71,9 +72,9 @@ pub(crate) fn response(
 pub(crate) fn refusal(given: &GivenAnswer) -> Option<String> {
     Some(match (given.status, given.answer.reason.as_str()) {
         (AnswerStatus::Approved, _) => return None,
-        (AnswerStatus::Refused, "") => "a person has declined the question of this call".to_owned(),
+        (AnswerStatus::Refused, "") => DECLINED.to_owned(),
         (AnswerStatus::Refused, why) => {
-            format!("a person has declined the question of this call: {why}")
+            format!("{DECLINED}: {why}")
         }
         _ => "nobody has answered the question of this call in time".to_owned(),
     })

@@ -4,7 +4,7 @@ use crate::connection::SentCall;
 use manes_format::ids::Digest;
 use serde_json::Value as Json;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 
 /// The number of held calls of one server. Each occupies a process or a session.
@@ -18,7 +18,7 @@ pub(crate) struct HeldCall {
 }
 
 #[derive(Default)]
-pub(crate) struct HeldCalls(Mutex<VecDeque<HeldCall>>);
+pub(crate) struct HeldCalls(Arc<Mutex<VecDeque<HeldCall>>>);
 
 impl std::fmt::Debug for HeldCalls {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -44,6 +44,20 @@ impl HeldCalls {
         let mut calls = self.calls();
         let place = calls.iter().position(|call| call.id == id)?;
         calls.remove(place)
+    }
+
+    /// Gives up a call if it is still held at `end`, and ends its process or session.
+    pub(crate) fn release_at(&self, id: Digest, end: oneshot::Receiver<()>) {
+        let calls = Arc::downgrade(&self.0);
+        tokio::spawn(async move {
+            if end.await.is_ok()
+                && let Some(call) = calls.upgrade().and_then(|calls| Self(calls).take(id))
+            {
+                let connector = call.sent.connector.clone();
+                drop(call);
+                connector.drop_broken().await;
+            }
+        });
     }
 
     pub(crate) fn clear(&self) {

@@ -8,6 +8,7 @@ use crate::journal::scope::CallScope;
 use crate::recorded::kept::Kept;
 use crate::recorded::served::ServedCalls;
 use crate::scheduling::slots::AttemptSlot;
+use crate::shared::activation_ends::ActivationEnds;
 use crate::shared::arbiter::Arbiter;
 use crate::shared::flow_events::FlowEvents;
 use crate::shared::inherited_tasks::InheritedTasks;
@@ -58,6 +59,7 @@ pub struct SharedState {
     pub spending: SharedSpending,
     /// The tasks of all agents.
     pub tasks: SharedTasks,
+    pub ends: ActivationEnds,
     /// The attempt's share of the slots of its host.
     pub slot: AttemptSlot,
     /// Present on a worker. The leader then has the real events, amounts and tasks.

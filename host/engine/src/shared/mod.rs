@@ -1,5 +1,6 @@
 //! The state that attempts share, and the way to the leader that keeps it for several hosts.
 
+pub mod activation_ends;
 pub mod arbiter;
 pub mod flow_events;
 pub mod inherited_tasks;

@@ -5,6 +5,7 @@ use crate::outside::MEMORY_MIB_MIN;
 use crate::services::VariableValue;
 use crate::{AgentSection, Manifest, ProgramDirectory, storable};
 use manes_engine::content::native::{SETTING, section};
+use manes_engine::providers::may_use_server;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -126,14 +127,19 @@ impl Manifest {
         section.map(|section| section.powers()).unwrap_or_default()
     }
 
-    /// Refuses approvals for a program that would repeat unrecorded effects after each of them.
+    /// Refuses approvals and the questions of MCP servers for a program that would repeat unrecorded effects after each of them.
     pub(super) fn check_native_approvals(&self) -> Result<(), ([String; 3], String)> {
+        let can_wait = |agent: &AgentSection| {
+            let grants = self.agent_grants(agent);
+            let mut asking = self.mcp.iter().filter(|(_, server)| server.may_ask());
+            grants.need_approvals() || asking.any(|(name, _)| may_use_server(&grants.tools, name))
+        };
         let would_repeat = |(_, agent): &(&String, &AgentSection)| {
             agent
                 .native
                 .as_ref()
                 .is_some_and(|native| native.reaches_outside() && !native.repeats)
-                && self.agent_grants(agent).need_approvals()
+                && can_wait(agent)
         };
         self.agent.iter().find(would_repeat).map_or(Ok(()), |(name, _)| {
             let why = "this agent can wait for people, and a native program then runs again from its start. It would repeat what it \

@@ -25,6 +25,9 @@ const JOINERS: [char; 5] = ['.', '-', '_', '+', '@'];
 /// Number of arguments whose origin is shown.
 const ORIGINS_MAX: usize = 100;
 
+/// Begins a remark of the host below the text of a tool. A person's reason follows it, which is no answer of the tool.
+pub const DECLINED: &str = "a person has declined the question of this call";
+
 /// Separates texts that do not belong together.
 const BORDER: char = '\u{1}';
 
@@ -102,6 +105,15 @@ impl SearchText {
             exact.push(BORDER);
         }
         Self { exact, normal }
+    }
+
+    /// The part of a tool's output that comes from the tool.
+    fn of_output(output: &Json) -> Self {
+        let text = output.get("text").and_then(Json::as_str);
+        match text.and_then(|text| text.split_once(DECLINED)) {
+            Some((own, _)) => Self::of(&serde_json::json!([own, output.get("data")])),
+            None => Self::of(output),
+        }
     }
 
     fn spelled(&self, spelling: Spelling) -> &str {
@@ -191,7 +203,10 @@ impl Evidence {
             call,
             tool: tool.to_owned(),
             arguments: SearchText::of(arguments),
-            answer: result.get("ok").map(SearchText::of).unwrap_or_default(),
+            answer: result
+                .get("ok")
+                .map(SearchText::of_output)
+                .unwrap_or_default(),
         });
     }
 

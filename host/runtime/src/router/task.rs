@@ -16,6 +16,7 @@ use crate::open_activations::ActivationPhase;
 use crate::workers::{AttemptId, WorkerEvent};
 use manes_engine::deploy::Deployment;
 use manes_engine::scheduling::slots::Slots;
+use manes_engine::shared::activation_ends::ActivationEnds;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_ledger::Entry;
 use manes_policy::topic::Pattern;
@@ -47,6 +48,7 @@ struct Router {
     prepared: HashMap<Digest, Arc<Deployment>>,
     /// Callers that wait for the end of a flow.
     waiters: HashMap<FlowId, Vec<FlowWaiter>>,
+    ends: ActivationEnds,
     /// Activations that the last host left open. They are handled when attempts may start.
     open: Vec<ActivationId>,
     /// Attempts of other hosts that this host has to continue. Their agents count them as running.
@@ -189,6 +191,7 @@ pub async fn start(
         state,
         prepared: HashMap::new(),
         waiters: HashMap::new(),
+        ends: ActivationEnds::default(),
         open,
         left_open: VecDeque::new(),
         attempts: HashMap::new(),
@@ -311,6 +314,7 @@ impl Router {
                 return Ok(actions);
             }
             for entry in &entries {
+                self.ends.learn(&entry.envelope);
                 actions.extend(snapshot::take(
                     &mut self.state,
                     &self.context.ledger,

@@ -176,6 +176,77 @@ fn a_question_without_an_answer_is_dismissed() {
 }
 
 #[test]
+fn a_cancelled_flow_ends_only_the_process_of_its_own_call() {
+    let desk = inn("", LEGACY);
+    let _up = desk.up();
+    for note in ["bob", "eve", "ada"] {
+        call(&desk, "book", note).exits(6);
+    }
+    for note in ["bob", "eve"] {
+        let open = Cmd::manes(&desk).arg("answer").json();
+        Cmd::manes(&desk)
+            .args(["cancel", open[0]["flow"].as_str().unwrap()])
+            .ok();
+        let pid = std::fs::read_to_string(desk.folder().join(format!("{note}.pid"))).unwrap();
+        until("the end of the process", || {
+            std::fs::read_link(format!("/proc/{pid}/exe")).err()
+        });
+    }
+    assert_eq!(results(&desk, &answer(&desk, &YES).json()), [BOOKED]);
+    assert_eq!(log(&desk), "begin begin begin accept ");
+}
+
+#[test]
+fn the_reason_for_a_refusal_is_no_answer_of_the_tool() {
+    let desk = inn(
+        "restrict = ['inn/login only if note from tools inn/book']",
+        "ask = true",
+    );
+    std::fs::write(desk.folder().join("signed"), "").unwrap();
+    let steps = json!([
+        ["blocking-tool", "inn/book", "ada"],
+        ["blocking-tool", "inn/login", "decline"],
+        ["blocking-tool", "inn/login", "eve"]
+    ]);
+    run(&desk, &steps).exits(6);
+    let read = results(&desk, &answer(&desk, &["no", "--reason", "eve"]).json());
+    assert_eq!(read[1], "signed in");
+    assert!(read[2].contains("inn/book"), "{read:?}");
+}
+
+#[test]
+fn a_call_that_has_begun_does_not_continue_with_changed_arguments() {
+    let desk = inn("# rules", LEGACY);
+    let _up = desk.up();
+    call(&desk, "book", "ada").exits(6);
+    let path = desk.folder().join("manes.toml");
+    let manifest = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(
+        path,
+        manifest.replace("# rules", "restrict = ['inn/book ask']"),
+    )
+    .unwrap();
+    Cmd::manes(&desk).arg("apply").ok();
+    answer(&desk, &YES).exits(6);
+    let ran = answer(&desk, &["yes", "--change", r#"{"note":"bob"}"#]).json();
+    let read = results(&desk, &ran).concat();
+    assert!(read.contains("was not continued"), "{read}");
+    assert_eq!(log(&desk), "begin ");
+}
+
+#[test]
+fn a_native_program_with_unrecorded_effects_cannot_wait_for_a_question() {
+    let desk = Desk::new(&format!(
+        "[agent.clerk]\nsource = 'main.py'\nfunction = 'main'\nsubscribe = ['go']\ntools = ['inn/book']\nnative.connect = ['127.0.0.1:1']\n\
+         [model.default]\nuses = 'script'\n{}\nask = true",
+        section()
+    ));
+    Cmd::manes(&desk)
+        .arg("build")
+        .refuses(2, &["repeats = true"]);
+}
+
+#[test]
 fn only_a_web_address_becomes_a_link() {
     let desk = inn("", "ask = true");
     for link in ["javascript:alert(1)", "https://inn.example@other.example/"] {

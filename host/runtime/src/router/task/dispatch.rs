@@ -322,6 +322,7 @@ impl Router {
             flow_events: self.state.events_of(&work.flow),
             spending: self.state.spending.clone(),
             tasks: self.state.tasks.clone(),
+            ends: self.ends.clone(),
             slot: AttemptSlot::default(),
             leader: None,
             arbiter: Some(Arc::new(HostArbiter {
