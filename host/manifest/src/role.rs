@@ -52,7 +52,7 @@ pub struct RoleSection {
     /// Each [user](users.md) has a memory of their own. All events without a user share one.
     #[serde(default)]
     pub memory: bool,
-    /// The size of the earlier turns of a thread that the model sees, in KiB. With 0, the role keeps no turns.
+    /// The maximum size of the earlier turns of a thread that the model sees, in KiB. With 0, the role keeps no turns.
     #[serde(default = "default_history")]
     #[schemars(range(max = HISTORY_KIB_MAX))]
     pub history_kib: u32,

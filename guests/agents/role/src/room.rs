@@ -57,12 +57,17 @@ fn step(turns: &mut Vec<Turn>, room: usize) {
     while size(turns) > goal {
         let only_shortens = turns.len() <= RECENT && size(turns) <= room;
         let of_oldest = (turns.len() - 1).max(usize::from(only_shortens)) * TURN_WEIGHT;
+        let is_last_small = turns.last().is_some_and(|turn| bytes(turn) <= room / 2);
         let weighed = turns.iter_mut().rev().zip(1_usize..).map(|(turn, age)| {
             // The next message is most likely about the last texts.
             let spares = age == 1 && (only_shortens || texts(turn) <= spared_max);
             (weight(turn, spares).saturating_mul(age), turn, spares)
         });
-        match weighed.max_by_key(|(weight, ..)| *weight) {
+        // It may also be about the last results.
+        match weighed
+            .skip(usize::from(is_last_small))
+            .max_by_key(|(weight, ..)| *weight)
+        {
             Some((weight, turn, spares)) if weight > of_oldest => shrink(turn, spares),
             _ if only_shortens => return,
             _ => drop(turns.remove(0)),
@@ -193,6 +198,17 @@ mod tests {
         turns.push(Turn::new("Draft.", &"x".repeat(12_000)));
         assert_eq!(fit(&mut turns, ROOM), 95);
         assert_eq!(turns[5].answer.len(), 12_000);
+    }
+
+    #[test]
+    fn a_step_keeps_the_last_result() {
+        let mut turns = vec![Turn::new("q", &"a".repeat(1_000)); 10];
+        turns[9].calls = vec![Call {
+            result: "r".repeat(7_000),
+            ..Call::default()
+        }];
+        assert!(fit(&mut turns, ROOM) > 0);
+        assert_eq!(turns.last().unwrap().calls[0].result.len(), 7_000);
     }
 
     #[test]
