@@ -71,6 +71,22 @@ def test_a_graph_remembers_its_thread(ask, program, function):
     assert answers == ["1", "3", "1"] and testing.log() == []
 
 
+def test_a_thread_keeps_its_turns_if_the_clock_goes_back(ask, monkeypatch):
+    answers = []
+    for year in (60, 50, 40):
+        monkeypatch.setattr("langgraph.checkpoint.base.id._last_v6_timestamp", None)
+        monkeypatch.setattr("time.time_ns", lambda year=year: year * 31_536_000 * 10**9)
+        answers.append(ask("f = of(count)", thread="a"))
+    assert answers == ["1", "3", "5"]
+
+
+def test_a_change_that_no_node_returns_stays_out_of_the_thread(ask):
+    """With ``durability="exit"``, LangGraph would save it."""
+    node = "lambda state: state['messages'].insert(0, ('system', 'Judge.'))"
+    program = f"f = of(count).add_node('judge', {node}).add_edge('reply', 'judge')"
+    assert [ask(program, thread="a") for _ in range(2)] == ["1", "3"]
+
+
 def test_without_the_grant_a_graph_forgets_and_says_so(ask):
     assert [ask("f = of(count)", setting={}, thread="a") for _ in range(2)] == ["1", "1"]
     assert 'memory = ["thread/*"]' in testing.log()[-1].message

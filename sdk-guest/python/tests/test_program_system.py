@@ -338,3 +338,21 @@ def test_a_missing_credential_is_not_to_be_recorded():
     script = "withheld.variables.add('SHOP_API_KEY'); os.getenv('SHOP_API_KEY'); print(_host.lines[0].message)"
     [line] = printed(textwrap.dedent(SCRATCH) + script)
     assert "[secret.NAME]" in line and "env = [" not in line
+
+
+@pytest.mark.parametrize("days", [-30, 30])
+def test_readings_of_the_clock_in_a_snapshot_follow_the_host(days):
+    script = f"""
+        import datetime, time
+        from manes._program import fresh, readings
+        since, fixed, never = [time.time_ns()], 1_700_000_000, datetime.datetime.max
+        seconds, millis, moment = time.time(), time.time_ns() // 10**6, datetime.datetime.now(datetime.UTC)
+        ticks = time.time_ns() // 100 + 0x01B21DD213814000
+        readings.find(*since)
+        now = time.time() + {days} * 86_400
+        time.time_ns = lambda: int(now * 1e9)
+        fresh.renew()
+        moved = seconds, millis / 1e3, moment.timestamp(), (ticks - 0x01B21DD213814000) / 1e7
+        print(*(0 < now - each < 3600 for each in moved), fixed, never.year)
+    """
+    assert printed(script) == ["True True True True 1700000000 9999"]

@@ -74,6 +74,19 @@ test('a graph warns once if it forgets, or if it can ask nobody', () => {
   assert.deepEqual(advice('thread', '--thread', 'four'), ['people/GROUP']);
 });
 
+test('a thread keeps its turns if the clock goes back', () => {
+  const code = `export async function answer({ year }) {
+      globalThis.Date = class extends Date { static now = () => Date.UTC(year); };
+      const graph = single(() => ({})).compile({ checkpointer: new ThreadSaver() });
+      await graph.invoke({ notes: [year] }, thread);
+      return (await graph.getState(thread)).values.notes;
+    }`;
+  graph(code, { grants: MEMORY });
+  const years = [2030, 2020, 2010];
+  const answers = years.map((year) => ask({ year }, '--thread', 'clock'));
+  assert.deepEqual(JSON.parse(answers.at(-1)), years);
+});
+
 test('a graph is lent a checkpointer, a store and a context', () => {
   const code = `async function count({ messages }, { store, configurable, context }) {
       await store.put(['visits', configurable.user_id], String(messages.length), { in: configurable.thread_id });

@@ -4,7 +4,7 @@
 import { atEnd } from '#ending';
 import { checkedPrefix, load, store } from './stored.js';
 
-/** @typedef {{ configurable?: { thread_id?: string } }} Config */
+/** @typedef {{ configurable?: { thread_id?: string, checkpoint_ns?: string, checkpoint_id?: string } }} Config */
 /** @typedef {Record<string, [checkpoint: Uint8Array, metadata: Uint8Array, parent?: string]>} Checkpoints */
 
 /** @type {Map<string, { saver: object, isChanged: boolean, save: () => void }>} Who has the newest state of each key. */
@@ -13,13 +13,19 @@ const holders = new Map();
 /** @type {(value: unknown) => any} LangGraph's serializer writes bytes, and also reads them as text. */
 const asText = (value) => (value instanceof Uint8Array ? new TextDecoder().decode(value) : value);
 
-/** @type {(checkpoints?: Checkpoints) => string} */
-const newest = (checkpoints = {}) => Object.keys(checkpoints).sort().at(-1) ?? '';
+/**
+ * MemorySaver takes the highest id for the newest. But ids begin with the time, and this host's clock
+ * may be behind that of an earlier turn. So the order of writing counts.
+ * @type {(checkpoints?: Checkpoints) => string}
+ */
+const newest = (checkpoints = {}) => Object.keys(checkpoints).at(-1) ?? '';
 
 /** @param {new () => any} MemorySaver The class of the program's version of LangGraph. */
 export const threadSaverOf = (MemorySaver) =>
   class ThreadSaver extends MemorySaver {
     #prefix;
+    /** @type {Set<string>} The ids of the checkpoints from earlier activations. */
+    #restored = new Set();
 
     constructor(prefix = 'thread/langgraph/') {
       super();
@@ -29,7 +35,12 @@ export const threadSaverOf = (MemorySaver) =>
     /** @param {Config} config */
     async getTuple(config) {
       this.#open(config);
-      return super.getTuple(config);
+      const { thread_id = '', checkpoint_ns = '', checkpoint_id } = config.configurable ?? {};
+      const checkpoints = this.storage[thread_id]?.[checkpoint_ns] ?? {};
+      const last = newest(checkpoints);
+      if (checkpoint_id || Object.keys(checkpoints).every((id) => id <= last))
+        return super.getTuple(config);
+      return super.getTuple({ configurable: { thread_id, checkpoint_ns, checkpoint_id: last } });
     }
 
     /** @type {(config: Config, options?: object) => AsyncGenerator<unknown>} */
@@ -91,6 +102,7 @@ export const threadSaverOf = (MemorySaver) =>
       for (const { namespace, id, checkpoint, metadata, parent, writes } of kept) {
         const namespaces = (this.storage[thread] ??= Object.create(null));
         (namespaces[namespace] ??= Object.create(null))[id] = [checkpoint, metadata, parent];
+        this.#restored.add(id);
         if (writes.length === 0) continue;
         // Early versions of LangGraph keep the writes in a list.
         const table = Object.fromEntries(writes);
@@ -107,7 +119,8 @@ export const threadSaverOf = (MemorySaver) =>
       for (const [namespace, checkpoints] of Object.entries(namespaces)) {
         let id = newest(checkpoints);
         // `NODE:TASK` is one run of a subgraph, which is over once the graph has taken its next step.
-        if (namespace.includes(':') && id < root) continue;
+        const isOver = !this.#restored.has(root) && (this.#restored.has(id) || id < root);
+        if (namespace.includes(':') && isOver) continue;
         // A delta channel is rebuilt from the steps since its last snapshot.
         /** @type {Record<string, [updates: number, steps: number]>} */
         const counters = JSON.parse(asText(checkpoints[id][1])).counters_since_delta_snapshot ?? {};

@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from manes._program import activation
+from manes._program import activation, readings
 from manes._program.hooks import replace
 
 #: Random values that libraries create when they are imported: module, name and a new value.
@@ -41,6 +41,7 @@ def watch() -> None:
 
 def renew() -> None:
     """Gives all generators a new seed, and renews the other state of the build."""
+    readings.move()
     entropy = os.urandom(32)
     for number, generator in enumerate([random._inst, *_unseeded]):
         _real_seed(generator, entropy + number.to_bytes(4))

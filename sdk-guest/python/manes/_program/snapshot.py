@@ -4,6 +4,7 @@ import io
 import json
 import os
 import sys
+import time
 import traceback
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,7 @@ from manes._program import (
     missed,
     patches,
     placeholders,
+    readings,
     scratch,
     system,
     threads,
@@ -38,6 +40,7 @@ _placeholders: dict[str, str] = {}
 def prepare(folder: Path) -> dict[str, object]:
     """Follows ``plan.json`` in a folder, writes ``report.json``, and returns the exports."""
     plan = json.loads((folder / "plan.json").read_text())
+    since = time.time_ns()
     _adapt()
     imports.install(plan["native"], plan["left_out"])
     missed.installed.update(plan["installed"])
@@ -63,6 +66,7 @@ def prepare(folder: Path) -> dict[str, object]:
         os._exit(1)
     if "langgraph.pregel" in sys.modules:
         graphs.adapt()
+    readings.find(since)
     _seal(folder)
     return dict.fromkeys(["ManesAgentHandler010", "ManesProgramProgram010"], exports.Exports)
 

@@ -1,6 +1,8 @@
 """A checkpointer of LangGraph in the memory of the thread."""
 
 import base64
+import re
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -10,6 +12,7 @@ from manes.frameworks._releases import InMemorySaver, msgpack
 from manes.frameworks._versions import Versions
 
 _TABLES = ("storage", "writes", "blobs", "transcripts", "transcript_entries")
+_TIME_IN_ID = re.compile(r"([0-9a-f]{8})-([0-9a-f]{4})-6([0-9a-f]{3})-")
 
 
 class _Shared:
@@ -77,6 +80,7 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
             value, table, *key = _tuples(msgpack.unpackb(base64.b64decode(row)))
             if table == "storage":
                 self.storage[thread][key[0]][key[1]] = value
+                _draw_ids_after(key[1])
             else:
                 is_map = table in ("writes", "transcript_entries")
                 getattr(self, table)[thread, *key] = dict(value) if is_map else value
@@ -107,6 +111,13 @@ class ThreadSaver(InMemorySaver):  # type: ignore[misc]
             for (owner, *key), value in getattr(self, table, {}).items():
                 if owner == thread:
                     yield [*value.items()] if isinstance(value, dict) else value, table, *key
+
+
+def _draw_ids_after(checkpoint: str) -> None:
+    """LangGraph takes the highest id for the newest. Ids begin with the time, and this host's clock may be behind."""
+    ids = vars(sys.modules["langgraph.checkpoint.base.id"])
+    if parts := _TIME_IN_ID.match(checkpoint):
+        ids["_last_v6_timestamp"] = max(ids.get("_last_v6_timestamp") or 0, int("".join(parts.groups()), 16))
 
 
 def _tuples(value: Any) -> Any:
