@@ -49,6 +49,11 @@ export function exportProgram(libraries) {
         Object.assign(program, JSON.parse(text));
       },
     },
+    start: {
+      prepare() {
+        throw '';
+      },
+    },
     handler: {
       describe: () => ({ ...description, subscribes: [], publishes: [], needs: [], labels: [] }),
       handle: (/** @type {any} */ event) => handle(libraries, received(event)),

@@ -84,7 +84,7 @@ function entryText(libraries, isServer) {
       export const { capability, toolbox, program } = exportServer([${items.join(', ')}]);`;
   }
   return `import { exportProgram } from './index.js';
-    export const { handler, program } = exportProgram([${items.join(', ')}]);`;
+    export const { handler, program, start } = exportProgram([${items.join(', ')}]);`;
 }
 
 /**
