@@ -14,12 +14,15 @@ _wit = interface("manes_agent_types_0_1_0")
 
 
 class Exports:
-    """The interfaces ``manes:program/program`` and ``manes:agent/handler``."""
+    """The interfaces ``manes:program/program``, ``manes:program/start`` and ``manes:agent/handler``."""
 
     _text = ""
 
     def load(self, text: str) -> None:
         Exports._text = text
+
+    def prepare(self, traces: bool) -> None:
+        raise Err("")
 
     def describe(self) -> Any:
         return _wit.Description("program", "0.1.0", "A Python program", [], [], [], [])

@@ -68,7 +68,7 @@ def prepare(folder: Path) -> dict[str, object]:
         graphs.adapt()
     readings.find(since)
     _seal(folder)
-    return dict.fromkeys(["ManesAgentHandler010", "ManesProgramProgram010"], exports.Exports)
+    return dict.fromkeys(["ManesAgentHandler010", "ManesProgramProgram010", "ManesProgramStart010"], exports.Exports)
 
 
 def _adapt() -> None:
