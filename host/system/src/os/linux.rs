@@ -1,10 +1,13 @@
 //! Linux. A function returns `None` if the kernel does not tell.
 
-use rustix::fs::{FsWord, OFlags};
+use rustix::fs::{FsWord, MemfdFlags, OFlags, memfd_create};
+use rustix::mm::{MremapFlags, mremap_fixed};
 use rustix::process::{getpriority_process, setpriority_process};
+use std::ffi::c_void;
 use std::fs::{File, read_to_string};
 use std::io;
 use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 /// Opens a folder without the right to list it.
@@ -102,6 +105,50 @@ fn group_limit(root: &Path, groups: &str) -> Option<u64> {
 #[must_use]
 pub fn mappings_max() -> Option<u64> {
     number(Path::new("/proc/sys/vm/max_map_count"))
+}
+
+/// A file without a name, on the disk of `folder` or else in memory. A fault in a mapped file kills the process if a tmpfs is full or
+/// a server is gone, so such folders are not used.
+pub(super) fn file_for_mapping(folder: Option<&Path>) -> io::Result<File> {
+    const TMPFS: FsWord = 0x0102_1994;
+    match folder {
+        Some(folder)
+            if rustix::fs::statfs(folder)?.f_type != TMPFS && !is_shared_file_system(folder) =>
+        {
+            tempfile::tempfile_in(folder)
+        }
+        _ => Ok(memfd_create("manes-image", MemfdFlags::CLOEXEC)?.into()),
+    }
+}
+
+/// The offsets of the pages in a private mapping that are no longer those of its file.
+pub(super) fn private_pages(mapped: &[u8]) -> Option<Vec<usize>> {
+    // A page that the kernel is moving counts as swapped.
+    const PRESENT_OR_SWAPPED: u64 = 0b11 << 62;
+    const OF_FILE: u64 = 1 << 61;
+    let page = rustix::param::page_size();
+    let mut entries = vec![[0; 8]; mapped.len().div_ceil(page)];
+    let first = (mapped.as_ptr().addr() / page * 8) as u64;
+    let table = File::open("/proc/self/pagemap").ok()?;
+    table
+        .read_exact_at(entries.as_flattened_mut(), first)
+        .ok()?;
+    let private = entries.into_iter().map(u64::from_ne_bytes).enumerate();
+    let private =
+        private.filter(|(_, entry)| entry & PRESENT_OR_SWAPPED != 0 && entry & OF_FILE == 0);
+    Some(private.map(|(number, _)| number * page).collect())
+}
+
+/// Moves a mapping with its pages. The old addresses stay reserved.
+///
+/// # Safety
+/// The caller owns both ranges, and nothing refers to them.
+#[expect(unsafe_code, reason = "`mremap` has no safe form")]
+pub(super) unsafe fn move_pages(from: *mut c_void, size: usize, to: *mut c_void) -> io::Result<()> {
+    let flags = MremapFlags::MAYMOVE | MremapFlags::DONTUNMAP;
+    // SAFETY: the caller guarantees it.
+    unsafe { mremap_fixed(from, size, size, flags, to) }?;
+    Ok(())
 }
 
 fn number(file: &Path) -> Option<u64> {

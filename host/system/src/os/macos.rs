@@ -3,7 +3,7 @@
 #![expect(unsafe_code, reason = "rustix does not wrap these calls of macOS")]
 
 use rustix::fs::OFlags;
-use std::ffi::{CStr, OsString};
+use std::ffi::{CStr, OsString, c_void};
 use std::fs::File;
 use std::io;
 use std::os::unix::ffi::OsStringExt as _;
@@ -90,4 +90,27 @@ fn setting<const N: usize>(name: &CStr) -> Option<[u8; N]> {
         )
     };
     (result == 0 && length == N).then_some(value)
+}
+
+/// A file without a name, in `folder` or else among the temporary files.
+pub(super) fn file_for_mapping(folder: Option<&Path>) -> io::Result<File> {
+    let local = folder.filter(|folder| !is_shared_file_system(folder));
+    local.map_or_else(tempfile::tempfile, tempfile::tempfile_in)
+}
+
+/// The kernel does not tell which pages of a private mapping are no longer those of its file.
+pub(super) const fn private_pages(_mapped: &[u8]) -> Option<Vec<usize>> {
+    None
+}
+
+/// Pages stay in their mapping on this system.
+///
+/// # Safety
+/// It does nothing.
+pub(super) unsafe fn move_pages(
+    _from: *mut c_void,
+    _size: usize,
+    _to: *mut c_void,
+) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
 }

@@ -4,6 +4,7 @@
 //! code outside of these two modules, so that the tests can run it on Linux.
 
 mod files;
+pub mod memory;
 #[cfg_attr(target_os = "linux", path = "linux.rs")]
 #[cfg_attr(target_os = "macos", path = "macos.rs")]
 mod native;
