@@ -132,7 +132,7 @@ impl World {
     ) -> Result<Self> {
         let mut items = imports.items();
         let contract = match is_agent {
-            true => "include manes:agent/agent@0.1.0;",
+            true => "include manes:agent/agent@0.1.0; export manes:program/start@0.1.0;",
             false => {
                 "include manes:agent/provider@0.1.0; export manes:tools/toolbox@0.1.0; \
                 import wasi:filesystem/types@0.2.12; import wasi:filesystem/preopens@0.2.12;"

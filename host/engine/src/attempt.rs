@@ -13,12 +13,14 @@ use crate::deploy::Deployment;
 use crate::journal::Journal;
 use crate::journal::background::BackgroundRunner;
 use crate::journal::scope::CallScope;
-use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, STDERR_TAIL_BYTES};
+use crate::limits::{DELAY_MS_MAX, EVENT_BYTES_MAX, LimitKey, START_MS_MIN, STDERR_TAIL_BYTES};
 use crate::provider::{GuestContext, GuestEnvironment, ProviderSet};
 use crate::recorded::bodies::EndBody;
 use crate::recorded::prior_calls::PriorCalls;
 use crate::sandbox::component::Backtrace;
 use crate::sandbox::guest;
+use crate::sandbox::preparation;
+use crate::sandbox::start::{Inputs, Start};
 use crate::sandbox::store_data::{StoreData, limit_fuel_after_record};
 use crate::scheduling::quota::{QuotaShare, Quotas};
 use manes_format::record::EndStatus;
@@ -258,14 +260,30 @@ async fn handle(
     prior: PriorCalls,
 ) -> AttemptResult {
     let quotas = &deployment.providers.quotas;
-    let deadline = Deadline::new(deployment, journal);
-    let call_path = call_path(deployment, attempt, journal).following(prior);
+    let mut call_path = call_path(deployment, attempt, journal).following(prior);
     let mut computing = deployment.compute_time();
+    let mut start = None;
+    if deployment.component.split_program().is_some() {
+        let deadline = Deadline::new(deployment.limits.deadline_ms.max(START_MS_MIN), journal);
+        let finding = Box::pin(start_of(deployment, &mut call_path));
+        start = match deadline.run_until(computing.run(finding)).await {
+            Some(Ok(start)) => start,
+            Some(Err(error)) => {
+                return AttemptResult {
+                    last_call: call_path.take_last_call(),
+                    ..classify(&error, INSTANTIATION, deployment)
+                };
+            }
+            None => return deadline.passed(),
+        };
+    }
+    let deadline = Deadline::new(deployment.limits.deadline_ms, journal);
     // These large futures are pinned where they are created, so that they are never copied.
     let instantiate = pin!(guest::instantiate(
         &deployment.component,
         call_path,
-        &deployment.limits
+        &deployment.limits,
+        start.as_ref()
     ));
     let made = deadline.run_until(computing.run(instantiate)).await;
     let (mut store, instance) = match made {
@@ -323,6 +341,28 @@ async fn handle(
     run
 }
 
+/// The image from which the instance of a program starts.
+async fn start_of(
+    deployment: &Deployment,
+    call_path: &mut CallPath,
+) -> wasmtime::Result<Option<Start>> {
+    let Deployment {
+        name,
+        component,
+        config,
+        grants,
+        limits,
+        ..
+    } = deployment;
+    let mut inputs = None;
+    if deployment.prepares && component.can_prepare() {
+        let variables = preparation::variables(component, call_path).await?;
+        inputs = Some(Inputs::new(name, config, variables, grants, limits));
+    }
+    let clock = call_path.journal().system().clock.clone();
+    preparation::start(component, inputs.as_ref(), &*clock).await
+}
+
 /// Gives the event to the handler of an agent or of a server.
 async fn call_handler(
     deployment: &Deployment,
@@ -371,8 +411,7 @@ struct Deadline<'a> {
 }
 
 impl<'a> Deadline<'a> {
-    fn new(deployment: &'a Deployment, journal: &'a Journal) -> Self {
-        let ms = deployment.limits.deadline_ms;
+    fn new(ms: u64, journal: &'a Journal) -> Self {
         // A replay does not wait for anything outside, and a deadline would make it depend on the
         // machine.
         let live = !journal.is_replaying();

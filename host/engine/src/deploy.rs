@@ -95,6 +95,8 @@ pub struct Deployment {
     pub retry_for_s: Option<u64>,
     /// The hosts that run the agent. `None` if its grants decide.
     pub hosts: Option<AgentHosts>,
+    /// As in [`DeploymentBody::prepares`].
+    pub prepares: bool,
     /// Leaf hash of the deployment record.
     pub leaf: Digest,
 }
@@ -190,16 +192,15 @@ impl Deployment {
             attempts: body.attempts,
             retry_for_s: body.retry_for_s,
             hosts: body.hosts,
+            prepares: body.prepares,
             leaf,
         }
     }
 }
 
 /// The environment of a guest with these settings and granted variables. A granted variable replaces a setting.
-pub(crate) fn variables(
-    config: &ComponentConfig,
-    granted: &[(String, String)],
-) -> Vec<(String, String)> {
+#[must_use]
+pub fn variables(config: &ComponentConfig, granted: &[(String, String)]) -> Vec<(String, String)> {
     let set = config.iter().filter_map(|(key, value)| {
         Some((
             key.strip_prefix(VARIABLE_SETTINGS)?.to_owned(),
@@ -244,6 +245,9 @@ pub struct DeploymentBody {
     /// The hosts of a shared ledger that run an agent. `None` if its grants decide.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<AgentHosts>,
+    /// True if attempts begin with the [prepared start](crate::sandbox::preparation) of a program.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub prepares: bool,
     /// Tools of a capability that perform a call with the same key only once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<String>,

@@ -33,6 +33,8 @@ pub const FUEL_YIELD_INTERVAL: u64 = FUEL_PER_SECOND / 100;
 /// Fuel that a replay may use after the point at which the host ended the recorded attempt. This is
 /// enough to reach the call that was running at that point, which may have no record.
 pub const FUEL_AFTER_END: u64 = FUEL_PER_SECOND;
+/// The least time for making the image of a program, in milliseconds. The deadline of its first attempt begins afterwards.
+pub const START_MS_MIN: u64 = 30_000;
 /// Most table elements in one instance. Toolchains emit far fewer than 20,000.
 pub const TABLE_ELEMENTS_MAX: usize = 100_000;
 /// Longest delay of an emitted event: 30 days.

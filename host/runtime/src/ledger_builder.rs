@@ -99,6 +99,7 @@ impl LedgerBuilder {
             retry_for_s: None,
             renewed: Default::default(),
             waiting_is_free: false,
+            prepares: false,
             attempts: 1,
             hosts: None,
             repeats: Vec::new(),

@@ -39,7 +39,7 @@ pub mod retention;
 pub mod router;
 pub mod schedules;
 mod task_calls;
-mod trial;
+pub mod trial;
 pub mod turns;
 mod undoing;
 pub mod unfinished;

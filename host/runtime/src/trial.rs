@@ -1,14 +1,19 @@
 //! Imports a program once before it is deployed. The trial may read with the agent's grants. It cannot write, because a write
 //! needs a durable intent, and the trial's records never become durable.
 
-use crate::manifest::only_loading;
+use crate::assembly::values;
+use crate::manifest::{Manifest, only_loading};
 use futures_util::future::BoxFuture;
 use manes_engine::attempt;
 use manes_engine::content::event::{Event, EventContent};
-use manes_engine::deploy::Deployment;
+use manes_engine::deploy::{self, Deployment};
 use manes_engine::journal::{AttemptContext, Journal};
+use manes_engine::limits::START_MS_MIN;
 use manes_engine::recorded::prior_calls::PriorCalls;
 use manes_engine::recorded::prior_writes::PriorWrites;
+use manes_engine::sandbox::engine::WasmEngine;
+use manes_engine::sandbox::preparation;
+use manes_engine::sandbox::start::Inputs;
 use manes_format::ids::{Digest, EventKey, FlowId};
 use manes_format::record::{EndStatus, Envelope, Record, RecordKind};
 use manes_ledger::{Appended, LedgerError, RecordSink};
@@ -16,6 +21,7 @@ use manes_policy::classifier::Effect;
 use manes_system::System;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 #[derive(Debug)]
 pub(crate) enum Trial {
@@ -100,4 +106,24 @@ pub(crate) async fn import(mut agent: Deployment, system: System) -> Trial {
                 .to_owned(),
         ),
     }
+}
+
+/// Says why the top level of an agent's program has to run for each event. Why it cannot run at all is left to the host.
+pub async fn slow_start(wasm: &WasmEngine, manifest: &Manifest, agent: &str) -> Option<String> {
+    let (section, grants) = (manifest.agent_of(agent)?, manifest.grants(agent)?);
+    let component = deploy::load_agent(wasm, &std::fs::read(&section.component).ok()?).ok()?;
+    let variables = deploy::variables(&section.config, &values(&grants.env));
+    let inputs = Inputs::new(
+        agent,
+        &section.config,
+        variables,
+        &grants,
+        &section.limits_for(component.bytes),
+    );
+    let clock = System::real().clock;
+    let finding = preparation::obstacle(&component, &inputs, &*clock);
+    tokio::time::timeout(Duration::from_millis(START_MS_MIN), finding)
+        .await
+        .ok()?
+        .ok()?
 }

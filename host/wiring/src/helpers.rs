@@ -16,7 +16,10 @@ pub fn run() -> Option<ExitCode> {
     let text = |error: std::io::Error| error.to_string();
     let done = match (command.to_str()?, args) {
         (manes_process::RUNNER, []) => return Some(manes_process::run_cell()),
-        ("compile", [cache, bytes]) => engine::serve(Path::new(cache), number(bytes)?),
+        ("compile", [cache, bytes]) => engine::serve(Path::new(cache), number(bytes)?, None),
+        ("compile", [cache, bytes, whole]) => {
+            engine::serve(Path::new(cache), number(bytes)?, Some(number(whole)?))
+        }
         (lines::COMMAND, addresses) => {
             lines::serve(&addresses.iter().map(number).collect::<Option<Vec<_>>>()?).map_err(text)
         }

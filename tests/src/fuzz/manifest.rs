@@ -100,6 +100,7 @@ fn body(
         config: config.clone(),
         concurrency: 0,
         waiting_is_free: false,
+        prepares: false,
         attempts: 0,
         hosts: None,
         repeats: Vec::new(),

@@ -30,6 +30,13 @@ impl Meter {
             section,
         }
     }
+
+    /// Counts a memory that begins as an image of `size` bytes. wasmtime will report only its `declared` size.
+    pub(crate) fn count_image(&mut self, size: usize, declared: usize) -> Result<()> {
+        self.memory_growing(0, size, None)?;
+        self.memory_bytes -= declared.min(size);
+        Ok(())
+    }
 }
 
 impl ResourceLimiter for Meter {

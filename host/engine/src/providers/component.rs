@@ -221,7 +221,7 @@ impl ComponentCapability {
             section: call_path.section(),
             fuel: self.limits.fuel,
         };
-        let (store, instance) = guest::instantiate(&self.component, call_path, &self.limits)
+        let (store, instance) = guest::instantiate(&self.component, call_path, &self.limits, None)
             .await
             .map_err(|error| match error.downcast_ref::<wasmtime::Trap>() {
                 Some(wasmtime::Trap::OutOfFuel) => {

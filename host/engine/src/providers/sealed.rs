@@ -60,7 +60,7 @@ pub(crate) async fn call(
         call_path.journal().subject().agent.clone(),
         call_path.limits().clone(),
     );
-    let (store, instance) = guest::instantiate(&component, call_path, &limits).await?;
+    let (store, instance) = guest::instantiate(&component, call_path, &limits, None).await?;
     ComponentInstance::new(&name, store, instance, component.exports.clone())
         .call(&function, 0, args)
         .await

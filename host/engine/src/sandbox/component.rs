@@ -17,7 +17,6 @@ use manes_format::ids::Digest;
 use manes_format::program::ProgramParts;
 use manes_policy::function::{FunctionId, compatible};
 use manes_policy::host_package::HostPackage;
-use program::Program;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use wasmtime::component::types::ComponentItem;
@@ -33,6 +32,7 @@ mod stack;
 pub use comments::{Comments, read_comments};
 pub(crate) use contract::interfaces as host_interfaces;
 pub use functions::{ExportedFunctions, FunctionTool};
+pub(crate) use program::Program;
 pub(crate) use server::Server;
 pub(crate) use stack::Backtrace;
 
@@ -83,6 +83,20 @@ impl CompiledComponent {
         self.program.as_ref()?.native.as_ref()
     }
 
+    /// True if the top level of its program can run once for many events.
+    #[must_use]
+    pub fn can_prepare(&self) -> bool {
+        self.program
+            .as_ref()
+            .is_some_and(|program| program.prepare.is_some())
+    }
+
+    /// Its program, if the host supplies the interpreter's memory.
+    pub(crate) fn split_program(&self) -> Option<(&Program, &engine::MainMemory)> {
+        let program = self.program.as_ref()?;
+        Some((program, program.interpreter.memory.as_ref()?))
+    }
+
     /// Compiles and links `bytes`.
     ///
     /// # Errors
@@ -90,14 +104,14 @@ impl CompiledComponent {
     pub fn new(wasm: &WasmEngine, bytes: &[u8]) -> Result<Arc<Self>, LoadError> {
         check_header(bytes.len(), bytes)?;
         let invalid = |error: wasmtime::Error| LoadError::invalid(format!("{error:#}"));
-        let engine = wasm.engine();
         let program = ProgramParts::of(bytes)
             .map(|parts| Program::compile(wasm, parts))
             .transpose()?;
         let (digest, component) = match &program {
-            Some(program) => (program.digest, Component::clone(&program.interpreter)),
-            None => (Digest::of(bytes), engine::compile(wasm, bytes)?),
+            Some(program) => (program.digest, Component::clone(&program.interpreter.code)),
+            None => (Digest::of(bytes), engine::compile(wasm, bytes, None)?),
         };
+        let engine = component.engine();
         let mut names = shape::ResourceNames::default();
         let mut imports = interfaces(wasm, &component, &mut names, Direction::Import)?;
         let exports = interfaces(wasm, &component, &mut names, Direction::Export)?;

@@ -11,20 +11,22 @@ use crate::limits::{
     Limits,
 };
 use crate::sandbox::component::CompiledComponent;
+use crate::sandbox::memory::{self, GuestMemory};
+use crate::sandbox::start::Start;
 use crate::sandbox::store_data::StoreData;
 use manes_system::Clock;
 use wasmtime::component::Instance;
 use wasmtime::{CallHook, Result, Store};
 
 /// The maximum fuel for instantiation. Language runtimes initialise themselves in this step.
-const INSTANTIATE_FUEL: u64 = FUEL_PER_SECOND;
+pub(super) const INSTANTIATE_FUEL: u64 = FUEL_PER_SECOND;
 /// The message for an instantiation that exceeds this fuel.
 pub(crate) const INSTANTIATION_OUT_OF_FUEL: &str =
     "the component used too much fuel before its first call; do less work while it is instantiated";
 /// A number of epochs that never pass.
 const NEVER: u64 = 1 << 60;
 
-/// Creates a fresh instance with full fuel.
+/// Creates a fresh instance with full fuel. An instance with a `start` must not be called again after an error.
 ///
 /// # Errors
 /// Fails if the instantiation traps or exceeds a limit, or if wasmtime reports an error.
@@ -32,6 +34,7 @@ pub async fn instantiate(
     loaded: &CompiledComponent,
     call_path: CallPath,
     limits: &Limits,
+    start: Option<&Start>,
 ) -> Result<(Store<StoreData>, Instance)> {
     call_path
         .journal()
@@ -39,13 +42,22 @@ pub async fn instantiate(
         .shared
         .slot
         .add_instances(loaded.pool_share);
-    let meter = Meter::new(limits, call_path.section());
+    let mut meter = Meter::new(limits, call_path.section());
+    let mut memory = None;
+    if let Some((_, main)) = loaded.split_program() {
+        let memory = memory.insert(match start {
+            Some(start) => Box::pin(start.lanes.memory()).await?,
+            None => GuestMemory::new(Some(main.image.clone()))?,
+        });
+        meter.count_image(memory.with(|memory| memory.size()), main.declared)?;
+    }
     let clock = call_path.journal().system().clock.clone();
     let mut store = Store::new(
         loaded.pre.engine(),
         StoreData {
             call_path,
             meter,
+            memory: memory.clone(),
             earlier_fuel: 0,
             exchange: None,
         },
@@ -57,8 +69,10 @@ pub async fn instantiate(
     if store.data().call_path.scope == CallScope::Agent {
         raise_limit_for_events(&mut store);
     }
-    let instance = loaded.pre.instantiate_async(&mut store).await?;
-    if let Some(program) = &loaded.program {
+    let instance = memory::supply(memory, loaded.pre.instantiate_async(&mut store)).await?;
+    if let Some(program) = &loaded.program
+        && !start.is_some_and(|start| start.is_prepared)
+    {
         Box::pin(program.load(&mut store, &instance)).await?;
     }
     store.set_fuel(limits.fuel)?;

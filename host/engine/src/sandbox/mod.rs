@@ -5,4 +5,7 @@ pub mod engine;
 pub(crate) mod exchange;
 pub mod guest;
 pub mod interpose;
+pub mod memory;
+pub mod preparation;
+pub mod start;
 pub mod store_data;

@@ -3,6 +3,8 @@
 use crate::call_path::{CallPath, Meter};
 use crate::limits::FUEL_AFTER_END;
 use crate::sandbox::exchange::Exchange;
+use crate::sandbox::memory::GuestMemory;
+use std::sync::Arc;
 use wasmtime::{AsContextMut, Result};
 
 /// The data in the store of an agent or a capability.
@@ -12,6 +14,8 @@ pub struct StoreData {
     pub call_path: CallPath,
     /// The memory limits of the guest.
     pub meter: Meter,
+    /// Its main memory, if the host has supplied it.
+    pub(crate) memory: Option<Arc<GuestMemory>>,
     /// The fuel that the guest had used before its last renewal.
     pub earlier_fuel: u64,
     /// The request and the response, if the guest is a `wasi:http` server.

@@ -191,7 +191,7 @@ fn recent_cpu_time(now: Instant) -> Duration {
     last.1
 }
 
-fn cores() -> usize {
+pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 

@@ -3,7 +3,7 @@
 
 use super::dependencies::{DependencyGraph, GrantedComponent, resolve};
 use super::folder_grants;
-use super::registry::{DeploymentSettings, RecordedDeployment, Registry, body, values};
+use super::registry::{DeploymentSettings, RecordedDeployment, Registry, body};
 use super::{ApplyOutcome, Host, HostError};
 use crate::assembly::{self, Parts};
 use crate::manifest::{Manifest, RuleProblem};
@@ -120,7 +120,7 @@ impl Host {
     fn values(&self, names: &[String]) -> Vec<(String, String)> {
         self.script
             .as_ref()
-            .map_or_else(|| values(names), |script| script.values(names))
+            .map_or_else(|| assembly::values(names), |script| script.values(names))
     }
 
     /// Plans the deployment of these components and checks the complete result.

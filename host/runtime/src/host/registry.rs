@@ -186,6 +186,7 @@ pub(super) fn body(
         attempts: section.attempts,
         hosts: section.hosts,
         repeats: section.repeats,
+        prepares: role == deploy::AGENT && loaded.can_prepare(),
         results: section.results,
         retry_for_s: section.retry_for_s,
         renewed: section.renewed,
@@ -194,12 +195,4 @@ pub(super) fn body(
         provider_components: contracts.provider_components,
         engine: wasm.fingerprint(),
     }
-}
-
-/// Returns the granted variables that are set, with their values.
-pub(super) fn values(names: &[String]) -> Vec<(String, String)> {
-    names
-        .iter()
-        .filter_map(|name| std::env::var(name).ok().map(|value| (name.clone(), value)))
-        .collect()
 }

@@ -2,35 +2,42 @@
 
 use crate::content::native::{BuiltProgram, MARK};
 use crate::content::own::{BuiltTools, SEPARATOR};
-use crate::sandbox::engine::{self, LoadError, WasmEngine};
-use crate::sandbox::store_data::StoreData;
+use crate::sandbox::engine::{Interpreter, LoadError, WasmEngine};
+use crate::sandbox::start::Starts;
 use manes_format::ids::Digest;
 use manes_format::program::ProgramParts;
 use std::sync::Arc;
 use wasmtime::Store;
-use wasmtime::component::{Component, ComponentExportIndex, Instance};
+use wasmtime::component::{ComponentExportIndex, Instance};
 
 const INTERFACE: &str = "manes:program/program@0.1.0";
+const START: &str = "manes:program/start@0.1.0";
 
 /// A program with its compiled interpreter.
 pub(crate) struct Program {
     /// The digest of the whole component.
     pub(super) digest: Digest,
-    pub(super) interpreter: Arc<Component>,
+    pub(crate) interpreter: Arc<Interpreter>,
     text: String,
     pub(super) own: Option<Arc<BuiltTools>>,
     pub(super) native: Option<Arc<BuiltProgram>>,
     load: ComponentExportIndex,
+    pub(crate) prepare: Option<ComponentExportIndex>,
+    pub(crate) starts: Starts,
 }
 
 impl Program {
     pub(super) fn compile(wasm: &WasmEngine, parts: ProgramParts<'_>) -> Result<Self, LoadError> {
         let digest = Digest::of(parts.interpreter);
-        let interpreter = engine::compile_shared(wasm, digest, parts.interpreter)?;
-        let interface = interpreter.get_export_index(None, INTERFACE);
-        let load =
-            interface.and_then(|interface| interpreter.get_export_index(Some(&interface), "load"));
-        let load = load.ok_or_else(|| LoadError::Missing {
+        let interpreter = Interpreter::load(wasm, digest, parts.interpreter)?;
+        let export = |interface, function| {
+            let interface = interpreter.code.get_export_index(None, interface)?;
+            interpreter
+                .code
+                .get_export_index(Some(&interface), function)
+        };
+        let prepare = export(START, "prepare").filter(|_| interpreter.memory.is_some());
+        let load = export(INTERFACE, "load").ok_or_else(|| LoadError::Missing {
             missing: INTERFACE.to_owned(),
             help: "a component that ends with a program exports it",
         })?;
@@ -52,13 +59,15 @@ impl Program {
             native: native.map(Arc::new),
             own,
             load,
+            prepare,
+            starts: Starts::default(),
         })
     }
 
     /// Gives the program to a new instance. It is a part of the component, so this step needs no record.
-    pub(crate) async fn load(
+    pub(crate) async fn load<T: Send>(
         &self,
-        store: &mut Store<StoreData>,
+        store: &mut Store<T>,
         instance: &Instance,
     ) -> wasmtime::Result<()> {
         let load = instance.get_typed_func::<(&str,), ()>(&mut *store, &self.load)?;

@@ -15,14 +15,12 @@ pub use process::serve;
 use super::{LoadError, WasmEngine, structure};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use manes_format::ids::Digest;
 use sha2::{Digest as _, Sha256};
-use std::collections::HashMap;
 use std::fs::File;
 use std::hash::{Hash as _, Hasher};
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError};
 use wasmtime::Engine;
 use wasmtime::component::Component;
 
@@ -70,37 +68,30 @@ impl Compiler {
     }
 }
 
-/// Compiles the component in `bytes`.
-pub(crate) fn compile(wasm: &WasmEngine, bytes: &[u8]) -> Result<Component, LoadError> {
+/// Compiles the component in `bytes`. If it is only the code of an interpreter, `split_from` is the size of the whole.
+pub(crate) fn compile(
+    wasm: &WasmEngine,
+    bytes: &[u8],
+    split_from: Option<usize>,
+) -> Result<Component, LoadError> {
+    let engine = wasm.engine_for(split_from);
     match wasm.compiler() {
         Compiler::InProcess => structure::check(bytes)?,
-        Compiler::Child(child) => child.fill_cache(wasm.engine(), bytes)?,
+        Compiler::Child(child) => child.fill_cache(engine, bytes, split_from)?,
     }
     // `from_binary` accepts neither the text format nor precompiled code. It loads compiled code
     // only from the cache, by the hash of the bytes.
-    Component::from_binary(wasm.engine(), bytes)
-        .map_err(|error| LoadError::invalid(format!("{error:#}")))
-}
-
-/// The compiled interpreters that programs use, by their digests.
-pub(super) type SharedCode = Mutex<HashMap<Digest, Weak<Component>>>;
-
-/// Compiles an interpreter, unless another program uses it already. So a host has its code only once.
-pub(crate) fn compile_shared(
-    wasm: &WasmEngine,
-    digest: Digest,
-    bytes: &[u8],
-) -> Result<Arc<Component>, LoadError> {
-    let shared = || wasm.shared.lock().unwrap_or_else(PoisonError::into_inner);
-    let known = shared().get(&digest).and_then(Weak::upgrade);
-    let component = known.map_or_else(|| compile(wasm, bytes).map(Arc::new), Ok)?;
-    shared().insert(digest, Arc::downgrade(&component));
-    Ok(component)
+    Component::from_binary(engine, bytes).map_err(|error| LoadError::invalid(format!("{error:#}")))
 }
 
 impl CompilerProcess {
     /// Makes sure that the cache has the code of `bytes`.
-    fn fill_cache(&self, engine: &Engine, bytes: &[u8]) -> Result<(), LoadError> {
+    fn fill_cache(
+        &self,
+        engine: &Engine,
+        bytes: &[u8],
+        split_from: Option<usize>,
+    ) -> Result<(), LoadError> {
         let name = cached_name(engine, bytes);
         if is_cached(&self.cache, &name) {
             return Ok(());
@@ -111,12 +102,12 @@ impl CompilerProcess {
         if is_cached(&self.cache, &name) {
             return Ok(());
         }
-        self.run(bytes)?;
+        self.run(bytes, split_from)?;
         if !is_cached(&self.cache, &name) {
             // A process that ended while it was writing leaves a file behind, which keeps other
             // processes from writing.
             remove_unfinished(&self.cache, &name);
-            self.run(bytes)?;
+            self.run(bytes, split_from)?;
         }
         if is_cached(&self.cache, &name) {
             Ok(())

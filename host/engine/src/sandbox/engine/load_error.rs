@@ -97,6 +97,9 @@ pub enum LoadError {
         /// The folder for compiled code.
         cache: PathBuf,
     },
+    /// The memory of an interpreter fits neither on the disk nor into memory.
+    #[error("cannot store the interpreter's memory: {0}")]
+    NoImage(std::io::Error),
     /// The component uses a feature that the host cannot record.
     #[error("{item}: {reason}")]
     Unsupported {

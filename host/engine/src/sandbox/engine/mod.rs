@@ -1,4 +1,4 @@
-//! The engine: one wasmtime configuration for all components, and its fingerprint.
+//! The engine: the wasmtime configuration for all components, and its fingerprint.
 //!
 //! Invariant: with the same fingerprint and the same inputs, two runs have the same calls, outcomes
 //! and fuel. Every feature that could make two runs differ is off: variable NaN bits, relaxed SIMD,
@@ -15,17 +15,22 @@
 //!
 //! A slot of the instance pool clears the changed pages that it keeps, and returns the others to the kernel.
 //! wasmtime finds these pages with `pagemap_scan`, also if they are in swap or the kernel is moving them.
+//! wasmtime cannot combine its pool with [memories of the host](super::memory), so interpreters run in a second engine. It differs
+//! only in where memories come from.
 
 mod compile;
+mod interpreter;
 pub mod lines;
 mod load_error;
 mod structure;
 
+pub(crate) use compile::compile;
 pub use compile::{CompileLimits, Compiler, serve};
-pub(crate) use compile::{compile, compile_shared};
+pub(crate) use interpreter::{Interpreter, MainMemory};
 pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
 
 use crate::limits;
+use crate::sandbox::memory::{MEMORY_BYTES_MAX, Memories};
 use crate::scheduling::capacity::{Capacity, WORKING_INSTANCES};
 use crate::scheduling::quota::Quotas;
 use manes_format::ids::Digest;
@@ -38,8 +43,8 @@ use std::time::Duration;
 use thiserror::Error;
 use wasmtime::component::Component;
 use wasmtime::{
-    Cache, CacheConfig, CacheStore, Config, Enabled, Engine, InstanceAllocationStrategy,
-    PoolingAllocationConfig,
+    Cache, CacheConfig, CacheStore, Config, Enabled, Engine, EngineWeak,
+    InstanceAllocationStrategy, PoolingAllocationConfig,
 };
 
 /// The time that a guest computes before other guests run. A switch takes about a microsecond. With
@@ -50,11 +55,8 @@ const POOL_INSTANCES: u32 = WORKING_INSTANCES + 4096;
 /// The same number for commands that run one attempt at a time. Creating and freeing a large pool
 /// takes milliseconds.
 const SMALL_POOL_INSTANCES: u32 = 64;
-/// The address space for one memory. Only used pages take memory, and each attempt has its own
-/// limit.
-const POOL_MEMORY_BYTES: usize = 1 << 30;
 /// The memory that an unused slot of the pool clears and keeps for the next instance. Most agents use less.
-/// More would spare programs page faults, but the pool never returns it, so a host would stay at the peak of each burst.
+/// The pool never returns it, so with more a host would stay at the peak of each burst.
 const KEPT_MEMORY_BYTES: usize = 64 << 10;
 /// The same for a table.
 const KEPT_TABLE_BYTES: usize = 4 << 10;
@@ -67,6 +69,7 @@ const WARM_SLOTS: u32 = 32;
 const TABLES_PER_INSTANCE: u32 = 4;
 /// The maximum number of core instances in one component. Language runtimes have up to a dozen.
 const CORE_INSTANCES_MAX: u32 = 64;
+const MEMORIES_MAX: u32 = 8;
 /// The most frames in the stack of a guest. A panic in Rust takes a dozen by itself.
 const FRAMES_MAX: usize = 48;
 
@@ -81,10 +84,14 @@ pub struct EngineError {
 #[derive(Clone)]
 pub struct WasmEngine {
     engine: Engine,
+    /// For code whose memories the host supplies.
+    for_images: Engine,
+    /// The folder for compiled code and images.
+    cache: Option<Arc<Path>>,
     fingerprint: Digest,
     quotas: Quotas,
     compiler: Compiler,
-    shared: Arc<compile::SharedCode>,
+    shared: Arc<interpreter::Loaded>,
 }
 
 impl std::fmt::Debug for WasmEngine {
@@ -126,24 +133,27 @@ impl WasmEngine {
         instances: u32,
         functions: Option<Arc<dyn CacheStore>>,
     ) -> Result<Self, EngineError> {
-        let create = |instances| {
-            let mut config = config(cache, instances)?;
-            if let Some(functions) = &functions {
-                config.enable_incremental_compilation(functions.clone())?;
-            }
-            Engine::new(&config)
-        };
+        let failed = |source| EngineError { source };
+        let mut config = config(cache, functions).map_err(failed)?;
+        let mut pooled = config.clone();
+        pooled.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
+        // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
+        pooled.async_stack_zeroing(true);
         // Some machines limit the address space. Instances are then created on demand, which is
         // slower and otherwise the same.
-        let engine = create(Some(instances))
-            .or_else(|_| create(None))
-            .map_err(|source| EngineError { source })?;
+        let engine = Engine::new(&pooled)
+            .or_else(|_| Engine::new(&config))
+            .map_err(failed)?;
+        config
+            .with_host_memory(Arc::new(Memories))
+            .memory_init_cow(false);
+        let for_images = Engine::new(&config).map_err(failed)?;
         let fingerprint = fingerprint(&engine);
-        advance_epochs(&engine).map_err(|source| EngineError {
-            source: source.into(),
-        })?;
+        advance_epochs([&engine, &for_images]).map_err(|source| failed(source.into()))?;
         Ok(Self {
             engine,
+            for_images,
+            cache: cache.map(Arc::from),
             fingerprint,
             quotas: Quotas::of_process(instances),
             compiler: Compiler::InProcess,
@@ -174,6 +184,14 @@ impl WasmEngine {
         &self.engine
     }
 
+    /// The engine for a whole component, or for the code that was split from one.
+    const fn engine_for(&self, split_from: Option<usize>) -> &Engine {
+        match split_from {
+            Some(_) => &self.for_images,
+            None => &self.engine,
+        }
+    }
+
     /// A digest of version, settings and target. Fuel is comparable only between engines with the
     /// same fingerprint.
     #[must_use]
@@ -188,13 +206,17 @@ impl WasmEngine {
     }
 }
 
-/// Starts the thread that advances the engine's epoch. The thread ends with the engine.
-fn advance_epochs(engine: &Engine) -> std::io::Result<()> {
-    let engine = engine.weak();
+/// Starts the thread that advances the epochs of the engines. The thread ends with the last one.
+fn advance_epochs(engines: [&Engine; 2]) -> std::io::Result<()> {
+    let engines = engines.map(Engine::weak);
     let advance = move || {
-        while let Some(engine) = engine.upgrade() {
-            engine.increment_epoch();
-            drop(engine);
+        while engines
+            .iter()
+            .filter_map(EngineWeak::upgrade)
+            .inspect(Engine::increment_epoch)
+            .count()
+            > 0
+        {
             thread::sleep(EPOCH);
         }
     };
@@ -204,8 +226,10 @@ fn advance_epochs(engine: &Engine) -> std::io::Result<()> {
         .map(drop)
 }
 
-/// `instances` is the size of the instance pool. Without it, the engine has no pool.
-fn config(cache: Option<&Path>, instances: Option<u32>) -> wasmtime::Result<Config> {
+fn config(
+    cache: Option<&Path>,
+    functions: Option<Arc<dyn CacheStore>>,
+) -> wasmtime::Result<Config> {
     let mut config = Config::new();
     config.wasm_component_model(true);
     config.consume_fuel(true);
@@ -221,10 +245,8 @@ fn config(cache: Option<&Path>, instances: Option<u32>) -> wasmtime::Result<Conf
     config.wasm_memory64(false);
     config.memory_init_cow(true);
     config.wasm_backtrace_max_frames(NonZeroUsize::new(FRAMES_MAX));
-    if let Some(instances) = instances {
-        config.allocation_strategy(InstanceAllocationStrategy::Pooling(pool(instances)));
-        // Otherwise each stack of the pool keeps all pages that a deep recursion has used.
-        config.async_stack_zeroing(true);
+    if let Some(functions) = functions {
+        config.enable_incremental_compilation(functions)?;
     }
     if let Some(folder) = cache {
         let mut cache = CacheConfig::new();
@@ -244,9 +266,9 @@ fn pool(instances: u32) -> PoolingAllocationConfig {
     pool.async_stack_keep_resident(KEPT_STACK_BYTES);
     pool.max_unused_warm_slots(WARM_SLOTS);
     pool.max_core_instances_per_component(CORE_INSTANCES_MAX);
-    pool.max_memories_per_component(8);
+    pool.max_memories_per_component(MEMORIES_MAX);
     pool.max_tables_per_component(CORE_INSTANCES_MAX);
-    pool.max_memory_size(POOL_MEMORY_BYTES);
+    pool.max_memory_size(MEMORY_BYTES_MAX);
     pool.table_elements(limits::TABLE_ELEMENTS_MAX);
     pool.table_keep_resident(KEPT_TABLE_BYTES);
     // Pages that stay in memory save page faults for the next instance. With this system call, wasmtime clears only

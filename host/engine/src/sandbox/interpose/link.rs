@@ -8,6 +8,7 @@ use crate::sandbox::store_data::{StoreData, limit_fuel_after_record, renew_fuel}
 use manes_format::value::{Handle, Value};
 use manes_policy::function::compatible;
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{
@@ -221,11 +222,19 @@ async fn pass(
     let StoreData {
         call_path,
         exchange,
+        memory,
         ..
     } = store.data_mut();
     let outcome = match exchange {
         Some(exchange) => boxed(|| exchange.call(call_path, function, args)).await?,
-        None => call_path.call(function, args).await?,
+        // The arguments have been copied out of the guest's memory, and the result is copied into it later.
+        None => {
+            let call = pin!(call_path.call(function, args));
+            match memory {
+                Some(memory) => memory.wait(call).await?,
+                None => call.await?,
+            }
+        }
     };
     renew_fuel(&mut *store)?;
     limit_fuel_after_record(store)?;

@@ -31,14 +31,15 @@ const MESSAGE_CHARS_MAX: usize = 4 * 1024;
 
 impl CompilerProcess {
     /// Compiles `bytes` in a new process and waits for it.
-    pub(super) fn run(&self, bytes: &[u8]) -> Result<(), LoadError> {
-        let cost = CompileLimits::of(bytes.len());
+    pub(super) fn run(&self, bytes: &[u8], split_from: Option<usize>) -> Result<(), LoadError> {
+        let cost = CompileLimits::of(split_from.unwrap_or(bytes.len()));
         let mut command = os::helper_command(&self.program);
         command
             .arg0("manes")
             .arg("compile")
             .arg(&self.cache)
-            .arg(bytes.len().to_string());
+            .arg(bytes.len().to_string())
+            .args(split_from.map(|whole| whole.to_string()));
         command.current_dir("/");
         command
             .stdin(Stdio::piped())
@@ -113,8 +114,9 @@ fn interpret_exit(
 /// # Errors
 /// Returns the reason why the component cannot be compiled. The caller writes it to standard error
 /// and exits with code 1.
-pub fn serve(cache: &Path, bytes: usize) -> Result<(), String> {
-    limit(CompileLimits::of(bytes))
+pub fn serve(cache: &Path, bytes: usize, split_from: Option<usize>) -> Result<(), String> {
+    let whole = split_from.unwrap_or(bytes);
+    limit(CompileLimits::of(whole))
         .map_err(|error| format!("cannot set the limits of the compiling process: {error}"))?;
     let mut component = Vec::new();
     let read = io::stdin()
@@ -127,7 +129,7 @@ pub fn serve(cache: &Path, bytes: usize) -> Result<(), String> {
         let _end = io::stdin().lock().read(&mut [0]);
         std::process::exit(1)
     });
-    let functions = if bytes >= REUSE_BYTES_MIN {
+    let functions = if whole >= REUSE_BYTES_MIN {
         // Without the functions of earlier components, the compilation only takes longer.
         FunctionCache::open(cache).ok().flatten()
     } else {
@@ -135,7 +137,7 @@ pub fn serve(cache: &Path, bytes: usize) -> Result<(), String> {
     };
     let functions = functions.map(|functions| Arc::new(functions) as Arc<dyn CacheStore>);
     let wasm = WasmEngine::for_compiling(cache, functions).map_err(|error| error.to_string())?;
-    let compiled = Component::from_binary(wasm.engine(), &component);
+    let compiled = Component::from_binary(wasm.engine_for(split_from), &component);
     let_cache_be_tidied(cache);
     compiled.map(drop).map_err(|error| {
         format!("{error:#}")
