@@ -2,12 +2,14 @@
 
 use crate::exit::{CommandExit, coded};
 use crate::output::print_note;
-use crate::{paths, render};
+use crate::progress::Progress;
+use crate::{context, paths, render};
 use manes_build::builder;
 use manes_build::interpreters::Interpreter;
 use manes_build::sources::{self, BuildTarget, Sources};
 use manes_build::toolchain::{InstalledToolchain, LackingCompiler, Toolchain, ToolchainError};
 use manes_runtime::manifest::{MCP_FUNCTION, Manifest};
+use manes_runtime::trial;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, IsTerminal as _};
 use std::path::Path;
@@ -37,6 +39,28 @@ pub(crate) async fn build(manifest: &Manifest, targets: Vec<BuildTarget>) -> any
         })
     })
     .await
+}
+
+/// Names the lines that keep programs from the faster start. This compiles them, which their first run would do otherwise.
+pub(crate) async fn report_slow_starts(manifest: &Manifest, targets: &[BuildTarget]) {
+    let can_prepare = |target: &&BuildTarget| {
+        !target.is_native
+            && !matches!(
+                target.function.as_deref(),
+                None | Some("__main__" | MCP_FUNCTION)
+            )
+    };
+    for target in targets.iter().filter(can_prepare) {
+        let Ok(wasm) = context::small_wasm() else {
+            return;
+        };
+        let compiling = Progress::begin("compiling");
+        let why = trial::slow_start(&wasm, manifest, &target.name).await;
+        drop(compiling);
+        if let Some(why) = why {
+            print_note!("{}: {why}", target.name);
+        }
+    }
 }
 
 /// Runs a build. Only the build finds out whether Python's extensions need further compilers. Its error then says which one,

@@ -182,6 +182,7 @@ pub(crate) async fn make(global: &Global, args: BuildArgs) -> anyhow::Result<Com
         ));
     }
     build::build(&manifest, targets.clone()).await?;
+    build::report_slow_starts(&manifest, &targets).await;
     let mut built = Vec::new();
     for target in targets {
         let bytes = target.component.metadata()?.len();
