@@ -278,6 +278,62 @@ fn repeat(times: u32, what: &str) -> String {
     )
 }
 
+/// An interpreter with a program. Its handler logs five characters: `mark`, how often this memory has seen `prepare` and `handle`, how
+/// often this instance has seen `load`, and the first letter of the variable that `prepare` has read. With the letters `a`, `t`, `l` and
+/// `e`, `prepare` asks for the attempt, traps, loops or returns an error.
+pub fn interpreter(mark: char, pages: u32) -> Result<Vec<u8>> {
+    let count = |at| {
+        format!(
+            "(i32.store8 (i32.const {at}) (i32.add (i32.load8_u (i32.const {at})) (i32.const 1)))"
+        )
+    };
+    let on = |letter: u8, code| {
+        format!("(if (i32.eq (i32.load8_u (i32.const 104)) (i32.const {letter})) (then {code}))")
+    };
+    let prepare = [
+        count(101),
+        on(b'a', "(drop (call $attempt))"),
+        on(b't', "unreachable"),
+        on(b'l', "(loop (br 0))"),
+        on(b'e', "(i32.store8 (i32.const 48) (i32.const 1))"),
+    ];
+    let program =
+        std::fs::read_to_string(root().join("wit/program/program.wit"))?.replacen(';', "{", 1);
+    let mut component = AgentModule {
+        packages: &format!(
+            "{program} }} package wasi:cli@0.2.0 {{ interface environment {{ get-environment: func() -> list<tuple<string, string>>; }} }}"
+        ),
+        world: "import manes:agent/log@0.1.0; import manes:agent/context@0.1.0; import wasi:cli/environment@0.2.0;
+            export manes:program/program@0.1.0; export manes:program/start@0.1.0;",
+        imports: r#"(import "manes:agent/log@0.1.0" "write" (func $write (param i32 i32 i32 i32 i32)))
+            (import "manes:agent/context@0.1.0" "attempt" (func $attempt (result i32)))
+            (import "wasi:cli/environment@0.2.0" "get-environment" (func $variables (param i32)))"#,
+        parts: &format!(
+            r#"(data (i32.const 100) "{mark}00") (data $none "-") (data (i32.const 65536) "{}")
+            (global $loads (mut i32) (i32.const 48))
+            (func (export "manes:program/program@0.1.0#load") (param i32 i32)
+                (memory.init $none (i32.const 104) (i32.const 0) (i32.const 1))
+                (global.set $loads (i32.add (global.get $loads) (i32.const 1))))
+            (func (export "manes:program/start@0.1.0#prepare") (param i32) (result i32)
+                (call $variables (i32.const 64))
+                (i32.store8 (i32.const 104) (i32.load8_u (i32.load offset=8 (i32.load (i32.const 64)))))
+                (drop (memory.grow (i32.const 1)))
+                {} (i32.const 48))"#,
+            "x".repeat(1 << 20),
+            prepare.concat()
+        ),
+        pages,
+        body: &format!(
+            "{} (i32.store8 (i32.const 103) (global.get $loads))
+            (call $write (i32.const 2) (i32.const 100) (i32.const 5) (i32.const 0) (i32.const 0))",
+            count(102)
+        ),
+    }
+    .encode()?;
+    manes_format::program::append(&mut component, "text");
+    Ok(component)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

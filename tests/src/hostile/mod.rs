@@ -12,7 +12,7 @@
 //! The test suite runs the same catalogue without measuring times. `just hostile` measures them.
 
 pub mod catalogue;
-mod generated;
+pub mod generated;
 pub mod measure;
 pub mod process;
 pub mod recorded;

@@ -6,6 +6,8 @@
 //! Method: one instance fills its memory, and the next one compares the same memory with its initial content.
 //! `just test-fresh-memory` runs these tests with swap and with the rights that they need.
 
+mod lanes;
+
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_tests::host::fresh_engine;
 use manes_tests::skip;
@@ -88,12 +90,16 @@ fn swap_out(memory: &mut [u8]) -> Result<()> {
 
 #[test]
 fn pages_that_the_kernel_moves_are_cleared() -> Result<()> {
+    let mut instances = Instances::new()?;
+    while_compacting(|| (0..INSTANCES).try_for_each(|_| instances.next(|_| Ok(()))))
+}
+
+fn while_compacting(check: impl FnOnce() -> Result<()>) -> Result<()> {
     // Compaction slows the whole machine down, so it happens only on request.
     if std::env::var_os("MANES_TEST_COMPACTION").is_none() {
         skip(NEED);
         return Ok(());
     }
-    let mut instances = Instances::new()?;
     let mut compact = fs::File::create("/proc/sys/vm/compact_memory")?;
     let has_ended = std::sync::Arc::new(AtomicBool::new(false));
     let compacting = std::thread::spawn({
@@ -104,7 +110,7 @@ fn pages_that_the_kernel_moves_are_cleared() -> Result<()> {
             }
         }
     });
-    let checked = (0..INSTANCES).try_for_each(|_| instances.next(|_| Ok(())));
+    let checked = check();
     has_ended.store(true, Ordering::Relaxed);
     compacting.join().expect("the compaction works");
     checked

@@ -7,6 +7,7 @@
 pub(crate) mod builds;
 mod further;
 mod requests;
+mod starts;
 mod streams;
 
 use crate::cli::desk::Desk;
