@@ -20,3 +20,12 @@ def test_a_growing_list_takes_its_memory_once():
     used, _ = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert used < 1_000_000
+
+
+def test_a_change_anywhere_in_a_long_value_is_kept():
+    value, versions = bytes(140_000), Versions()
+    for at in (*range(20), *range(65_530, 65_550), *range(139_980, 140_000)):
+        for changed in (value[:at] + b"x" + value[at + 1 :], value[:at]):
+            versions["messages", 0] = "msgpack", value
+            versions["messages", 1] = "msgpack", changed
+            assert (versions["messages", 0][1], versions["messages", 1][1]) == (value, changed)

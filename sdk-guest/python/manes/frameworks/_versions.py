@@ -3,6 +3,8 @@
 from collections import UserDict
 from typing import Any
 
+from manes._prefixes import starts_with
+
 #: The first bytes of a list contain its length, so they differ between its versions.
 _HEAD = 3
 
@@ -21,7 +23,7 @@ class Versions(UserDict[tuple[Any, ...], Any]):
     def __setitem__(self, key: tuple[Any, ...], value: tuple[str, bytes]) -> None:
         kind, data = value
         shared = self._newest.get(key[:-1])
-        if shared is None or not data.startswith(shared, _HEAD):
+        if shared is None or not starts_with(data, shared, _HEAD):
             shared = self._newest[key[:-1]] = bytearray()
         shared += data[_HEAD + len(shared) :]
         self.data[key] = kind, data[:_HEAD], shared, len(shared)
