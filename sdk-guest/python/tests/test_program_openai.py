@@ -4,6 +4,7 @@ import asyncio
 import json
 from collections.abc import Iterable
 from datetime import date
+from types import SimpleNamespace
 from typing import Annotated, Required, TypedDict
 
 import pytest
@@ -24,12 +25,15 @@ class Request(TypedDict):
 def requests():
     from openai import NOT_GIVEN
     from openai.types.chat import ChatCompletionMessage, CompletionCreateParams
+    from openai.types.chat.completion_create_params import CompletionCreateParamsBase
     from openai.types.responses import ResponseCreateParams
 
     plain = {"role": "user", "content": [{"type": "text", "text": "é", "extra": None}]}
     mixed = [plain, ChatCompletionMessage(role="assistant", content="a"), plain | {"name": NOT_GIVEN}, plain]
     yield {"model": "m", "messages": mixed, "n": NOT_GIVEN, "tools": [], "seed": 1}, CompletionCreateParams
     yield {"input": mixed, "tools": ({"type": "web_search"},)}, ResponseCreateParams
+    yield {"seed": None, "messages": [plain], "n": NOT_GIVEN, "stop": ["a"], "other": {}}, CompletionCreateParamsBase
+    yield {"messages": [plain], "stream_options": {"include_usage": NOT_GIVEN}}, CompletionCreateParamsBase
     yield {"input": "text"}, ResponseCreateParams
     yield {"input": [{"from_": "a"}, {"other": 1}, {"day": date(2026, 1, 2)}]}, Request
 
@@ -43,3 +47,10 @@ def test_requests_stay_the_same_and_plain_messages_are_not_compared(monkeypatch)
     assert [json.dumps(module.maybe_transform(*each)) for each in requests()] == expected
     assert [json.dumps(asyncio.run(module.async_maybe_transform(*each))) for each in requests()] == expected
     assert len(compared[0]["messages"]) == 2 and '"from"' in expected[-1]
+
+
+def test_only_a_known_encoder_is_replaced():
+    known = pytest.importorskip("openai._utils._json").openapi_dumps
+    for encode in (known, None, lambda body: json.dumps(body).encode(), lambda body, option=1: known(body)):
+        for_openai._adapt_encoder(release := SimpleNamespace(openapi_dumps=encode))
+        assert (release.openapi_dumps is not encode) == (encode is known)

@@ -9,7 +9,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from manes import _host
-from manes._program import activation, bedrock
+from manes._program import activation, bedrock, bodies
 from manes._program.providers import PROVIDERS
 from manes._relayed import Format
 
@@ -29,6 +29,7 @@ _FRAMES = {"converse": bedrock.events, "invoke": bedrock.chunks}
 
 #: The names that the program has used for each model.
 _used: dict[str, set[str]] = {}
+_reader = bodies.Reader()
 
 
 @dataclass(frozen=True)
@@ -90,7 +91,7 @@ def find(url: str, content: bytes, betas: str) -> Route | None:
         return None
     try:
         text = content.decode()
-        body = json.loads(text)
+        body = _reader.without_history(content) if kind in _OF_THE_INTERFACE else json.loads(text)
     except ValueError:
         return None
     if not isinstance(body, dict):

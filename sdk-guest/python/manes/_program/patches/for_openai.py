@@ -1,11 +1,13 @@
-"""Spares OpenAI's client from comparing every earlier message with the types of its API in each request.
+"""Spares OpenAI's client from encoding every earlier message again, and from comparing it with the types of its API.
 
 That comparison renames fields, formats dates and dumps models. So it cannot change plain JSON without a renamed field.
 """
 
 import functools
+import inspect
 from typing import Any, get_args
 
+from manes._program import bodies
 from manes._program.hooks import after_import, patch
 
 #: The lists in a request that each step of a conversation repeats.
@@ -21,6 +23,13 @@ class _NotPlain(Exception):
 
 def install() -> None:
     after_import("openai._utils._transform", _adapt)
+    after_import("openai._utils._json", _adapt_encoder)
+
+
+def _adapt_encoder(module: Any) -> None:
+    real = getattr(module, "openapi_dumps", None)
+    if real and len(inspect.signature(real).parameters) == 1 and real({"a": [1, {}]}) == b'{"a":[1,{}]}':
+        patch(module, openapi_dumps=bodies.Writer(real))
 
 
 def _adapt(module: Any) -> None:
@@ -31,11 +40,11 @@ def _adapt(module: Any) -> None:
 
     def transform(data: Any, expected_type: Any) -> Any:
         rest, lists = _split(module, data, expected_type)
-        return _joined(real(rest, expected_type), lists)
+        return _joined(_plain(module, rest, expected_type) or real(rest, expected_type), lists)
 
     async def async_transform(data: Any, expected_type: Any) -> Any:
         rest, lists = _split(module, data, expected_type)
-        return _joined(await real_async(rest, expected_type), lists)
+        return _joined(_plain(module, rest, expected_type) or await real_async(rest, expected_type), lists)
 
     patch(module, transform=transform, async_transform=async_transform)
 
@@ -48,6 +57,15 @@ def _split(module: Any, data: Any, kind: Any) -> tuple[Any, dict[str, list[Any]]
     lists = {name: [_item(each, renamed) for each in data[name]] for name in names if name not in renamed}
     rest = {name: [data[name][at] for at, each in enumerate(lists[name]) if each is _PENDING] for name in lists}
     return data | rest, lists
+
+
+def _plain(module: Any, data: Any, kind: Any) -> Any:
+    """Returns the given parameters of a conversation if all are plain. Releases with ``is_given`` drop the others."""
+    is_given = getattr(module, "is_given", None)
+    if not is_given or type(data) is not dict or data.keys().isdisjoint(_REPEATED) or not module.is_typeddict(kind):
+        return None
+    given = _item({name: value for name, value in data.items() if is_given(value)}, _renamed(module, kind))
+    return None if given is _PENDING else given
 
 
 def _joined(request: Any, lists: dict[str, list[Any]]) -> Any:
@@ -68,7 +86,11 @@ def _copy(value: Any, renamed: frozenset[str]) -> Any:
     """The program may change its messages before the client has sent them."""
     kind = type(value)
     if kind is dict and renamed.isdisjoint(value):
-        return {key: each if type(each) in _SCALARS else _copy(each, renamed) for key, each in value.items()}
+        copy = value.copy()
+        for key in copy:
+            if type(copy[key]) not in _SCALARS:
+                copy[key] = _copy(copy[key], renamed)
+        return copy
     if kind is list:
         return [_copy(each, renamed) for each in value]
     if kind in _SCALARS:
