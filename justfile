@@ -258,7 +258,7 @@ compare *ARGS: build fixtures
     python3 -m venv target/compare
     target/compare/bin/pip install --quiet --requirement tests/compare/requirements.txt
     MANES_HOME=target/languages target/release/manes setup python
-    npm install --silent --no-save --prefix target/compare/node @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 zod@4.6.7
+    npm install --silent --no-save --prefix target/compare/node @ai-sdk/openai@4.0.133 @langchain/core@1.5.1 @langchain/langgraph@1.7.5 @langchain/openai@1.8.5 ai@7.1.5 zod@4.6.7
     MANES_HOME=target/languages target/release/manes setup js
     target/compare/bin/python tests/compare/compare.py "$@"
 

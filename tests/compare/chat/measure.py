@@ -2,9 +2,10 @@
 
     MANES=… MANES_HOME=… VENV/bin/python measure.py SERVER USERS TURNS [SECONDS_PER_ANSWER [TOOL_STEPS]]
 
-SERVER is `role`, `graph`, `native` or `native-node` (Manes with default settings), or one of the peers `asyncio`,
-`graph-memory`, `graph-sqlite` and `node`. With 0 USERS, it measures the first answer of a new native project or a peer.
-VENV needs aiohttp, langchain, langchain-openai and langgraph-checkpoint-sqlite, and LangGraph.js in its folder `node`.
+SERVER is `role`, `graph`, `js-ai`, `js-graph`, `js-streamed`, `native`, `native-ai` or `native-node` (Manes with
+default settings), or one of the peers `asyncio`, `graph-memory`, `graph-sqlite`, `node` and `node-ai`.
+With 0 USERS, it measures the first answer of a new native project or a peer.
+VENV needs aiohttp, langchain, langchain-openai and langgraph-checkpoint-sqlite, and the npm packages in `node`.
 FOLDER keeps the project and its build. Prints one line of JSON.
 """
 
@@ -30,6 +31,12 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_N
 seeded = random.Random(1)
 WORDS = ["".join(seeded.choices("etaoinshrdlu", k=seeded.randint(2, 8))) for _ in range(3000)]
 PROMPT, PIECES = " ".join(seeded.choices(WORDS, k=1300)), 150
+#: The function and the files of each server in JavaScript. The last file is the source.
+JAVASCRIPT = {
+    **dict.fromkeys(["js-ai", "native-ai", "node-ai"], ("POST", ["route.mjs"])),
+    **dict.fromkeys(["js-graph", "native-node"], ("graph", ["agent.mjs"])),
+    **dict.fromkeys(["js-streamed", "node"], ("answer", ["agent.mjs", "streamed.mjs"])),
+}
 
 
 def words(count):
@@ -227,9 +234,11 @@ def start(command, folder):
 
 def write_graph(kind, folder):
     """Writes a project with its libraries, and returns the name of its source."""
-    if kind.endswith("node"):
-        source, link, libraries = "agent.mjs", "node_modules", Path(sys.prefix, "node/node_modules")
-        shutil.copy(HERE / source, folder)
+    if kind in JAVASCRIPT:
+        _, files = JAVASCRIPT[kind]
+        source, link, libraries = files[-1], "node_modules", Path(sys.prefix, "node/node_modules")
+        for file in files:
+            shutil.copy(HERE / file, folder)
         (folder / "package.json").write_text('{"type": "module"}')
         (folder / "texts.mjs").write_text(f"export const PROMPT = {PROMPT!r}, WORDS = {WORDS[:500]!r};\n")
     else:
@@ -279,8 +288,9 @@ def manes(kind, folder, url):
             f'[openapi.shop]\nspec = "shop.json"\nurl = "{url}"\n[role.chat]\nprompt = "{PROMPT}"\ntools = ["shop/*"]\n'
         )
     else:
+        function = JAVASCRIPT[kind][0] if kind in JAVASCRIPT else "graph"
         agent = (
-            f'[agent.chat]\nsource = "{write_graph(kind, folder)}"\nfunction = "graph"\n'
+            f'[agent.chat]\nsource = "{write_graph(kind, folder)}"\nfunction = "{function}"\n'
             'subscribe = ["chat"]\nmodels = ["default"]\nmemory = ["thread/*"]\n'
         )
         if kind.startswith("native"):
@@ -300,7 +310,7 @@ def manes(kind, folder, url):
 
 async def measure(kind, users, turns, seconds=3.0, steps=1):
     folder = Path(os.environ.get("FOLDER") or tempfile.mkdtemp(prefix="chat-"))
-    folder.mkdir(exist_ok=True)
+    folder.mkdir(parents=True, exist_ok=True)
     if "FOLDER" not in os.environ:
         atexit.register(shutil.rmtree, folder, True)
     this = [sys.executable, os.path.abspath(__file__)]
@@ -308,11 +318,10 @@ async def measure(kind, users, turns, seconds=3.0, steps=1):
     usage, token = Usage(), "none"
     if kind.startswith("native") and not users:
         return report_first(kind, usage, first_run(kind, folder, url))
-    if kind in ("role", "graph", "native", "native-node"):
+    if kind in ("role", "graph") or kind.startswith(("js", "native")):
         server, address, token = manes(kind, folder, url)
-    elif kind == "node":
-        write_graph(kind, folder)
-        server, address = start(["node", HERE / "peer.mjs", "PORT", url], folder)
+    elif kind in JAVASCRIPT:
+        server, address = start(["node", HERE / "peer.mjs", "PORT", url, write_graph(kind, folder)], folder)
     else:
         server, address = start([*this, "peer", "PORT", kind, url], folder)
 

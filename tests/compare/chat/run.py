@@ -1,6 +1,9 @@
-"""Compares streamed chat in Manes with its peers, as medians of alternating rounds: run.py [--rounds N] [WORD…]
+"""Compares streamed chat in Manes with its peers, as medians of alternating rounds.
+
+    run.py [--rounds N] [--manes BINARY] [--projects FOLDER] [WORD…]
 
 Only the rows whose titles contain one of the words are measured, such as `native` or `Node`.
+The projects keep their builds between runs, so give each binary its own folder.
 """
 
 import argparse
@@ -25,7 +28,11 @@ ROWS = [
     ("a graph, 100 users", ["graph", "graph-sqlite"], "100 3", ["cpu_ms_per_turn", "peak_mib"]),
     ("a role, 150 users", ["role", "asyncio"], "150 2", ["cpu_ms_per_turn"]),
     ("a role, 1,500 users", ["role", "asyncio"], "1500 2", ["cpu_ms_per_turn", "first_word_p95_s"]),
-    ("a graph, 100 tool steps", ["graph", "graph-memory"], "1 1 0 100", ["seconds"]),
+    ("a graph, 100 tool steps", ["graph", "graph-memory"], "1 1 0 100", ["seconds", "cpu_ms_per_turn"]),
+    ("TypeScript on ai, 10 users", ["js-ai", "node-ai"], "10 3", TURN),
+    ("TypeScript on LangGraph.js, 10 users", ["js-streamed", "node"], "10 3", TURN),
+    ("TypeScript with a graph as its entry, 10 users", ["js-graph", "node"], "10 3", TURN),
+    ("native Node on ai, 10 users", ["native-ai", "node-ai"], "10 3", TURN),
     *(
         (f"a {kind}, {turns} turns", [kind], f"1 {turns} 0", ["stored_kib_per_turn"])
         for kind in ("graph", "role")
@@ -43,13 +50,13 @@ ROWS = [
 ]
 
 
-def measure(title, server, arguments):
-    environment = {"MANES": str(TARGET / "release/manes"), "MANES_HOME": str(TARGET / "languages"), **os.environ}
+def measure(title, server, arguments, options):
+    environment = {"MANES_HOME": str(TARGET / "languages"), **os.environ, "MANES": str(options.manes)}
     if LIMITED in title:
         environment["MANES_MEMORY_MIB"] = str(LIMIT_MIB)
-    if server == "graph":
+    if server == "graph" or server.startswith("js"):
         # The folder keeps the build, and each round gets a new ledger.
-        folder = TARGET / "compare/chat"
+        folder = options.projects.resolve() / server
         shutil.rmtree(folder / ".manes/ledger", ignore_errors=True)
         environment["FOLDER"] = str(folder)
     command = [sys.executable, HERE / "measure.py", server, *arguments.split()]
@@ -63,13 +70,15 @@ def measure(title, server, arguments):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--manes", default=os.environ.get("MANES", TARGET / "release/manes"))
+    parser.add_argument("--projects", type=Path, default=TARGET / "compare/projects")
     parser.add_argument("words", nargs="*", default=[""])
     options = parser.parse_args()
     subprocess.run([sys.executable, HERE / "usage.py"], stdout=sys.stderr, check=True)
     print("| work | Manes | peer | ratio |\n|---|---|---|---|")
     for title, servers, arguments, figures in ROWS:
         if any(word in title for word in options.words):
-            rounds = [[measure(title, server, arguments) for server in servers] for _ in range(options.rounds)]
+            rounds = [[measure(title, each, arguments, options) for each in servers] for _ in range(options.rounds)]
             for figure in figures:
                 own, *peer = (statistics.median(run[figure] for run in runs) for runs in zip(*rounds, strict=True))
                 beside = f"{servers[1]}: {peer[0]} | {own / peer[0]:.2f}" if peer else " | "
