@@ -4,6 +4,7 @@ import { structuredClone } from '../component/clone.js';
 import { warnOfLocales } from '../component/locale.js';
 import { TextDecoder, TextEncoder } from '../component/text.js';
 import { absence } from './absent.js';
+import { Await, callAsync, callGenerator, delegate } from './awaiting.js';
 import { Date, performance } from './clock.js';
 import { queueMicrotask } from './jobs.js';
 import { rememberMatches } from './matches.js';
@@ -66,6 +67,7 @@ install(globalThis, {
   clearInterval: clearTimeout,
   clearTimeout,
   global: globalThis,
+  manesAwaiting: { Await, callAsync, callGenerator, delegate },
   performance,
   queueMicrotask,
   self: globalThis,

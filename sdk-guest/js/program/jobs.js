@@ -6,8 +6,17 @@
 /** @type {{ current: Context }} */
 export const context = { current: new Map() };
 
-/** @type {Array<() => void>} */
-let jobs = [];
+/**
+ * A job is a list, which the engine makes in a third of the time that an object or a closure takes. A job that
+ * waits for a promise gets its outcome, and the remaining items belong to `run`.
+ *
+ * @typedef {[next: Job | null, context: Context, run: (job: Job) => void, isRejected?: boolean, result?: any, ...own: any[]]} Job
+ */
+
+/** @type {[next: Job | null]} */
+const head = [null];
+/** @type {Job | typeof head} */
+let last = head;
 let isStopped = false;
 
 /**
@@ -30,26 +39,34 @@ export function bound(call, wanted = context.current) {
   };
 }
 
-/** @param {() => void} job A job that sets its context itself. */
+/** @param {Job} job */
 export function enqueue(job) {
-  jobs.push(job);
+  last = last[0] = job;
 }
 
-/** @param {() => void} job */
-export function queueMicrotask(job) {
-  jobs.push(bound(job));
+/** @param {Job} job */
+const runCallback = (job) => job[4].call();
+
+/** @param {() => void} callback */
+export function queueMicrotask(callback) {
+  enqueue([null, context.current, runCallback, false, callback]);
 }
 
 /** Runs all jobs, also those that other jobs add. */
 export function runJobs() {
   const before = context.current;
   isStopped = false;
-  while (jobs.length > 0) {
-    const ready = jobs;
-    jobs = [];
-    for (let index = 0; index < ready.length && !isStopped; index += 1) ready[index]();
+  try {
+    let job;
+    while ((job = head[0])) {
+      if ((head[0] = job[0])) job[0] = null;
+      else last = head;
+      context.current = job[1];
+      if (!isStopped) job[2](job);
+    }
+  } finally {
+    context.current = before;
   }
-  context.current = before;
 }
 
 /** Lets `runJobs` drop all jobs after the one that runs now. */
@@ -57,13 +74,25 @@ export function stopJobs() {
   isStopped = true;
 }
 
+/** Empties the queue. The returned function puts these jobs back, before all newer ones. */
+export function setJobsAside() {
+  const [first, end] = [head[0], last];
+  head[0] = null;
+  last = head;
+  return () => {
+    if (!first) return;
+    if (last === head) last = end;
+    end[0] = head[0];
+    head[0] = first;
+  };
+}
+
 /** @type {<Result>(work: () => Result) => Result} Keeps the waiting jobs from running during the work. */
 export function withOwnJobs(work) {
-  const waiting = jobs;
-  jobs = [];
+  const restore = setJobsAside();
   try {
     return work();
   } finally {
-    jobs = [...waiting, ...jobs];
+    restore();
   }
 }

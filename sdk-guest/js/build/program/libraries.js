@@ -6,6 +6,7 @@ import { readsLastMatch } from '../../program/matches.js';
 import { bundleAroundErrors, isNeeded, placeholder, throwing } from './absent.js';
 import { adapters } from './adapters.js';
 import { builtinText, RUNTIME } from './builtins.js';
+import { withOwnHelpers } from './helpers.js';
 import { findModule, PLAIN } from './packages.js';
 import { BUNDLING, LOWERING } from './toolchain.js';
 
@@ -44,8 +45,11 @@ export async function bundleLibraries(tools, libraries) {
     minifyIdentifiers: true,
     lineLimit: 500,
   };
-  const { code } = await esbuild.transform(withVersion(withEngineGenerators(outputFiles[0].text)), {
+  const lowered = await esbuild.transform(withVersion(withEngineGenerators(outputFiles[0].text)), LOWERING);
+  const { code } = await esbuild.transform(withOwnHelpers(lowered.code), {
     ...LOWERING,
+    // Otherwise each `yield*` would be rewritten again.
+    supported: {},
     ...shorter,
     banner: readsLastMatch(outputFiles[0].text.replace(/^\s*(\/?\*|\/\/).*/gm, ''))
       ? 'globalThis.manesReadsLastMatch = true;'
@@ -75,9 +79,9 @@ const withVersion = (code) =>
 
 /** @type {(libraries: Library[], isServer: boolean) => string} */
 function entryText(libraries, isServer) {
-  const items = libraries.map(({ key, path, isRequired }) => {
+  const items = libraries.map(({ key, name, path, isRequired }) => {
     const load = `async () => ${isRequired ? 'require' : 'import'}(${quote(path)})`;
-    return `{ key: ${quote(key)}, ...manesSkipped[${quote(key)}], load: ${load} }`;
+    return `{ key: ${quote(key)}, name: ${quote(name)}, ...manesSkipped[${quote(key)}], load: ${load} }`;
   });
   if (isServer) {
     return `import { exportServer } from './server/index.js';

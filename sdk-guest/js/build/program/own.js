@@ -9,6 +9,7 @@ import { withRules } from '../tools/rules.js';
 import { isNeeded, throwing } from './absent.js';
 import { findBuiltin } from './builtins.js';
 import { endingFor } from './expression.js';
+import { withOwnHelpers } from './helpers.js';
 import { withLines } from './lines.js';
 import { failsOnUse, findModule, isLibrary, PLAIN } from './packages.js';
 import { firstParameter } from './parameter.js';
@@ -54,7 +55,7 @@ export async function bundleOwnCode(tools, main, name, ownTools) {
   });
   const sorted = [...libraries.values()].sort((one, other) => (one.key < other.key ? -1 : 1));
   return {
-    ...withLines(code, JSON.parse(map)),
+    ...withLines(withOwnHelpers(code), JSON.parse(map)),
     libraries: sorted,
     modules: filesOf(metafile),
     parameter: firstParameter(outputFiles[0].text, name),

@@ -18,7 +18,14 @@ export class AsyncLocalStorage {
 
   /** @type {(store: unknown, call: Call, ...given: unknown[]) => unknown} */
   run(store, call, ...given) {
-    return bound(call, new Map(context.current).set(this, store))(...given);
+    const before = context.current;
+    const isAlone = before.size === Number(before.has(this));
+    context.current = new Map(isAlone ? undefined : before).set(this, store);
+    try {
+      return Reflect.apply(call, undefined, given);
+    } finally {
+      context.current = before;
+    }
   }
 
   /** @type {(call: Call, ...given: unknown[]) => unknown} */
