@@ -1,14 +1,16 @@
 // TextEncoder and TextDecoder for UTF-8. Both use native functions of the engine, which see bytes
 // as the characters U+0000 to U+00FF.
 
+// A program may replace these.
+const { atob, btoa } = globalThis;
+
 export class TextEncoder {
   encoding = 'utf-8';
 
   encode(text = '') {
     const binary = unescape(encodeURIComponent(String(text).toWellFormed()));
-    const bytes = new Uint8Array(binary.length);
-    for (let index = 0; index < bytes.length; index += 1) bytes[index] = binary.charCodeAt(index);
-    return bytes;
+    // Older versions of Node, which run the tests, lack the quick way.
+    return Uint8Array.fromBase64?.(btoa(binary)) ?? Uint8Array.from(binary, (byte) => byte.charCodeAt(0));
   }
 
   encodeInto(text, target) {
@@ -51,7 +53,7 @@ export class TextDecoder {
 
   decode(input = new Uint8Array(), { stream = false } = {}) {
     let binary = this.#rest + toBinary(input);
-    this.#rest = stream ? (binary.match(unfinished)?.[0] ?? '') : '';
+    this.#rest = stream ? (binary.slice(-3).match(unfinished)?.[0] ?? '') : '';
     binary = binary.slice(0, binary.length - this.#rest.length);
     let text = this.#decode(binary);
     if (!this.ignoreBOM && !this.#started && text.startsWith('\ufeff')) text = text.slice(1);
@@ -76,6 +78,7 @@ function toBinary(input) {
   const bytes = ArrayBuffer.isView(input)
     ? new Uint8Array(input.buffer, input.byteOffset, input.byteLength)
     : new Uint8Array(input);
+  if (bytes.toBase64) return atob(bytes.toBase64());
   let binary = '';
   for (let start = 0; start < bytes.length; start += 8192) {
     binary += String.fromCharCode.apply(null, bytes.subarray(start, start + 8192));

@@ -31,7 +31,7 @@ export async function resultOf(response, resend, message = new UiMessage()) {
   const text = await response.text();
   if (type.startsWith('application/json') && text) return JSON.parse(text);
 
-  const lines = text.split(/\r?\n/).filter(Boolean);
+  const lines = text.replaceAll('\r\n', '\n').split('\n').filter(Boolean);
   if (isChatStream(response)) return textOfParts(lines, message, resend);
   // Early versions have no header for this format.
   return lines.length > 0 && lines.every((line) => NUMBERED.test(line))

@@ -7,7 +7,8 @@ import { folderOf } from './packages.js';
 import { googleKey } from './patches/google.js';
 import { libSqlStore, mastraStorage } from './patches/mastra.js';
 import { importing, ours } from './patches/patch.js';
-import { privateFields } from './patches/streams.js';
+import { lineEnds, plainKeys, textCheckpoints } from './patches/shortcuts.js';
+import { fasterStreams, privateFields } from './patches/streams.js';
 import { compactRanks } from './patches/tiktoken.js';
 
 /** @typedef {import('./patches/patch.js').Adapter} Adapter */
@@ -87,6 +88,10 @@ const requestScope = (code) =>
     `throw ${ours('next.js')}.missingScope(callingExpression); `,
   );
 
+/** @type {Adapter} A program can bring another version of the polyfill than the toolchain's. */
+const streams = (code, path) =>
+  (code.includes('polyfill v4.5.1\n') ? fasterStreams : privateFields)(code, path);
+
 /** The adapters by patterns for the paths of their modules, without the ending. */
 export const ADAPTERS = {
   '@anthropic-ai/sdk/client': messageThreads,
@@ -104,10 +109,13 @@ export const ADAPTERS = {
 /** A native program does not need these. */
 const FOR_THE_SANDBOX = {
   '@google/genai/dist/web/index': googleKey,
+  '@langchain/core/dist/load/map_keys': plainKeys,
   '@langchain/core/dist/utils/tiktoken': tokenTables,
+  '@langchain/langgraph-checkpoint/dist/serde/jsonplus': textCheckpoints,
   'js-tiktoken/dist/[^/]+': compactRanks,
   'langchain/dist/chat_models/universal': modelPackages,
-  'web-streams-polyfill/dist/polyfill': privateFields,
+  'openai/core/streaming': lineEnds,
+  'web-streams-polyfill/dist/polyfill': streams,
 };
 
 /** @type {import('esbuild').Plugin} */

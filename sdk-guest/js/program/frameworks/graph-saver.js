@@ -41,6 +41,7 @@ export function lendSaver(saver, name = `saver-${(count += 1)}`) {
       if (!prefix) return own(...given);
       if (!lent) checkThreadId(`${prefix}${name}/`, given[0]?.configurable?.thread_id);
       lent ??= new ThreadSaver(`${prefix}${name}/`);
+      lent.serde.manesKeepsText = true;
       return lent[method](...given);
     };
   }

@@ -55,9 +55,12 @@ export class EventTarget {
 
   /** @type {(type: string, listener: Listener, options: Options) => number} */
   #find(type, listener, { capture }) {
-    return this.#entries.findIndex(
-      (entry) => entry.listener === listener && entry.type === type && !entry.capture === !capture,
-    );
+    let index = this.#entries.length;
+    while (index--) {
+      const entry = this.#entries[index];
+      if (entry.listener === listener && entry.type === type && !entry.capture === !capture) break;
+    }
+    return index;
   }
 
   /** @type {(type: string, listener: Listener | null, options?: Options | boolean) => void} */
