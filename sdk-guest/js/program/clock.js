@@ -1,7 +1,7 @@
 // The time. Each reading of the host's clock is a record, and libraries ask for the time very often.
 // So a reading is used until the program has waited for something.
 
-import { isBuilding, noteUse } from './snapshot.js';
+import { isBuilding, needEvent, noteUse } from './snapshot.js';
 
 /** How often one reading is used at most, so that a loop which watches the clock comes to an end. */
 const USES_MAX = 1000;
@@ -24,6 +24,7 @@ export function now() {
     return 0;
   }
   if (usesLeft === 0) {
+    needEvent('reads the clock');
     reading = Math.max(reading, read());
     origin ??= reading;
     usesLeft = USES_MAX;

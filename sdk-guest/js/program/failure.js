@@ -39,9 +39,12 @@ export function described(error) {
   const chain = causes(error);
   let text = `${error.name === 'Error' ? error.constructor.name : error.name}: ${error.message}`;
   for (const { message } of chain) if (!text.includes(message)) text += `; caused by: ${message}`;
-  const place = String(error.stack).match(/^ {4}at .* \((.+:\d+)\)$/m)?.[1] ?? arrivals.get(error);
-  return `${text} (${place ?? program.source})`;
+  return `${text} (${placeOf(error) ?? program.source})`;
 }
+
+/** @param {Error} error Returns a text such as `agent.ts:12`. */
+export const placeOf = (error) =>
+  String(error.stack).match(/^ {4}at .* \((.+:\d+)\)$/m)?.[1] ?? arrivals.get(error);
 
 /** @param {Error} error Returns it with all exceptions that have led to it. */
 function causes(error) {

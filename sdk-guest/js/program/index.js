@@ -11,13 +11,14 @@ import { finishBackground } from './background.js';
 import { lastSteps } from './ending.js';
 import { answer, entryOf, tryLoading } from './entry.js';
 import { failureOf, prepareStackTrace } from './failure.js';
-import { runJobs, withOwnJobs } from './jobs.js';
+import { bound, runJobs, withOwnJobs } from './jobs.js';
 import { loadIds } from './kept/ids.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
 import process, { exited } from './node/process.js';
 import * as own from './own/index.js';
 import { warnOfIdleRules } from './own/names.js';
+import { prepare, resume } from './preparation.js';
 import { unhandled } from './promise.js';
 import { reportRejections } from './rejections.js';
 import { draftOf } from './result.js';
@@ -51,7 +52,8 @@ export function exportProgram(libraries) {
     },
     start: {
       prepare() {
-        throw '';
+        const reason = prepare(libraries, own);
+        if (reason !== undefined) throw reason;
       },
     },
     handler: {
@@ -78,7 +80,7 @@ function handle(libraries, event) {
       );
       return [];
     }
-    const result = run(start(libraries, event, prints), prints);
+    const result = run(bound(start)(libraries, event, prints), prints);
     const draft = draftOf(`${event.topic}.done`, result);
     finishBackground();
     withOwnJobs(runLastSteps);
@@ -102,8 +104,8 @@ function handle(libraries, event) {
  * @param {boolean} prints Whether it runs as a script.
  */
 async function start(libraries, event, prints) {
-  await loadLate(libraries);
-  const { entry: root } = await evaluate(own);
+  if (!resume) await loadLate(libraries);
+  const { entry: root } = resume ? resume() : await evaluate(own);
   if (isScript()) return void (scriptExports = root);
   const entry = await entryOf(root);
   if (!prints) return answer(entry, event);

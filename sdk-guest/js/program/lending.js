@@ -21,7 +21,7 @@ export function threadPrefix() {
 
 /** @param {'variables' | 'files'} kind Returns its prefix, if `keep` lists it and the event has a thread. */
 export function keptPrefix(kind) {
-  const isKept = activation.event?.thread && settings().keep?.includes(kind);
+  const isKept = settings().keep?.includes(kind) && activation.event?.thread;
   return isKept ? `${settings().thread}${kind}/` : undefined;
 }
 

@@ -7,6 +7,7 @@ import { takeUse } from './snapshot.js';
 /**
  * @typedef {object} Library
  * @property {string} key
+ * @property {string} name The name in the user's code.
  * @property {boolean} [isLate] Whether each activation loads it, instead of the build.
  * @property {string} [failure] Why it cannot be loaded. A placeholder then takes its place.
  * @property {() => Promise<unknown>} load

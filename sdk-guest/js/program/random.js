@@ -2,7 +2,7 @@
 
 import { seeded } from '../component/random.js';
 import { getRandomBytes } from './host.js';
-import { isBuilding, noteUse } from './snapshot.js';
+import { isBuilding, needEvent, noteUse } from './snapshot.js';
 
 const PORTION = 512;
 /** The host gives at most this many bytes at once. */
@@ -23,6 +23,7 @@ export function getRandomValues(view) {
     rest.set(rest.map(() => random() * 256));
     return view;
   }
+  needEvent('draws a random value');
   while (rest.length > 0) {
     if (pool.length === 0)
       pool = getRandomBytes(Math.min(Math.max(rest.length, PORTION), PORTION_MAX));

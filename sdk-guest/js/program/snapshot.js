@@ -22,3 +22,20 @@ export function takeUse() {
   taken = undefined;
   return what;
 }
+
+/**
+ * The host takes a second snapshot after the program's top level. `refuse` is set while that runs, and `lastTimer`
+ * has the stack of the call that has set a timer.
+ *
+ * @type {{ refuse?: (deed: string) => never, held: Array<() => void>, lastTimer?: Error }}
+ */
+export const preparation = { refuse: undefined, held: [] };
+
+/** @param {string} deed Something whose result events must not share, such as "reads the clock". */
+export const needEvent = (deed) => preparation.refuse?.(deed);
+
+/** @param {() => void} effect During the preparation, it is held back for the start of each event. */
+export function inEachEvent(effect) {
+  if (preparation.refuse) preparation.held.push(effect);
+  else effect();
+}

@@ -1,6 +1,7 @@
 // Timers as in Node. They count only the time in which the event loop waits.
 
 import { bound } from './jobs.js';
+import { preparation } from './snapshot.js';
 
 /** @type {Map<number, Timeout>} The timers that are set, by their ids. */
 export const timers = new Map();
@@ -23,6 +24,7 @@ export class Timeout {
   constructor(callback, ms, given, repeats) {
     if (typeof callback !== 'function') throw new TypeError('a timer needs a function');
     this.#callback = bound(() => callback.apply(this, given));
+    if (preparation.refuse) preparation.lastTimer = new Error();
     this.repeats = repeats;
     this.delay = Math.min(Math.max(repeats ? 1 : 0, Math.trunc(Number(ms)) || 0), 2 ** 31 - 1);
     this.refresh();

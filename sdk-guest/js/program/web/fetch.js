@@ -7,7 +7,7 @@ import { activation } from '../activation.js';
 import { http } from '../host.js';
 import { abandon, whenEnded } from '../loop.js';
 import { checkReferences } from '../references.js';
-import { isBuilding, noteUse } from '../snapshot.js';
+import { isBuilding, needEvent, noteUse } from '../snapshot.js';
 import { bytesOf } from './blob.js';
 import { Body } from './body.js';
 import { decoded } from './encodings.js';
@@ -27,6 +27,7 @@ export async function fetch(...given) {
     noteUse('the network');
     throw new TypeError('fetch failed: the build has no network');
   }
+  needEvent('sends a request');
   const request = new Request(...given);
   const content = await Body.take(request);
   request.signal.throwIfAborted();
