@@ -32,7 +32,7 @@ async function player(scene, isOwn, promises) {
     write: false,
   });
   const { code } = await esbuild.transform(outputFiles[0].text, LOWERING);
-  if (isOwn) assert.match(code, /upon\(this\._polyfill_pipeStep/);
+  if (isOwn) assert.match(code, /upon\d*\(this\._polyfill_pipeStep/);
   if (isOwn) assert.doesNotMatch(withOwnHelpers(code), /__this|__typeError\("Object expected"\)/);
   /** @type {any} */
   const world = { queueMicrotask, AbortController };

@@ -19,7 +19,9 @@ export function withLines(code, payload) {
   };
   const rows = code.split('\n');
   const lines = rows.flatMap((row, line) => {
-    const { originalSource = '', originalLine = 0 } = entryAt(line, row.search(/\S/));
+    // The call of an import begins with `(0, `, which the map counts to the statement before it.
+    const column = row.match(/^\s*(\(0, )?/)?.[0].length ?? 0;
+    const { originalSource = '', originalLine = 0 } = entryAt(line, column);
     return [sources.indexOf(originalSource), originalLine + 1];
   });
   // The map has an entry for the keyword, but not for the same word inside of a text.
