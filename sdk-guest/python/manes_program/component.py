@@ -12,6 +12,7 @@ from typing import Any
 import manes_build
 import manes_extensions
 from manes._program import advice, providers
+from manes_extensions import store
 
 from manes_program import Problem, interpreter, libraries, native, size
 from manes_program.outline import Import, Need
@@ -197,7 +198,8 @@ class Component:
         report.unlink(missing_ok=True)
         try:
             site = self._work / "lib/site-packages"
-            self._out.write_bytes(interpreter.snapshot(self._wit, folder, site))
+            stores = store.prebuilt(self._installed.site) if self._installed.site else []
+            self._out.write_bytes(interpreter.snapshot(self._wit, folder, site, stores))
         except interpreter.Stopped as end:
             # The interpreter ends itself after a trial, and after a failed import.
             if not report.is_file() or not json.loads(report.read_text())["has_stopped"]:

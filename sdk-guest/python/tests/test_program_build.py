@@ -27,7 +27,7 @@ class Project:
         own[f"{name}-1.dist-info/METADATA"] = "".join(f"Requires-Dist: {r}\n" for r in requires)
         self.write({f".venv/lib/python3.10/site-packages/{k}": v for k, v in own.items()})
 
-    def snapshot(self, wit, folder, site):
+    def snapshot(self, wit, folder, site, stores):
         work = self.folder / ".manes/out.work"
         plan = json.loads((work / "entry/plan.json").read_text())
         self.imported = list(plan["imports"])

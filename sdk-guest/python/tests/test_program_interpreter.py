@@ -1,11 +1,16 @@
 """The snapshot, with a small component in place of Python."""
 
+import hashlib
 import os
+import sys
+from pathlib import Path
 
 import manes_build
 import pytest
 import wasmtime
-from manes_program import interpreter, wasm
+import wasmtime.component
+from manes_extensions.store import Store
+from manes_program import interpreter, prebuilt, wasm
 
 LARGE = 160 << 20
 #: "Python" grows the memory and marks its end. "libc" traps unless the file gets the final state.
@@ -96,3 +101,73 @@ def test_programs_with_the_same_extensions_share_a_bare_interpreter(tmp_path, mo
     assert bare("b", "1") == first and len(builds) == 1
     os.utime(first, (0, 0))
     assert {bare("c", "2"), bare("d", "3")} == set((tmp_path / "cache").iterdir())
+
+
+@pytest.fixture
+def released(tmp_path, monkeypatch):
+    """Packs an interpreter. Returns a function that gets the bare interpreter as another machine would."""
+    small = wasmtime.wat2wasm(COMPONENT.format(pages=0, size=1 << 16, last=60_000, code=0))
+    monkeypatch.setattr(manes_build, "_run", lambda arguments, **variables: arguments[-1].write_bytes(small))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MANES_HOME", "home")
+    for name in ("built/cache/modules/1", "home", "site", "package/interpreters"):
+        Path(name).mkdir(parents=True)
+    for name in ("world.wit", "site/a.so", "site/b.so", "memory", "built/cache/modules/1/code"):
+        Path(name).write_text(name)
+    wit, package = Path("world.wit"), Store(Path("package"))
+    extensions = {Path(name): Path("site", name) for name in ("b.so", "a.so")}
+    interpreter._build(wit, extensions, Path("built"))
+    interpreter.add_machine_code(Path("built"))
+    os.utime("built/manes_entry.py", (1234, 1234))
+    archive = prebuilt.place(package, interpreter.key(wit, extensions))
+    prebuilt.pack(Path("built"), archive)
+    monkeypatch.setenv(prebuilt.DIGESTS, f"other {hashlib.sha256(archive.read_bytes()).hexdigest()}")
+    monkeypatch.setattr(manes_build, "TOOL", "/elsewhere/componentize-py")
+    return lambda: interpreter._bare(wit, Path("site"), Path("cache"), [Store(Path("older")), package])
+
+
+def memory_of(bare):
+    return interpreter.run((bare / "component.wasm").read_bytes(), Path.cwd(), {}, Path.cwd(), bare)
+
+
+def test_a_prebuilt_interpreter_needs_no_compiler(released, monkeypatch):
+    monkeypatch.delattr(manes_build, "_run")
+    monkeypatch.delattr(wasmtime.component.Component, "__init__")
+    assert memory_of(released()) == b"memory"
+    assert (released() / "manes_entry.py").stat().st_mtime == 1234
+    assert Path("home/cache/modules/1/code").is_file()
+    assert Path("home/cache").stat().st_mode & 0o777 == 0o700
+
+
+def test_a_build_does_not_depend_on_the_cache_of_the_host(released, capsys):
+    Path("home/cache").touch()
+    assert memory_of(released()) == b"memory"
+    assert "the host will compile" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("changed", ["world.wit", "site/a.so", "package/*/*.xz"])
+def test_an_interpreter_that_does_not_fit_or_was_not_released_is_built(released, changed):
+    [file] = Path().glob(changed)
+    file.write_bytes(file.read_bytes() + bytes(4))
+    assert not list(released().glob("*.cwasm")) and not Path("home/cache").exists()
+    assert memory_of(released()) == b"memory"
+
+
+def test_a_python_without_lzma_builds_the_interpreter(released, monkeypatch):
+    monkeypatch.setitem(sys.modules, "lzma", None)
+    assert memory_of(released()) == b"memory"
+
+
+def test_code_that_wasmtime_refuses_is_compiled_anew(released):
+    config = wasmtime.Config()
+    config.consume_fuel = True
+    [code] = released().glob("*.cwasm")
+    code.write_bytes(wasmtime.component.Component(wasmtime.Engine(config), "(component)").serialize())
+    assert memory_of(released()) == b"memory"
+
+
+def test_the_code_of_an_earlier_driver_is_not_used(released, monkeypatch):
+    Path("later.wat").write_text("(module (func $stop unreachable) (start $stop))")
+    monkeypatch.setattr(interpreter, "_DRIVER", Path("later.wat"))
+    with pytest.raises(interpreter.Stopped):
+        memory_of(released())
