@@ -1,7 +1,8 @@
 #!/bin/sh
 # extensions.sh PACKAGES EMPTY_FOLDER: runs an agent with all prebuilt Python extensions, without any compiler.
 set -eux
-cp "$(dirname "$0")/extensions_agent.py" "$2/agent.py"
+tests=$(realpath "$(dirname "$0")")
+cp "$tests/extensions_agent.py" "$2/agent.py"
 cd "$2"
 python3 -m venv .venv
 .venv/bin/pip install --quiet --no-index --find-links "$1" manes-cli manes-python-extensions
@@ -23,3 +24,16 @@ manes() {
 manes setup python
 manes run compare "$(.venv/bin/python agent.py)" | grep 'the same results on wasi'
 test ! -e .home/python-extensions
+
+# A graph finds its interpreter and all machine code in the package.
+.venv/bin/pip install --quiet --constraint "$tests/../frameworks/python/requirements.txt" langgraph
+cat > agent.py <<'END'
+from langgraph.graph import MessagesState, StateGraph
+
+compare = StateGraph(MessagesState).add_node("a", lambda state: {"messages": [("ai", "a graph")]})
+compare = compare.add_edge("__start__", "a").compile()
+END
+rm -r .home/cache.functions .home/python-interpreters
+manes run compare Hello | grep 'a graph'
+test ! -e .home/cache.functions
+test ! -e .home/python-interpreters/compiled/modules

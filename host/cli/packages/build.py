@@ -25,12 +25,14 @@ from functools import cache
 from pathlib import Path
 
 import extensions
+import interpreters
 import macos
 from notices import notices
 
 ROOT = Path(__file__).resolve().parents[3]
 HERE = Path(__file__).resolve().parent
 DIST = ROOT / "target/packages"
+INTERPRETERS = ROOT / "target/dist-interpreters"
 TOOLS = ROOT / "target/dist-tools"
 WORKSPACE = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]
 VERSION = WORKSPACE["version"]
@@ -110,11 +112,12 @@ def install_tools() -> None:
         subprocess.run([TOOLS / "bin/pip", "install", "--quiet", *packages], check=True)
 
 
-def compile_programs(processor):
+def compile_programs(processor: Processor) -> dict[str, bytes]:
     """Compiles the programs for a processor. Zig links them, because it has the C library of every target."""
     subprocess.run(["rustup", "target", "add", processor.target], check=True)
     registry = Path(os.environ.get("CARGO_HOME", Path.home() / ".cargo")) / "registry/src"
     environment = os.environ | {
+        **interpreters.variables(INTERPRETERS),
         "PATH": f"{TOOLS / 'bin'}:{os.environ['PATH']}",
         # Messages do not have the paths of this machine.
         "RUSTFLAGS": f"--remap-path-prefix={ROOT}=manes --remap-path-prefix={registry}=crates",
@@ -221,6 +224,16 @@ def compile_extensions() -> list[File]:
     os.environ["PATH"] += f":{zig}"
     files = extensions.files(VERSION, extensions.pinned(), ROOT / "target/languages")
     return [File(path, content) for path, content in files.items()]
+
+
+def compile_interpreters(processor: Processor) -> None:
+    """A host loads only code for its exact target, so a first build of the packaged program has to compile it."""
+    [zig] = TOOLS.glob("lib/*/site-packages/ziglang")
+    manes = TOOLS / "manes"
+    manes.write_bytes(compile_programs(processor)["manes"])
+    manes.chmod(0o755)
+    interpreters.build(manes, extensions.pinned(), ROOT / "target/languages", zig, INTERPRETERS)
+    manes.unlink()
 
 
 def write_wheel(name: str, tags: list[str], files: list[File]) -> None:
@@ -392,8 +405,13 @@ def main(names):
         sys.exit(f"unknown processor {', '.join(sorted(unknown))}: use x86_64, aarch64, macos or extensions")
     chosen = [processor for processor in PROCESSORS if not names or processor.name in names]
     install_tools()
-    compiled = {processor: compile_programs(processor) for processor in chosen}
     libraries = compile_extensions()
+    for processor in chosen:
+        if (processor.system, processor.rust) == (sys.platform, os.uname().machine):
+            compile_interpreters(processor)
+    libraries += [File(path, content) for path, content in interpreters.files(INTERPRETERS).items()]
+    # The programs contain the digests of the interpreters.
+    compiled = {processor: compile_programs(processor) for processor in chosen}
     DIST.mkdir(parents=True, exist_ok=True)
     if compiled:
         for old in DIST.iterdir():
