@@ -9,14 +9,14 @@ import tempfile
 import uuid
 from typing import Any
 
-from manes._program import fresh
+from manes._program import fresh, generators, later
 from manes._program.hooks import after_import, replace
 
 from manes_native import channel, strands
 from manes_native.wrapping import wrap
 
 #: These modules only pass a request for random values on.
-_BETWEEN = {__name__, fresh.__name__, "random", "secrets", "tempfile", "uuid"}
+_BETWEEN = {__name__, fresh.__name__, generators.__name__, later.__name__, "random", "secrets", "tempfile", "uuid"}
 #: True if the program has chosen the sequence of the module ``random``.
 _is_chosen = False
 #: The generators without a chosen seed that libraries have taken from numpy before the event.
@@ -93,10 +93,10 @@ def _urandom(real: Any, size: int) -> Any:
 def _generator() -> random.Random:
     if not strands.first:
         return random.Random()
-    generators, consumer = strands.current().generators, _consumer()
-    if consumer not in generators:
-        generators[consumer] = random.Random(_derive(consumer, 32))
-    return generators[consumer]
+    known, consumer = strands.current().generators, _consumer()
+    if consumer not in known:
+        known[consumer] = random.Random(_derive(consumer, 32))
+    return known[consumer]
 
 
 def _draw(name: str, real: Any, /, *given: Any, **named: Any) -> Any:

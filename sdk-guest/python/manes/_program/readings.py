@@ -4,10 +4,14 @@ Generators of ordered ids never go below their last reading, so a host whose clo
 the same times in each activation. Each activation therefore moves the readings, as if the build had only just ended.
 """
 
+import functools
 import sys
 import time
+from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Any
+
+from manes._program import later
 
 _SECOND = 10**9
 #: Each way to count time: the nanoseconds in its unit, and its value in 1970. The last one is that of UUIDs.
@@ -29,12 +33,14 @@ def find(since: int) -> None:
             _found.extend((variables, name, step) for name, step in steps if step)
 
 
-def move() -> None:
-    """Moves the readings to just before the present."""
-    if _found:
-        seconds = (time.time_ns() - _end) // _SECOND - 1
-        for variables, name, step in _found:
-            variables[name] += step * seconds
+def move(now: Callable[[], int]) -> None:
+    """Moves the readings to just before the present, which ``now`` returns in nanoseconds."""
+
+    def moved(reading: Any, step: int | timedelta) -> object:
+        return reading + step * ((now() - _end) // _SECOND - 1)
+
+    for variables, name, step in _found:
+        later.assign(variables, name, functools.partial(moved, variables[name], step))
 
 
 def _step(value: Any, since: int) -> int | timedelta | None:
