@@ -9,6 +9,7 @@ from manes import log
 from manes._event import Event
 
 #: The event of a program. It is None during the build, and in an agent written for the SDK.
+#: While the top level runs ahead of the events, it is a `later.blank`.
 event: Event | None = None
 #: True in a process of the project's own Python.
 is_native = False

@@ -21,6 +21,7 @@ from manes._program import (
     expression,
     graphs,
     kept,
+    later,
     leftovers,
     scripts,
     settings,
@@ -31,12 +32,24 @@ from manes._program import (
 from manes._program.hooks import replace
 from manes._program.threads import scheduler
 
+_is_prepared = False
+
+
+def prepare(module: str) -> Any:
+    """Imports the program ahead of its events. A factory or an expression is left to each of them."""
+    global _is_prepared
+    _is_prepared = True
+    _set_loop()
+    return _import(module)
+
 
 def run(module: str, function: str, event: Event) -> Draft | None:
     """Imports the program, calls its function, and returns the event for the result. A trial has none."""
     activation.event = event
-    # Before Python 3.14, `asyncio.get_event_loop()` created this loop.
-    asyncio.set_event_loop(asyncio.new_event_loop())
+    if _is_prepared:
+        later.catch_up()
+    else:
+        _set_loop()
     if settings.get("only_load"):
         _load(module, function, event)
         if own := sys.modules.get("manes._program.own.setup"):
@@ -68,6 +81,11 @@ def run(module: str, function: str, event: Event) -> Draft | None:
         activation.at_end.pop()()
     unfinished.warn_if_lost()
     return result if isinstance(result, Draft) else values.draft(f"{event.topic}.done", result)
+
+
+def _set_loop() -> None:
+    """Before Python 3.14, ``asyncio.get_event_loop()`` created this loop."""
+    asyncio.set_event_loop(asyncio.new_event_loop())
 
 
 def _load(module: str, function: str, event: Event) -> None:

@@ -13,9 +13,10 @@ import tokenize
 import zlib
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from pathlib import PurePath
 from typing import IO, Any
 
-from manes._program import withheld
+from manes._program import later, settings, withheld
 from manes._program.hooks import replace
 
 #: The compressed content of a file, the content of one that was written, or the entries of a folder.
@@ -72,6 +73,16 @@ def find(path: Any) -> Node | None:
     return node
 
 
+def skip_host(path: Any) -> None:
+    """Fails as the real file system would outside the granted folders. Only an event may ask the host for those."""
+    if later.is_ahead and not isinstance(path, int) and settings.get("folders"):
+        # A path may enter a folder and leave it again.
+        whole = PurePath(os.getcwd(), os.fsdecode(path or "."))
+        passed = {os.path.normpath(each).strip("/") for each in (whole, *whole.parents)}
+        if passed.isdisjoint(os.path.abspath(each).strip("/") for each in settings.get("folders")):
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), path and os.fspath(path))
+
+
 class _Open:
     """``open``. Like the built-in, and unlike a function, it does not become a method in a class."""
 
@@ -87,6 +98,8 @@ class _Open:
         opener: Callable[[str, int], int] | None = None,
     ) -> IO[Any]:
         try:
+            if not opener:
+                skip_host(file)
             return _real_open(file, mode, buffering, encoding, errors, newline, closefd, opener)
         except FileNotFoundError:
             node = find(file)
@@ -108,6 +121,7 @@ class _Stat:
 
     def __call__(self, path: Any, **options: Any) -> os.stat_result:
         try:
+            skip_host(path)
             return self.real(path, **options)
         except FileNotFoundError:
             node = find(path)
@@ -124,12 +138,17 @@ class _Stat:
 
 
 def _access(path: Any, mode: int, **options: Any) -> bool:
+    try:
+        skip_host(path)
+    except FileNotFoundError:
+        return find(path) is not None
     return _real_access(path, mode, **options) or find(path) is not None
 
 
 def _listdir(path: Any = ".") -> list[str]:
     node = find("." if path is None else path)
     try:
+        skip_host(path)
         real = _real_listdir(path)
     except FileNotFoundError:
         withheld.warn_of_file(path or ".", is_folder=True)
@@ -142,6 +161,7 @@ def _listdir(path: Any = ".") -> list[str]:
 def _scandir(path: Any = ".") -> Iterable[Any]:
     path = "." if path is None else path
     if not isinstance(find(path), dict) and not withheld.has(path):
+        skip_host(path)
         return _real_scandir(path)
     return _Entries(_Entry(name, os.path.join(path, name)) for name in _listdir(path))
 

@@ -33,8 +33,8 @@ def run(work: Coroutine[Any, Any, Any]) -> Any:
 
 def _create(loop: asyncio.AbstractEventLoop, work: Any, /, **options: Any) -> "asyncio.Task[Any]":
     task: asyncio.Task[Any] = asyncio.Task(work, loop=loop, **options)
-    frames = list(losses.library_frames(sys._getframe(1)))
-    if frames[-1].f_back and all(losses.package_of(each) in ("asyncio", "manes_native") for each in frames):
+    frames = losses.library_frames(sys._getframe(1))
+    if all(each.f_back and losses.package_of(each) in ("asyncio", "manes_native") for each in frames):
         _tasks[task] = activation.place()
         task.add_done_callback(_tasks.pop)
     return task

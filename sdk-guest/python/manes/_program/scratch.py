@@ -229,8 +229,11 @@ class _ByPath:
     own: Callable[..., Any]
 
     def __call__(self, path: Any, *arguments: Any, **options: Any) -> Any:
-        is_own = options.get("dir_fd") is None and has(path)
-        return self.own(path, *arguments) if is_own else self.real(path, *arguments, **options)
+        if options.get("dir_fd") is None:
+            if has(path):
+                return self.own(path, *arguments)
+            files.skip_host(path)
+        return self.real(path, *arguments, **options)
 
 
 @dataclass(frozen=True)

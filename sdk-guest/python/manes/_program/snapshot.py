@@ -16,6 +16,7 @@ from manes._program import (
     environment,
     files,
     fresh,
+    generators,
     hooks,
     imports,
     lasting,
@@ -147,4 +148,5 @@ def _seal(work: Path) -> None:
         if isinstance(stream, io.TextIOWrapper):
             # Each write is recorded.
             stream.reconfigure(line_buffering=True, write_through=False)
+    generators.skip_next_seed()
     vars(sys)["_lasting"] = lasting.objects()

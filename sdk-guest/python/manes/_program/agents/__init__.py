@@ -29,6 +29,11 @@ def is_agent(value: object) -> bool:
     )
 
 
+def runner_of(agent: object) -> Any:
+    """Imports the module for an agent."""
+    return importlib.import_module(f"{__name__}.{_module(agent)}")
+
+
 async def run(agent: Any, event: Event) -> Any:
     """Lets an agent answer an event."""
-    return await importlib.import_module(f"{__name__}.{_module(agent)}").run(agent, Turn(event))
+    return await runner_of(agent).run(agent, Turn(event))

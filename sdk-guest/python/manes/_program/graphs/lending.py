@@ -13,7 +13,7 @@ from typing import Any
 from langgraph.store.memory import InMemoryStore  # type: ignore[import-not-found]
 
 from manes import memory
-from manes._program import activation, turn
+from manes._program import activation, later, turn
 from manes._program.graphs import store_index
 from manes._program.graphs.store import LentStore
 from manes.frameworks._checkpoints import ThreadSaver
@@ -43,9 +43,18 @@ class _LentSaver(ThreadSaver):
         return document
 
 
+class _UndecidedSaver(InMemorySaver):  # type: ignore[misc]
+    """A saver of a top level that runs ahead. Only the event decides whether it is lent."""
+
+    def __getattribute__(self, name: str) -> Any:
+        if name == "__reduce_ex__" or (name in vars(ThreadSaver) and not name.startswith("__")):
+            later.give_up("uses a checkpointer, whose content depends on the thread")
+        return super().__getattribute__(name)
+
+
 def install() -> None:
     """Watches the creation of checkpointers and stores in memory."""
-    _after_own_init(InMemorySaver, _keep_checkpoints)
+    _after_own_init(InMemorySaver, _keep_own_checkpoints)
     _after_own_init(InMemoryStore, _keep_items)
 
 
@@ -90,6 +99,12 @@ def _after_own_init(kind: Any, change: Callable[[Any], object]) -> None:
             change(instance)
 
     kind.__init__ = init
+
+
+def _keep_own_checkpoints(saver: Any) -> None:
+    saver.__class__ = _UndecidedSaver
+    later.call(setattr, saver, "__class__", InMemorySaver)
+    later.call(_keep_checkpoints, saver)
 
 
 def _keep_checkpoints(saver: Any, name: str = "") -> bool:

@@ -1,6 +1,7 @@
 """Notices changes in places that cannot be kept, so that the run can name them."""
 
 import contextlib
+import itertools
 import re
 import sys
 from collections.abc import Container, Iterator
@@ -12,10 +13,23 @@ from manes._program import activation, databases
 
 _EMPTY = re.compile(r"^(\w+)(?::[^=\n]+| )= ?(?:\[\]|\{\})", re.MULTILINE)
 
+#: The name in ``sys.modules`` before which no module belongs to the program.
+_boundary = ""
+
+
+def skip_loaded_modules() -> None:
+    """Spares ``own_modules`` the thousands of modules in a snapshot. Call it before the program is imported."""
+    global _boundary
+    _boundary = __name__
+    sys.modules[_boundary] = sys.modules.pop(_boundary)
+
 
 def own_modules() -> Iterator[tuple[str, dict[str, Any]]]:
     """Yields the names and the variables of the program's modules that are imported."""
-    for name, module in list(sys.modules.items()):
+    # Other threads of a native program may import meanwhile, so it needs a copy.
+    names = reversed(sys.modules if _boundary else list(sys.modules))
+    for name in reversed(list(itertools.takewhile(_boundary.__ne__, names))):
+        module = sys.modules.get(name)
         if type(module) is ModuleType and vars(module).get("__file__") in activation.own_files:
             yield name, vars(module)
 
