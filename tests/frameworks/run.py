@@ -18,6 +18,7 @@ from checks import PLAIN, WITH_MODELS, Check
 from checks_example import OF_EXAMPLE
 from checks_hosted import hosted
 from checks_new import OF_NEW
+from checks_start import of_start
 from mock_server import serving
 from project import EXAMPLE, HERE, NATIVE_PYTHON, PYTHON, ROOT, TYPESCRIPT, WORK, Failure, Project, Sample, samples
 from running import Host
@@ -37,7 +38,7 @@ def checks_of(sample: Sample, arguments: argparse.Namespace) -> dict[str, Check]
     if arguments.measure:
         return {} if sample.is_new or sample.library in ("hosted", "example") else {"measure": measure.measure}
     checks = {"plain": PLAIN, "hosted": hosted(sample.language), "example": OF_EXAMPLE}.get(sample.library, WITH_MODELS)
-    checks = OF_NEW if sample.is_new else checks
+    checks = OF_NEW if sample.is_new else checks | of_start(sample)
     return {name: check for name, check in checks.items() if matches(name, arguments.check)}
 
 
