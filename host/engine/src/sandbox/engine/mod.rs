@@ -16,7 +16,7 @@
 //! A slot of the instance pool clears the changed pages that it keeps, and returns the others to the kernel.
 //! wasmtime finds these pages with `pagemap_scan`, also if they are in swap or the kernel is moving them.
 //! wasmtime cannot combine its pool with [memories of the host](super::memory), so interpreters run in a second engine. It differs
-//! only in where memories come from.
+//! only in where memories come from, and in avoiding rare vector instructions.
 
 mod compile;
 mod interpreter;
@@ -147,6 +147,7 @@ impl WasmEngine {
         config
             .with_host_memory(Arc::new(Memories))
             .memory_init_cow(false);
+        avoid_rare_instructions(&mut config);
         let for_images = Engine::new(&config).map_err(failed)?;
         let fingerprint = fingerprint(&engine);
         advance_epochs([&engine, &for_images]).map_err(|source| failed(source.into()))?;
@@ -203,6 +204,19 @@ impl WasmEngine {
     #[must_use]
     pub const fn quotas(&self) -> &Quotas {
         &self.quotas
+    }
+}
+
+/// Makes the code equal for all x86-64 processors with AVX2, so that the packages can provide it for interpreters.
+fn avoid_rare_instructions(config: &mut Config) {
+    if cfg!(target_arch = "x86_64") {
+        for set in "_vnni 512bitalg 512dq 512f 512vbmi 512vl 512vnni".split(' ') {
+            // SAFETY: code that does without these vector instructions also runs on a processor that supports them.
+            #[expect(unsafe_code, reason = "other flags could make the code unsound")]
+            unsafe {
+                config.cranelift_flag_set(&format!("has_avx{set}"), "false");
+            }
+        }
     }
 }
 
