@@ -9,7 +9,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from manes._program import activation, databases
+from manes._program import activation, databases, settings
 
 _EMPTY = re.compile(r"^(\w+)(?::[^=\n]+| )= ?(?:\[\]|\{\})", re.MULTILINE)
 
@@ -21,14 +21,18 @@ def skip_loaded_modules() -> None:
     """Spares ``own_modules`` the thousands of modules in a snapshot. Call it before the program is imported."""
     global _boundary
     _boundary = __name__
-    sys.modules[_boundary] = sys.modules.pop(_boundary)
+    # A script replaces `__main__`, and so inherits its position.
+    for name in filter(sys.modules.__contains__, (_boundary, "__main__")):
+        sys.modules[name] = sys.modules.pop(name)
 
 
 def own_modules() -> Iterator[tuple[str, dict[str, Any]]]:
     """Yields the names and the variables of the program's modules that are imported."""
+    # A program may replace any other module too, and `keep` must not miss that.
+    boundary = "" if _boundary and settings.get("keep") else _boundary
     # Other threads of a native program may import meanwhile, so it needs a copy.
-    names = reversed(sys.modules if _boundary else list(sys.modules))
-    for name in reversed(list(itertools.takewhile(_boundary.__ne__, names))):
+    names = reversed(sys.modules if boundary else list(sys.modules))
+    for name in reversed(list(itertools.takewhile(boundary.__ne__, names))):
         module = sys.modules.get(name)
         if type(module) is ModuleType and vars(module).get("__file__") in activation.own_files:
             yield name, vars(module)
