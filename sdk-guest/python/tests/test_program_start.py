@@ -122,3 +122,32 @@ def test_messages_and_checkpointers_wait_for_the_event(tmp_path):
     for _ in EQUAL_WITH_LIBRARIES:
         assert_equal_starts(found.pop(0))
     assert [each["prepared"] for each in found] == [f"program.py:2 {deed}" for deed in REFUSED_WITH_LIBRARIES.values()]
+
+
+def test_a_tool_shows_the_edits_of_its_schema_before_its_first_use(tmp_path):
+    pytest.importorskip("langgraph")
+    program = (
+        "@tool\ndef t(a: int = 1): 'T'\na = t.args_schema.model_fields['a']\n"
+        "def f():\n {}\n return [t.model_copy().args, t.args, ID()]"
+    )
+    edits = ["pass", "a.description = ID()", "a.default = True", "a.annotation = str", "t.args; a.default = 2"]
+    for outcome in outcomes(tmp_path, [LIBRARIES + program.format(each) for each in edits], LIBRARIES):
+        assert_equal_starts(outcome)
+
+
+@pytest.mark.parametrize(("name", "setting"), [("__main__", {}), ("json", {"keep": ["variables"]})])
+def test_a_module_of_the_program_is_found_in_the_place_of_a_loaded_one(tmp_path, name, setting):
+    (tmp_path / "program.py").write_text(
+        "from manes._program.kept import unseen\nprint(*dict(unseen.own_modules()), end='')"
+    )
+    host = f"""if True:
+        import os, runpy
+        from manes import _host
+        from manes._program import activation, kept
+        _host.settings["manes.program"] = {json.dumps(setting)!r}
+        activation.own_files = [os.path.abspath("program.py")]
+        kept.unseen.skip_loaded_modules()
+        runpy.run_module("program", run_name={name!r}, alter_sys=True)
+    """
+    command = [sys.executable, "-Bc", host]
+    assert subprocess.check_output(command, cwd=tmp_path, env={"PYTHONPATH": str(manes_build.SDK)}, text=True) == name

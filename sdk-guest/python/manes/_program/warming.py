@@ -10,6 +10,8 @@ from typing import Any
 from manes._program import agents, routes
 
 _SCALARS = (NoneType, bool, float, int, str)
+#: The attribute in which a tool of LangChain keeps its schema from its first use on.
+_MEMO = "_tool_call_schema_memo"
 
 
 def run(module: ModuleType, function: str) -> None:
@@ -20,10 +22,42 @@ def run(module: ModuleType, function: str) -> None:
         if agents.is_agent(entry := vars(module).get(function)):
             agents.runner_of(entry)
     if kind := getattr(sys.modules.get("langchain_core.tools.structured"), "StructuredTool", None):
-        for tool in [each for each in gc.get_objects() if type(each) is kind]:
-            with contextlib.suppress(Exception):
-                if _is_plain_schema(tool.args_schema):
-                    tool.tool_call_schema.model_json_schema()
+        _derive_schemas([each for each in gc.get_objects() if type(each) is kind])
+
+
+def _derive_schemas(tools: list[Any]) -> None:
+    """A tool gets its schema only at its first use, because the program may edit the sources until then."""
+    ready: dict[int, tuple[object, object]] = {}
+    for tool in tools:
+        with contextlib.suppress(Exception):
+            if getattr(tool, _MEMO) is None and _is_plain_schema(tool.args_schema):
+                schema = tool.model_copy().tool_call_schema
+                schema.model_json_schema()
+                ready[id(tool)] = _sources(tool), schema
+    if not ready:
+        return
+    base = sys.modules["langchain_core.tools.base"].BaseTool
+    real = base.tool_call_schema
+
+    def tool_call_schema(tool: Any) -> object:
+        if found := ready.pop(id(tool), None):
+            # The program may have assigned a schema of another kind.
+            with contextlib.suppress(AttributeError):
+                if found[0] == _sources(tool):
+                    setattr(tool, _MEMO, found[1])
+        return real.__get__(tool)
+
+    base.tool_call_schema = property(tool_call_schema)
+
+
+def _sources(tool: Any) -> object:
+    """What LangChain derives a schema from. Unlike ``==``, a text tells 1 from True."""
+    schema = tool.args_schema
+    fields = [
+        (name, each.alias, each.annotation, each.default, each.default_factory, each.description, each.metadata)
+        for name, each in schema.model_fields.items()
+    ]
+    return tool.name, tool.description, schema, schema.__doc__, repr((fields, schema.__annotations__))
 
 
 def _is_plain_schema(schema: Any) -> bool:
