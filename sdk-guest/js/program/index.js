@@ -11,7 +11,7 @@ import { finishBackground } from './background.js';
 import { lastSteps } from './ending.js';
 import { answer, entryOf, tryLoading } from './entry.js';
 import { failureOf, prepareStackTrace } from './failure.js';
-import { bound, runJobs, withOwnJobs } from './jobs.js';
+import { runJobs, withOwnJobs } from './jobs.js';
 import { loadIds } from './kept/ids.js';
 import { loadEarly, loadLate } from './libraries.js';
 import { hasWork, step } from './loop.js';
@@ -80,7 +80,7 @@ function handle(libraries, event) {
       );
       return [];
     }
-    const result = run(bound(start)(libraries, event, prints), prints);
+    const result = run(start(libraries, event, prints), prints);
     const draft = draftOf(`${event.topic}.done`, result);
     finishBackground();
     withOwnJobs(runLastSteps);
@@ -104,7 +104,8 @@ function handle(libraries, event) {
  * @param {boolean} prints Whether it runs as a script.
  */
 async function start(libraries, event, prints) {
-  if (!resume) await loadLate(libraries);
+  // The rest must run as a job, or `process.exit` in a factory would not stop the other jobs.
+  await (resume ? undefined : loadLate(libraries));
   const { entry: root } = resume ? resume() : await evaluate(own);
   if (isScript()) return void (scriptExports = root);
   const entry = await entryOf(root);

@@ -101,3 +101,14 @@ test('the usual libraries allow it, and each thread still has its own state', ()
   program(`${code}\nawait store.put(['notes'], 'a', {});`, { grants });
   assert.equal(reason(), 'agent.ts:10 uses the state of a thread or a user');
 });
+
+test('no job runs after a factory has called process.exit', () => {
+  program(
+    `${IMPORTS} export function make() { queueMicrotask(() => console.log('went on')); process.exit(); }`,
+    { name: 'make()' },
+  );
+  assert.equal(reason(), undefined);
+  const { stderr } = manes('run', 'ask', '{}', '-v');
+  assert.match(stderr, /has called process\.exit/);
+  assert.doesNotMatch(stderr, /went on/);
+});
