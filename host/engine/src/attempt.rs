@@ -346,21 +346,19 @@ async fn start_of(
     deployment: &Deployment,
     call_path: &mut CallPath,
 ) -> wasmtime::Result<Option<Start>> {
-    let Deployment {
-        name,
-        component,
-        config,
-        grants,
-        limits,
-        ..
-    } = deployment;
-    let mut inputs = None;
-    if deployment.prepares && component.can_prepare() {
-        let variables = preparation::variables(component, call_path).await?;
-        inputs = Some(Inputs::new(name, config, variables, grants, limits));
-    }
+    let component = &deployment.component;
+    let inputs = match deployment.preparation_fuel {
+        Some(fuel) if component.can_prepare() => Some(Inputs {
+            config: deployment.config.clone(),
+            variables: preparation::variables(component, call_path).await?,
+            has_folders: !deployment.grants.directories.is_empty(),
+            fuel,
+            memory_mib: deployment.limits.memory_mib,
+        }),
+        _ => None,
+    };
     let clock = call_path.journal().system().clock.clone();
-    preparation::start(component, inputs.as_ref(), &*clock).await
+    preparation::start(component, &deployment.name, inputs.as_ref(), &*clock).await
 }
 
 /// Gives the event to the handler of an agent or of a server.

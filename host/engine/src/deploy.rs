@@ -95,8 +95,9 @@ pub struct Deployment {
     pub retry_for_s: Option<u64>,
     /// The hosts that run the agent. `None` if its grants decide.
     pub hosts: Option<AgentHosts>,
-    /// As in [`DeploymentBody::prepares`].
-    pub prepares: bool,
+    /// The fuel for the top level of its program, if the record says that it is [prepared](DeploymentBody::prepares). It stays the
+    /// same when a replay lowers `limits`.
+    pub preparation_fuel: Option<u64>,
     /// Leaf hash of the deployment record.
     pub leaf: Digest,
 }
@@ -182,6 +183,7 @@ impl Deployment {
             grants: Arc::new(body.grants),
             active_grants: None,
             folders: Arc::default(),
+            preparation_fuel: body.prepares.then_some(body.limits.fuel),
             limits: body.limits,
             renewed: body.renewed,
             config: body.config.into(),
@@ -192,7 +194,6 @@ impl Deployment {
             attempts: body.attempts,
             retry_for_s: body.retry_for_s,
             hosts: body.hosts,
-            prepares: body.prepares,
             leaf,
         }
     }

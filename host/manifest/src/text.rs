@@ -307,6 +307,7 @@ limits = { memory_mib = 256 }
             retry_for_s: None,
             renewed: Default::default(),
             waiting_is_free: false,
+            prepares: false,
             attempts: 0,
             hosts: None,
             repeats: Vec::new(),

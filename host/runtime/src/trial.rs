@@ -112,16 +112,16 @@ pub(crate) async fn import(mut agent: Deployment, system: System) -> Trial {
 pub async fn slow_start(wasm: &WasmEngine, manifest: &Manifest, agent: &str) -> Option<String> {
     let (section, grants) = (manifest.agent_of(agent)?, manifest.grants(agent)?);
     let component = deploy::load_agent(wasm, &std::fs::read(&section.component).ok()?).ok()?;
-    let variables = deploy::variables(&section.config, &values(&grants.env));
-    let inputs = Inputs::new(
-        agent,
-        &section.config,
-        variables,
-        &grants,
-        &section.limits_for(component.bytes),
-    );
+    let limits = section.limits_for(component.bytes);
+    let inputs = Inputs {
+        variables: deploy::variables(&section.config, &values(&grants.env)),
+        config: section.config,
+        has_folders: !grants.directories.is_empty(),
+        fuel: limits.fuel,
+        memory_mib: limits.memory_mib,
+    };
     let clock = System::real().clock;
-    let finding = preparation::obstacle(&component, &inputs, &*clock);
+    let finding = preparation::obstacle(&component, agent, &inputs, &*clock);
     tokio::time::timeout(Duration::from_millis(START_MS_MIN), finding)
         .await
         .ok()?

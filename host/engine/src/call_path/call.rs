@@ -82,6 +82,8 @@ pub struct CallPath {
     pub(super) resources: Resources,
     pub(super) snippet: SnippetRole,
     pub(super) debugging: Debugging,
+    /// A call that the host has made for the guest, with its result.
+    ahead: Option<Box<(FunctionId, Option<Value>)>>,
     /// The native program that the guest drives.
     pub(crate) program: Option<Box<dyn ProgramTurn>>,
 }
@@ -128,6 +130,7 @@ impl CallPath {
             resources: Resources::default(),
             snippet: SnippetRole::None,
             debugging: Debugging::default(),
+            ahead: None,
             program: None,
         };
         path.with_active_grants(None)
@@ -176,6 +179,9 @@ impl CallPath {
         function: &InterfaceFunction,
         args: Vec<Value>,
     ) -> wasmtime::Result<Option<Value>> {
+        if let Some(made) = self.ahead.take_if(|made| made.0 == function.id) {
+            return Ok(made.1);
+        }
         if self.take_printed(function, &args) {
             // Fuel does not count this work, so the limit of time needs a chance to end it.
             tokio::task::coop::consume_budget().await;
@@ -202,6 +208,16 @@ impl CallPath {
             let _is_recorded = boxed(|| self.await_calls(|_, call| !call.is_at_endpoint())).await;
         }
         outcome.map_err(wasmtime::Error::new)
+    }
+
+    /// Calls a function without arguments before the guest exists. If the guest calls it too, both share one record.
+    pub(crate) async fn call_ahead(
+        &mut self,
+        function: &InterfaceFunction,
+    ) -> wasmtime::Result<Option<Value>> {
+        let result = self.call(function, Vec::new()).await?;
+        self.ahead = Some(Box::new((function.id.clone(), result.clone())));
+        Ok(result)
     }
 
     pub(super) async fn handle_call(

@@ -43,15 +43,19 @@ pub async fn instantiate(
         .slot
         .add_instances(loaded.pool_share);
     let mut meter = Meter::new(limits, call_path.section());
+    let clock = call_path.journal().system().clock.clone();
     let mut memory = None;
     if let Some((_, main)) = loaded.split_program() {
         let memory = memory.insert(match start {
+            // The order of a simulation must not depend on the number of cores.
+            Some(start) if clock.is_simulated() => {
+                GuestMemory::new(Some(start.lanes.image.clone()))?
+            }
             Some(start) => Box::pin(start.lanes.memory()).await?,
             None => GuestMemory::new(Some(main.image.clone()))?,
         });
         meter.count_image(memory.with(|memory| memory.size()), main.declared)?;
     }
-    let clock = call_path.journal().system().clock.clone();
     let mut store = Store::new(
         loaded.pre.engine(),
         StoreData {

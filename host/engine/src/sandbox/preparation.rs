@@ -30,7 +30,7 @@ pub(crate) async fn variables(
         )),
         _ => None,
     };
-    Ok(match call_path.call(function, Vec::new()).await? {
+    Ok(match call_path.call_ahead(function).await? {
         Some(Value::List(pairs)) => pairs.into_iter().filter_map(pair).collect(),
         _ => Vec::new(),
     })
@@ -39,6 +39,7 @@ pub(crate) async fn variables(
 /// The start of an attempt, which is prepared if there are `inputs` and the program allows it. `None` if the instance comes from the pool.
 pub(crate) async fn start(
     component: &CompiledComponent,
+    agent: &str,
     inputs: Option<&Inputs>,
     clock: &dyn Clock,
 ) -> wasmtime::Result<Option<Start>> {
@@ -47,7 +48,7 @@ pub(crate) async fn start(
     };
     let make = || async {
         if let Some(inputs) = inputs {
-            match Box::pin(sealed::run(program, main, inputs, clock, false)).await? {
+            match Box::pin(sealed::run(program, main, agent, inputs, clock, false)).await? {
                 Ok(memory) => {
                     let folder = main.folder.clone();
                     let write = move || memory.with(|memory| memory.to_image(folder.as_deref()));
@@ -60,7 +61,7 @@ pub(crate) async fn start(
                     });
                 }
                 Err(obstacle) if let Some(text) = obstacle.text() => {
-                    tracing::info!(agent = %inputs.agent, "{text}")
+                    tracing::info!(%agent, "{text}")
                 }
                 Err(_) => {}
             }
@@ -73,7 +74,7 @@ pub(crate) async fn start(
     Ok(Some(
         program
             .starts
-            .of(inputs)
+            .of(agent, component.digest, inputs)
             .get_or_try_init(make)
             .await?
             .clone(),
@@ -86,18 +87,19 @@ pub(crate) async fn start(
 /// The machine has no room for an instance.
 pub async fn obstacle(
     component: &CompiledComponent,
+    agent: &str,
     inputs: &Inputs,
     clock: &dyn Clock,
 ) -> wasmtime::Result<Option<String>> {
     let Some((program, main)) = component.split_program() else {
         return Ok(None);
     };
-    let Err(mut obstacle) = sealed::run(program, main, inputs, clock, false).await? else {
+    let Err(mut obstacle) = sealed::run(program, main, agent, inputs, clock, false).await? else {
         return Ok(None);
     };
     if let sealed::Obstacle::Call { .. } = obstacle
         && let Err(traced @ sealed::Obstacle::Call { .. }) =
-            sealed::run(program, main, inputs, clock, true).await?
+            sealed::run(program, main, agent, inputs, clock, true).await?
     {
         obstacle = traced;
     }

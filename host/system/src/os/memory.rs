@@ -150,7 +150,10 @@ impl Memory {
         else {
             return Ok(None);
         };
-        self.addresses.move_to(&mut addresses)?;
+        match self.addresses.move_to(&mut addresses) {
+            Err(_) if !self.addresses.shown().is_empty() => return Ok(None),
+            moved => moved?,
+        }
         let mut changed = Vec::new();
         for offset in private {
             let range = offset..offset + page_size();

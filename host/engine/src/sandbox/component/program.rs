@@ -23,7 +23,7 @@ pub(crate) struct Program {
     pub(super) native: Option<Arc<BuiltProgram>>,
     load: ComponentExportIndex,
     pub(crate) prepare: Option<ComponentExportIndex>,
-    pub(crate) starts: Starts,
+    pub(crate) starts: Arc<Starts>,
 }
 
 impl Program {
@@ -60,7 +60,7 @@ impl Program {
             own,
             load,
             prepare,
-            starts: Starts::default(),
+            starts: wasm.starts.clone(),
         })
     }
 

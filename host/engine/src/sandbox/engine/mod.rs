@@ -31,6 +31,7 @@ pub use load_error::{COMPONENT_BYTES_MAX, LoadError, NAME_BYTES_MAX};
 
 use crate::limits;
 use crate::sandbox::memory::{MEMORY_BYTES_MAX, Memories};
+use crate::sandbox::start::Starts;
 use crate::scheduling::capacity::{Capacity, WORKING_INSTANCES};
 use crate::scheduling::quota::Quotas;
 use manes_format::ids::Digest;
@@ -92,6 +93,7 @@ pub struct WasmEngine {
     quotas: Quotas,
     compiler: Compiler,
     shared: Arc<interpreter::Loaded>,
+    pub(super) starts: Arc<Starts>,
 }
 
 impl std::fmt::Debug for WasmEngine {
@@ -104,7 +106,7 @@ impl std::fmt::Debug for WasmEngine {
 
 impl WasmEngine {
     /// Creates an engine that keeps compiled code in the folder `cache`, if it is given. The folder
-    /// must belong to the host alone. Compiled code from other sources is never loaded.
+    /// must belong to the host alone. Its code comes from the host's compiler, or from a package whose digest is a part of `manes`.
     ///
     /// # Errors
     /// Fails if wasmtime refuses the configuration, the machine or the cache folder.
@@ -159,6 +161,7 @@ impl WasmEngine {
             quotas: Quotas::of_process(instances),
             compiler: Compiler::InProcess,
             shared: Arc::default(),
+            starts: Arc::default(),
         })
     }
 

@@ -38,7 +38,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The lanes for one image.
 #[derive(Debug)]
 pub struct Lanes {
-    image: Arc<Image>,
+    pub(crate) image: Arc<Image>,
     usual: usize,
     /// Each lane holds a clone.
     count: Arc<()>,
@@ -316,7 +316,8 @@ impl Drop for GuestMemory {
         self.resume(lanes);
         let mut state = lock(&self.state);
         if let Holding::Computing(lane) = take(&mut state.pages)
-            && lanes.count() <= lanes.usual
+            // An added lane ends, unless another instance asks for one.
+            && (lanes.count() <= lanes.usual || lanes.queue.try_lock().is_err())
             && let Ok(Some(pages)) = state.memory.give_up(LANE_BYTES_MAX, None)
         {
             lock(&lanes.offers).free.push((lane, pages));

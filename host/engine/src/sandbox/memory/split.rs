@@ -16,6 +16,8 @@ const LEVELS_MAX: usize = 8;
 /// The component is not validated yet, so these bound the lists of its segments, and of its modules and their memories.
 const SEGMENTS_MAX: usize = 100_000;
 const ITEMS_MAX: usize = 128;
+/// Imports, functions and globals take memory in each instance, which only the pool limits. Python's largest module defines 11,000 functions.
+const DEFINITIONS_MAX: u32 = 1 << 15;
 /// The ids of the sections of a component.
 const MODULE: u8 = 1;
 const COMPONENT: u8 = 4;
@@ -102,6 +104,9 @@ fn modules(component: &[u8]) -> Option<Vec<Module<'_>>> {
                 encoding: Encoding::Module,
                 ..
             } => modules.push(Module::default()),
+            Payload::ImportSection(all) if all.count() > DEFINITIONS_MAX => return None,
+            Payload::FunctionSection(all) if all.count() > DEFINITIONS_MAX => return None,
+            Payload::GlobalSection(all) if all.count() > DEFINITIONS_MAX => return None,
             Payload::ImportSection(imports) => {
                 let imported = &mut modules.last_mut()?.imported;
                 for import in imports.into_imports() {

@@ -5,7 +5,7 @@
 use super::Inputs;
 use crate::abort::{AbortReason, trap_text};
 use crate::call_path::Meter;
-use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, FUEL_PER_SECOND};
+use crate::limits::{COPIED_ARGUMENT_BYTES_MAX, FUEL_PER_SECOND, Limits};
 use crate::sandbox::component::Program;
 use crate::sandbox::engine::MainMemory;
 use crate::sandbox::guest::{INSTANTIATE_FUEL, enable_interruption};
@@ -55,6 +55,7 @@ impl Obstacle {
 }
 
 struct Sealed {
+    agent: String,
     inputs: Inputs,
     meter: Meter,
     traces: bool,
@@ -66,6 +67,7 @@ struct Sealed {
 pub(super) async fn run(
     program: &Program,
     main: &MainMemory,
+    agent: &str,
     inputs: &Inputs,
     clock: &dyn Clock,
     traces: bool,
@@ -74,11 +76,16 @@ pub(super) async fn run(
         return Ok(Err(Obstacle::Other(String::new())));
     };
     let code = &*program.interpreter.code;
-    let mut meter = Meter::new(&inputs.limits, format!("[agent.{}]", inputs.agent));
+    let limits = Limits {
+        memory_mib: inputs.memory_mib,
+        ..Limits::default()
+    };
+    let mut meter = Meter::new(&limits, format!("[agent.{agent}]"));
     meter.count_image(main.image.size(), main.declared)?;
     let mut store = Store::new(
         code.engine(),
         Sealed {
+            agent: agent.to_owned(),
             inputs: inputs.clone(),
             meter,
             traces,
@@ -99,7 +106,7 @@ pub(super) async fn run(
         Ok(instance) => instance,
         Err(error) => return error.downcast().map(Err),
     };
-    store.set_fuel(inputs.limits.fuel.min(FUEL_MAX))?;
+    store.set_fuel(inputs.fuel.min(FUEL_MAX))?;
     let prepared = async {
         program.load(&mut store, &instance).await?;
         let prepare =
@@ -164,9 +171,7 @@ impl Sealed {
                             .collect(),
                     )
                 }
-                ("wasi:cli/environment", "get-arguments", []) => {
-                    Val::List(vec![text(&inputs.agent)])
-                }
+                ("wasi:cli/environment", "get-arguments", []) => Val::List(vec![text(&self.agent)]),
                 ("wasi:cli/environment", "initial-cwd", []) => Val::Option(None),
                 ("wasi:clocks/monotonic-clock", "resolution", []) => Val::U64(1),
                 ("wasi:filesystem/preopens", "get-directories", []) if !inputs.has_folders => {

@@ -70,14 +70,14 @@ impl Addresses {
         Ok(())
     }
 
-    /// Moves the copy of the file with its resident pages. Its former addresses become inaccessible.
+    /// Moves the copy of the file with its resident pages. Its former addresses become inaccessible. If the move fails, it stays here.
     pub(super) fn move_to(&mut self, other: &mut Self) -> io::Result<()> {
         let size = self.shown;
         let (from, to) = (self.owned(&(0..size))?, other.owned(&(0..size))?);
-        (self.shown, other.shown, other.is_lost) = (0, 0, true);
+        (other.shown, other.is_lost) = (0, true);
         // SAFETY: both ranges belong to these values, which nothing borrows.
         unsafe { native::move_pages(from, size, to) }?;
-        (other.shown, other.is_lost) = (size, false);
+        (self.shown, other.shown, other.is_lost) = (0, size, false);
         // SAFETY: the range still belongs to this value, and no longer counts as shown.
         Ok(unsafe { mm::mprotect(from, size, MprotectFlags::empty()) }?)
     }
