@@ -86,7 +86,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Dashboard { file: Some(file) } => {
             commands::dashboard::exported(global, &file).await
         }
-        CliCommand::Inspect(args) => commands::inspect::inspect(global, args).await,
+        CliCommand::Inspect(args) => Box::pin(commands::inspect::inspect(global, args)).await,
         CliCommand::Load(args) => commands::load::load(global, args).await,
         CliCommand::Apply => commands::load::apply(global).await,
         CliCommand::Deploy => commands::deploy::deploy(global).await,
