@@ -84,7 +84,7 @@ async function snapshot(tools, libraries, code, witPath) {
         skipped[key] = uses ? { isLate: true } : { failure: message };
         console.log(
           uses
-            ? `${name} uses ${uses} when it is loaded, so each activation loads it anew`
+            ? `${name} uses ${uses} when it is loaded, so it loads with the program's top level and not during the build`
             : failsOnUse(message, !message.includes('is not installed')),
         );
       }
