@@ -139,6 +139,7 @@ impl ActivationState {
             | RecordKind::User
             | RecordKind::Forget
             | RecordKind::Forgotten
+            | RecordKind::Workspace
             | RecordKind::Lead
             | RecordKind::Fork
             | RecordKind::Memory

@@ -79,13 +79,15 @@ pub enum RecordKind {
     Dismiss,
     /// A dead letter continues from its records.
     Retry,
+    /// A part of the history of a workspace. Its status is a [`WorkspacePart`].
+    Workspace,
     /// A kind of a later version.
     Unknown(u64),
 }
 
 impl RecordKind {
     /// All known kinds with their names, in the order of their numbers.
-    const NAMES: [(Self, &'static str); 28] = [
+    const NAMES: [(Self, &'static str); 29] = [
         (Self::Genesis, "genesis"),
         (Self::Key, "key"),
         (Self::Deployment, "deployment"),
@@ -114,6 +116,7 @@ impl RecordKind {
         (Self::Forgotten, "forgotten"),
         (Self::Dismiss, "dismiss"),
         (Self::Retry, "retry"),
+        (Self::Workspace, "workspace"),
     ];
 
     /// Names of all known kinds, for display.
@@ -153,6 +156,7 @@ impl RecordKind {
             Self::Forgotten => 25,
             Self::Dismiss => 26,
             Self::Retry => 27,
+            Self::Workspace => 28,
             Self::Unknown(number) => number,
         }
     }
@@ -564,6 +568,27 @@ impl AnswerStatus {
     #[must_use]
     pub const fn approves(self) -> bool {
         matches!(self, Self::Approved | Self::Counted)
+    }
+}
+
+/// What a record of a workspace contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WorkspacePart {
+    /// A piece of a file.
+    Chunk,
+    /// The entries that differ from an earlier step. With this record, they count.
+    Step,
+    /// A command is about to use a connection.
+    Connection,
+    /// The result of a call, in case that its outcome gets lost.
+    Result,
+}
+
+impl WorkspacePart {
+    /// The number of this status in the format.
+    #[must_use]
+    pub const fn number(self) -> u64 {
+        self as u64
     }
 }
 

@@ -784,6 +784,7 @@ impl ChainVerifier {
             | RecordKind::User
             | RecordKind::Forget
             | RecordKind::Forgotten
+            | RecordKind::Workspace
             | RecordKind::Dismiss
             | RecordKind::Retry
             | RecordKind::Fork => {}

@@ -1,7 +1,7 @@
-//! The tags under which the index lists records about users, threads, erasures and hosts.
+//! The tags under which the index lists records about users, threads, workspaces, erasures and hosts.
 
 use manes_format::ids::{FlowId, ThreadId, UserId};
-use manes_format::record::{Envelope, RecordKind};
+use manes_format::record::{Envelope, RecordKind, WorkspacePart};
 
 /// A list of records.
 #[derive(Debug, Clone, Copy)]
@@ -24,6 +24,14 @@ pub enum Tag {
     Leads,
     /// The enrolments and revocations of host keys.
     Keys,
+    /// The steps of the workspaces of a thread.
+    ThreadSteps(ThreadId),
+    /// The steps of the workspaces that a flow has to itself.
+    FlowSteps(FlowId),
+    /// The steps of all workspaces.
+    Steps,
+    /// The steps of their templates.
+    Templates,
 }
 
 /// A tag as the index stores it. Like the id of a flow, it needs no further hashing.
@@ -41,6 +49,10 @@ impl Tag {
             Self::Erasures => ([0; 16], 1),
             Self::Leads => ([0; 16], 2),
             Self::Keys => ([0; 16], 3),
+            Self::ThreadSteps(thread) => (thread.0, 1),
+            Self::FlowSteps(flow) => (flow.0, 2),
+            Self::Steps => ([0; 16], 4),
+            Self::Templates => ([0; 16], 5),
         };
         key[7] ^= list;
         key
@@ -64,6 +76,16 @@ impl Tag {
             (RecordKind::Erasure, _) => [Some(Self::Erasures), None],
             (RecordKind::Lead, _) => [Some(Self::Leads), None],
             (RecordKind::Key, _) => [Some(Self::Keys), None],
+            (RecordKind::Workspace, _) if envelope.status == Some(WorkspacePart::Step.number()) => {
+                match envelope
+                    .thread
+                    .map(Self::ThreadSteps)
+                    .or(envelope.flow.map(Self::FlowSteps))
+                {
+                    None => [Some(Self::Templates), None],
+                    owner => [owner, Some(Self::Steps)],
+                }
+            }
             _ => [None, None],
         };
         tags.into_iter().flatten()

@@ -13,7 +13,7 @@ GENESIS, KEY, DEPLOYMENT, EVENT, START, INTENT, OUTCOME, END, UNROUTED, CONFLICT
 KIND_NAMES = (
     "genesis", "key", "deployment", "event", "start", "intent", "outcome", "end", "unrouted", "conflict",
     "resumed", "requeue", "cancel", "pause", "unpause", "restore", "answer", "erasure",
-    "lead", "question", "fork", "memory", "wait", "user", "forget", "forgotten", "dismiss", "retry",
+    "lead", "question", "fork", "memory", "wait", "user", "forget", "forgotten", "dismiss", "retry", "workspace",
 )
 RESTORE, ERASURE = KIND_NAMES.index("restore"), KIND_NAMES.index("erasure")
 ANSWER, QUESTION = KIND_NAMES.index("answer"), KIND_NAMES.index("question")

@@ -75,6 +75,7 @@ impl OpenWork {
             | RecordKind::User
             | RecordKind::Forget
             | RecordKind::Forgotten
+            | RecordKind::Workspace
             | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Question

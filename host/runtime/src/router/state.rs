@@ -298,6 +298,7 @@ impl RouterState {
             | RecordKind::User
             | RecordKind::Forget
             | RecordKind::Forgotten
+            | RecordKind::Workspace
             | RecordKind::Dismiss
             | RecordKind::Lead
             | RecordKind::Fork
