@@ -135,7 +135,8 @@ impl CallPath {
     ) -> Result<(), AbortReason> {
         // The lost call may have had another key.
         let may_be_lost = self.may_be_in_lost_records(function, classification);
-        if !may_be_lost && self.is_idempotent(function, classification) {
+        let is_safe = || matches!(&classification.facts, CallFacts::Tool { name, .. } if self.providers.can_repeat(name, call));
+        if !may_be_lost && (self.is_idempotent(function, classification) || is_safe()) {
             return Ok(());
         }
         let choice = self

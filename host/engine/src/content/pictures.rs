@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The note of a call that lists its pictures.
 pub const PICTURES: &str = "pictures";
+/// The description of a workspace's tool for attachments. It marks the tool in requests to models, where libraries change its name.
+pub const SAVES_ATTACHMENT: &str = "Saves a file that the user has attached into the workspace.";
 /// The beginnings of references.
 const REFERENCES: [&str; 2] = ["(a picture, #", "(a file, #"];
 
@@ -60,6 +62,14 @@ impl Pictures {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             known.insert(picture.id(), picture);
         }
+    }
+
+    /// The one whose id occurs in a text, with or without the rest of its reference.
+    #[must_use]
+    pub fn named(&self, text: &str) -> Option<Picture> {
+        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        text.split(|letter: char| !letter.is_ascii_hexdigit())
+            .find_map(|id| known.get(id).cloned())
     }
 
     /// The pictures to which a text refers.

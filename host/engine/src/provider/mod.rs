@@ -34,7 +34,7 @@ use crate::scheduling::gate::{Gate, GatePass};
 use crate::shared::spending::{Allowance, CallCost, CostRange};
 use futures_util::FutureExt as _;
 pub use futures_util::future::BoxFuture;
-use manes_format::ids::Digest;
+use manes_format::ids::{Digest, FlowId};
 use manes_format::value::Value;
 use manes_policy::classifier::Effect;
 pub use manes_policy::function::BASE;
@@ -100,6 +100,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
     /// component, and gets its pass in [`ProviderCall::pass`].
     fn gate(&self, _args: &[Value]) -> Option<Gate> {
         None
+    }
+
+    /// True if it knows that the interrupted call of a tool, which `intent` has announced in `flow`, can safely be made again.
+    fn can_repeat(&self, _tool: &str, _flow: FlowId, _intent: Digest) -> bool {
+        false
     }
 
     /// True if a stub of a test has answered the guest's call with this number.

@@ -6,7 +6,7 @@ use super::{
 use crate::interface::Interface;
 use crate::scheduling::gate::Gate;
 use crate::shared::spending::CostRange;
-use manes_format::ids::Digest;
+use manes_format::ids::{Digest, FlowId};
 use manes_format::value::Value;
 use manes_policy::function::FunctionId;
 use manes_policy::grants::{EffectClaims, Functions};
@@ -48,6 +48,7 @@ impl NativeInterfaces {
 
 type GateOf = dyn Fn(&[Value]) -> Option<Gate> + Send + Sync;
 type Cost = dyn Fn(&[Value]) -> CostRange + Send + Sync;
+type CanRepeat = dyn Fn(FlowId, Digest) -> bool + Send + Sync;
 type Create = dyn Fn(&GuestContext) -> Box<dyn Provider> + Send + Sync;
 
 /// A native capability. `create` makes the instance for one guest.
@@ -59,9 +60,11 @@ pub struct NativeCapability {
     has_own_deadline: bool,
     gate: Box<GateOf>,
     cost: Box<Cost>,
+    can_repeat: Box<CanRepeat>,
     /// The names of a function and of the model that helps it.
     model: Option<(&'static str, String)>,
     is_only_on_leader: bool,
+    pub(crate) is_only_by_name: bool,
     tools: Arc<Functions>,
     create: Box<Create>,
 }
@@ -82,8 +85,10 @@ impl NativeCapability {
             has_own_deadline: false,
             gate: Box::new(|_| None),
             cost: Box::new(|_| CostRange::NOTHING),
+            can_repeat: Box::new(|_, _| false),
             model: None,
             is_only_on_leader: false,
+            is_only_by_name: false,
             tools: Arc::default(),
             create: Box::new(move |guest| Box::new(create(guest, known.clone()))),
         }
@@ -127,6 +132,13 @@ impl NativeCapability {
         self
     }
 
+    /// An agent gets its tools only by a rule with its name, and not by a wildcard.
+    #[must_use]
+    pub const fn only_by_name(mut self) -> Self {
+        self.is_only_by_name = true;
+        self
+    }
+
     /// The time of its calls does not count for the deadline of an attempt.
     #[must_use]
     pub const fn with_own_deadline(mut self) -> Self {
@@ -141,6 +153,16 @@ impl NativeCapability {
         cost: impl Fn(&[Value]) -> CostRange + Send + Sync + 'static,
     ) -> Self {
         self.cost = Box::new(cost);
+        self
+    }
+
+    /// See [`ProviderFactory::can_repeat`].
+    #[must_use]
+    pub fn repeating_if(
+        mut self,
+        is_safe: impl Fn(FlowId, Digest) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.can_repeat = Box::new(is_safe);
         self
     }
 
@@ -220,6 +242,10 @@ impl ProviderFactory for NativeCapability {
 
     fn gate(&self, args: &[Value]) -> Option<Gate> {
         (self.gate)(args)
+    }
+
+    fn can_repeat(&self, _tool: &str, flow: FlowId, intent: Digest) -> bool {
+        (self.can_repeat)(flow, intent)
     }
 
     fn is_only_on_leader(&self) -> bool {

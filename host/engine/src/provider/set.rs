@@ -114,6 +114,13 @@ impl ProviderSet {
         self.capability(provider)?.gate(args)
     }
 
+    /// See [`ProviderFactory::can_repeat`].
+    pub(crate) fn can_repeat(&self, tool: &str, call: &CallRecord<'_>) -> bool {
+        let flow = self.guest.journal.subject().flow;
+        let known = self.capability(&call.provider).zip(call.earlier);
+        known.is_some_and(|(provider, intent)| provider.can_repeat(tool, flow, intent))
+    }
+
     /// See [`ProviderFactory::model`].
     #[must_use]
     pub fn model(&self, provider: &str, function: &FunctionId) -> Option<&str> {

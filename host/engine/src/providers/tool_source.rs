@@ -53,6 +53,8 @@ pub struct ToolCall<'a> {
     pub arguments: &'a str,
     /// The idempotency key.
     pub key: &'a str,
+    /// The number of the agent's call that it serves.
+    pub number: u64,
     pub is_write: bool,
     /// True if an earlier call with this key may have taken effect.
     pub is_repeated: bool,
@@ -178,6 +180,7 @@ impl<S: ToolSource> SourceInstance<S> {
             arguments,
             key,
             is_write,
+            number: call.agent_call,
             is_repeated,
             allowance: call.allowance,
             pass: call.pass,

@@ -10,13 +10,13 @@ use crate::content::tool_schema;
 use crate::content::{own, snippet, tool_result};
 use crate::interface::{Interface, InterfaceFunction, WitError, parse_wit};
 use crate::provider::{
-    GuestContext, Provider, ProviderAnswer, ProviderCall, ProviderFactory, ProviderFailure,
-    ProviderIdentity,
+    GuestContext, NativeCapability, Provider, ProviderAnswer, ProviderCall, ProviderFactory,
+    ProviderFailure, ProviderIdentity,
 };
 use crate::scheduling::gate::Gate;
 use crate::shared::spending::CostRange;
 use futures_util::future::BoxFuture;
-use manes_format::ids::{Digest, hash};
+use manes_format::ids::{Digest, FlowId, hash};
 use manes_format::record::EndStatus;
 use manes_format::value::Value;
 use manes_policy::classifier::TOOLS;
@@ -96,9 +96,14 @@ pub fn may_use_server(rules: &[Rule], server: &str) -> bool {
         .any(|wanted| wanted == server || wanted.contains('*'))
 }
 
-/// A wildcard does not make tools of the functions of every capability.
+/// A wildcard does not make tools of the functions of every capability, and does not reach the skills of another role.
 fn is_visible(rules: &[Rule], server: &dyn ProviderFactory) -> bool {
-    !(server as &dyn Any).is::<FunctionToolbox>() || names_server(rules, server.name())
+    let any = server as &dyn Any;
+    let needs_name = any.is::<FunctionToolbox>()
+        || any
+            .downcast_ref::<NativeCapability>()
+            .is_some_and(|native| native.is_only_by_name);
+    !needs_name || names_server(rules, server.name())
 }
 
 fn version(
@@ -219,6 +224,13 @@ impl ProviderFactory for ToolCapability {
     fn cost(&self, function: &FunctionId, args: &[Value]) -> CostRange {
         self.server(args)
             .map_or(CostRange::NOTHING, |server| server.cost(function, args))
+    }
+
+    fn can_repeat(&self, tool: &str, flow: FlowId, intent: Digest) -> bool {
+        let server = tool
+            .split_once('/')
+            .and_then(|(name, _)| self.servers.get(name));
+        server.is_some_and(|server| server.can_repeat(tool, flow, intent))
     }
 
     fn gate(&self, args: &[Value]) -> Option<Gate> {
