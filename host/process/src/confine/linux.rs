@@ -130,6 +130,14 @@ impl Confinement {
             .map(|allowed| Broker::new(name, allowed))
             .transpose()?;
         command.envs(broker.iter().flat_map(Broker::variables));
+        // git gives up on a file that exists and cannot be read, and `/etc/gitconfig` can contain credentials.
+        if command
+            .as_std()
+            .get_envs()
+            .all(|(name, _)| name != "GIT_CONFIG_SYSTEM")
+        {
+            command.env("GIT_CONFIG_SYSTEM", "/dev/null");
+        }
         let scratch = tempfile::tempdir()?;
         for variable in ["HOME", "TMPDIR"] {
             if command
