@@ -1,6 +1,6 @@
 //! The folders of MCP programs that run confined.
 
-use super::{Manifest, McpSection, NativeSection, native_name};
+use super::{Manifest, McpSection, NativeSection, native_name, workspace_name};
 use crate::outside::{OutsideSection, outside_name};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
 use schemars::JsonSchema;
@@ -74,7 +74,8 @@ impl McpSection {
 }
 
 impl Manifest {
-    /// The programs that the host may start: MCP servers, `AGENT.outside` and `AGENT.native`.
+    /// The programs that the host may start: MCP servers, `AGENT.outside`, `AGENT.native` and `NAME.workspace`.
+    /// `ROLE.skills` counts too, because the same rules apply to its folders.
     #[must_use]
     pub fn programs(&self) -> Vec<String> {
         let names = self.mcp.keys().cloned().chain(
@@ -83,12 +84,19 @@ impl Manifest {
                 .flat_map(|name| [outside_name(name), native_name(name)]),
         );
         names
+            .chain(self.workspace.keys().map(|name| workspace_name(name)))
+            .chain(
+                self.roles_with_skills()
+                    .map(|role| format!("{role}.skills")),
+            )
             .filter(|name| self.folders_of_program(name).is_some())
             .collect()
     }
 
     fn folders_of_program(&self, name: &str) -> Option<Vec<ProgramDirectory>> {
         match name.split_once('.') {
+            Some((workspace, "workspace")) => self.folders_of_workspace(workspace),
+            Some((role, "skills")) => Some(self.folders_of_skills(role)),
             Some((agent, "native")) => {
                 Some(NativeSection::in_settings(&self.agent.get(agent)?.config)?.directories)
             }

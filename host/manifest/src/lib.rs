@@ -28,6 +28,7 @@ mod rules;
 mod schema;
 mod services;
 mod sign_in;
+mod skills;
 mod storable;
 pub mod text;
 pub mod text_file;
@@ -35,6 +36,7 @@ mod times;
 mod toolboxes;
 mod user_secrets;
 mod workflow;
+mod workspace;
 
 pub use component::{BUILD_FOLDER, ComponentFiles, built_component};
 pub use front_door::{NotifySection, SignatureScheme, WebhookSection};
@@ -63,9 +65,11 @@ pub use role::{RoleExample, RoleSection};
 pub use rules::RuleProblem;
 pub use schema::SCHEMA;
 pub use sign_in::SignInSection;
+pub use skills::{SKILLS_TOOL, may_run_in, skills_server};
 pub use toolboxes::MCP_FUNCTION;
 pub use user_secrets::{UserCredentials, UserValues};
 pub use workflow::{WORKFLOW_SETTING, WorkflowSection, workflow_in};
+pub use workspace::{WorkspaceLimits, WorkspaceScope, WorkspaceSection, workspace_name};
 
 use manes_engine::deploy::AgentHosts;
 use manes_engine::deploy::SECTION_SETTING;
@@ -198,6 +202,9 @@ pub struct Manifest {
     /// [Folders of documents](documents.md) by name. Each has the tool `NAME/search`.
     #[schemars(transform = schema::named)]
     pub documents: BTreeMap<String, DocumentsSection>,
+    /// [Workspaces](workspaces.md) by name. Each offers tools such as `NAME/run` and `NAME/edit`.
+    #[schemars(transform = schema::named)]
+    pub workspace: BTreeMap<String, WorkspaceSection>,
     /// Settings for the [memory](memory.md#search-by-meaning) of all agents.
     pub memory: MemorySection,
     /// Tools for clients of the Model Context Protocol, by name. `manes mcp` and the route `/v1/mcp` offer them. A call starts a flow, and its
@@ -794,6 +801,8 @@ impl Manifest {
             .and_then(|()| self.check_services())
             .and_then(|()| self.check_apis())
             .and_then(|()| self.check_documents())
+            .and_then(|()| self.check_skills())
+            .and_then(|()| self.check_workspaces())
             .map_err(|(place, message)| (path(&place), message))
     }
 

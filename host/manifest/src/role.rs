@@ -2,9 +2,11 @@
 //!
 //! A role becomes an agent with the component `role`, which is a part of the program.
 
+use super::skills::{self, SKILLS_TOOL, skills_server};
 use super::{AgentSection, Manifest, ROLE_COMPONENT, add_result};
 use manes_engine::deploy::AgentHosts;
 use manes_engine::limits::Limits;
+use manes_engine::providers::names_server;
 use manes_policy::budget::Budget;
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{Restriction, Rule};
@@ -13,6 +15,7 @@ use manes_workflow::AnswerShape;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use std::path::PathBuf;
 use toml::de::{DeTable, DeValue};
 
 /// One turn may have half of this size, and has to fit into one entry of the memory.
@@ -39,6 +42,10 @@ pub struct RoleSection {
     /// [Restrictions](rules.md#restrictions) on these tools, which no other line cancels.
     #[serde(default)]
     pub restrict: Vec<Restriction>,
+    /// [Skills](skills.md) that the model reads when it needs them. Each entry is a folder with a `SKILL.md`, or a folder of such folders.
+    #[serde(default)]
+    #[schemars(extend("examples" = [["skills"]]))]
+    pub skills: Vec<PathBuf>,
     /// The form of the answer: `text`, `bool` or `number`, a list of one of these, or a table of fields. Without it,
     /// the answer is a text.
     #[serde(default)]
@@ -131,6 +138,17 @@ impl RoleSection {
             config.push(("history", (self.history_kib << 10).to_string()));
             memory.push(format!("thread/roles/{name}/*"));
         }
+        let mut tools = self.tools.clone();
+        if !self.skills.is_empty() {
+            let folders = serde_json::to_string(&self.skills);
+            config.push((skills::SETTING, folders.map_err(|error| error.to_string())?));
+            let server = skills_server(name);
+            // A further rule would cancel the conditions of a written one.
+            if !names_server(&tools, &server) {
+                let rule = format!("{server}/{SKILLS_TOOL}").parse::<Rule>();
+                tools.push(rule.map_err(|error| error.to_string())?);
+            }
+        }
         config.push(("name", name.to_owned()));
         let mut agent = AgentSection::of_program(("role", name), ROLE_COMPONENT, config)?;
         if !self.subscribe.is_empty() {
@@ -143,7 +161,7 @@ impl RoleSection {
         }
         Ok(AgentSection {
             models: vec![self.model.parse().map_err(|error| format!("{error}"))?],
-            tools: self.tools.clone(),
+            tools,
             restrict: self.restrict.clone(),
             memory: memory
                 .iter()

@@ -102,6 +102,7 @@ impl Manifest {
     /// What the agent or capability `name` may do.
     #[must_use]
     pub fn access(&self, name: &str, catalog: &Catalog) -> Vec<Access> {
+        let catalog = &self.without_foreign_skills(name, catalog);
         let mut access = self
             .policy(name, &self.grants(name).unwrap_or_default(), catalog)
             .access();
@@ -121,6 +122,8 @@ impl Manifest {
         for (name, grants) in self.all_grants() {
             let before = old.grants(name).unwrap_or_default();
             if before != grants || !has_same_tools {
+                let catalog = &self.without_foreign_skills(name, catalog);
+                let old_catalog = &old.without_foreign_skills(name, old_catalog);
                 let widenings = self.policy(name, &grants, catalog).widenings(&old.policy(
                     name,
                     &before,
@@ -310,7 +313,7 @@ impl Manifest {
                     }
                     Some((server, _)) => {
                         format!(
-                            "[documents.{server}], [openapi.{server}], [capability.{server}] or [mcp.{server}]"
+                            "[workspace.{server}], [documents.{server}], [openapi.{server}], [capability.{server}] or [mcp.{server}]"
                         )
                     }
                     None => format!("[model.{name}]; a tool has the name SERVER/TOOL"),

@@ -170,10 +170,20 @@ impl Manifest {
     /// True if a section with this name can have tools.
     #[must_use]
     pub fn has_server(&self, name: &str) -> bool {
-        self.capability.contains_key(name)
-            || self.mcp.contains_key(name)
-            || self.openapi.contains_key(name)
-            || self.documents.contains_key(name)
+        self.sections_named(name) > 0
+    }
+
+    /// The number of sections with this name that can have tools.
+    pub(super) fn sections_named(&self, name: &str) -> usize {
+        let found = [
+            self.capability.contains_key(name),
+            self.mcp.contains_key(name),
+            self.openapi.contains_key(name),
+            self.documents.contains_key(name),
+            self.workspace.contains_key(name),
+            self.role_of_skills(name).is_some(),
+        ];
+        found.into_iter().map(usize::from).sum()
     }
 
     /// True if a rule of an agent has the name of this server, and not only a wildcard.
