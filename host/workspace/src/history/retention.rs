@@ -1,0 +1,78 @@
+//! What erasing has to know about workspaces. Their records belong to flows, and are otherwise erased with them.
+
+use super::state::State;
+use super::step::{Step, is};
+use crate::error::WorkspaceError;
+use manes_format::ids::FlowId;
+use manes_format::record::WorkspacePart;
+use manes_ledger::records::Records;
+use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+fn each_step(
+    records: &impl Records,
+    mut visit: impl FnMut(&Entry, Step),
+) -> Result<(), LedgerError> {
+    records.each_at(
+        &records.positions(&RecordQuery::Tagged(Tag::Steps))?,
+        |entry| {
+            if is(&entry, WorkspacePart::Step)
+                && let Ok(step) = Step::of(&entry)
+            {
+                visit(&entry, step);
+            }
+        },
+    )
+}
+
+/// The records of other flows with the current files of threads, and with the files from which a flow that `stays` has started.
+///
+/// A step refers only to its own chunks and to those in the files of its parent. So the result also covers all later steps.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn needed(
+    records: &impl Records,
+    stays: impl Fn(FlowId) -> Result<bool, LedgerError>,
+) -> Result<BTreeSet<u64>, LedgerError> {
+    let (mut heads, mut flows) = (HashMap::new(), HashMap::<_, Vec<_>>::new());
+    each_step(records, |entry, step| {
+        heads.extend(
+            entry
+                .envelope
+                .thread
+                .map(|thread| ((thread, entry.envelope.provider.clone()), entry.index)),
+        );
+        flows
+            .entry(entry.envelope.flow.unwrap_or_default())
+            .or_default()
+            .push((entry.index, step.parent));
+    })?;
+    let (mut wanted, mut old): (HashSet<u64>, _) = (heads.into_values().collect(), HashSet::new());
+    for (flow, steps) in flows {
+        match stays(flow)? {
+            true => wanted.extend(steps.iter().filter_map(|(_, parent)| *parent)),
+            false => old.extend(steps.iter().map(|(position, _)| *position)),
+        }
+    }
+    let mut needed = BTreeSet::new();
+    for position in wanted.intersection(&old) {
+        match State::records(records, *position) {
+            Err(WorkspaceError::Ledger(error)) => return Err(error),
+            found => needed.extend(found.unwrap_or_default()),
+        }
+    }
+    Ok(needed)
+}
+
+/// The user and the name of each thread that owns a workspace.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn threads(records: &impl Records) -> Result<Vec<(Option<String>, String)>, LedgerError> {
+    let mut threads = Vec::new();
+    each_step(records, |_, step| {
+        threads.extend(step.thread.map(|thread| (step.user, thread)))
+    })?;
+    Ok(threads)
+}
