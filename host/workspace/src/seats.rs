@@ -1,0 +1,117 @@
+//! Lets the calls of a workspace take turns, and keeps its sandbox between them.
+
+use crate::history::Line;
+use crate::sandbox::Sandbox;
+use crate::site::Site;
+use manes_format::ids::{FlowId, UserId};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::time::Duration;
+
+const ROUND: Duration = Duration::from_secs(30);
+/// A sandbox ends after this many rounds without a call.
+const IDLE_ROUNDS_MAX: u32 = 20;
+
+/// A sandbox whose files are exactly those of a step.
+pub(crate) struct Running {
+    pub(crate) sandbox: Sandbox,
+    pub(crate) site: Arc<Site>,
+    pub(crate) step: u64,
+    /// The flow of that step, and what it has recorded.
+    pub(crate) recorded: (Option<FlowId>, u64),
+    /// True until a command's result has said that an earlier sandbox is gone.
+    pub(crate) is_restored: bool,
+}
+
+type Place = Arc<tokio::sync::Mutex<Option<Running>>>;
+
+struct Seat {
+    line: Line,
+    user: Option<UserId>,
+    place: Place,
+    idle_rounds: u32,
+}
+
+impl Seat {
+    fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.place) == 1
+    }
+}
+
+/// The most recently used seat comes last.
+pub(crate) struct Seats {
+    all: Mutex<Vec<Seat>>,
+    sweeping: Once,
+}
+
+impl Seats {
+    pub(crate) const fn new() -> Self {
+        Self {
+            all: Mutex::new(Vec::new()),
+            sweeping: Once::new(),
+        }
+    }
+
+    fn all(&self) -> MutexGuard<'_, Vec<Seat>> {
+        self.all.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Freeing files takes time, so it happens outside of the lock.
+    fn remove(&self, is_over: impl FnMut(&mut Seat) -> bool) -> Vec<Seat> {
+        self.all().extract_if(.., is_over).collect()
+    }
+
+    /// The place of a workspace. Idle ones of its section end, so that at most `most` remain.
+    pub(crate) fn take(self: &Arc<Self>, line: &Line, user: Option<UserId>, most: u32) -> Place {
+        self.sweeping.call_once(|| self.sweep());
+        let mut all = self.all();
+        let known = all.extract_if(.., |seat| seat.line == *line).next();
+        let place = known.map(|seat| seat.place).unwrap_or_default();
+        all.push(Seat {
+            line: line.clone(),
+            user,
+            place: place.clone(),
+            idle_rounds: 0,
+        });
+        let mut excess = most as usize
+            ..all
+                .iter()
+                .filter(|seat| seat.line.name == line.name)
+                .count();
+        drop(all);
+        self.remove(|seat| {
+            seat.line.name == line.name && seat.is_idle() && excess.next().is_some()
+        });
+        place
+    }
+
+    /// Ends the sandboxes of a user, after the calls that are still recording.
+    pub(crate) async fn end(&self, user: UserId) {
+        for seat in self.remove(|seat| seat.user == Some(user)) {
+            seat.place.lock().await.take();
+        }
+    }
+
+    /// A timer of tokio would make the virtual clock of a test jump.
+    fn sweep(self: &Arc<Self>) {
+        let seats = Arc::downgrade(self);
+        let is_over = |seat: &mut Seat| {
+            seat.idle_rounds = if seat.is_idle() {
+                seat.idle_rounds + 1
+            } else {
+                0
+            };
+            seat.idle_rounds > IDLE_ROUNDS_MAX
+        };
+        let sweep = move || {
+            while seats.upgrade().map(|seats| seats.remove(is_over)).is_some() {
+                std::thread::sleep(ROUND);
+            }
+        };
+        if let Err(error) = std::thread::Builder::new()
+            .name("workspaces".to_owned())
+            .spawn(sweep)
+        {
+            tracing::warn!("idle sandboxes stay until others replace them: {error}");
+        }
+    }
+}
