@@ -1,0 +1,177 @@
+//! Puts into words what has happened in a sandbox.
+
+use crate::sandbox::Traffic;
+use crate::wire::{Done, Ran, Report, Stop};
+use manes_engine::providers::tool_source::{ToolAnswer, ToolError, ToolOutput};
+use manes_manifest::WorkspaceLimits;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+/// The number of changed files that the note of a call names.
+const NAMED_MAX: usize = 50;
+const RESTORED: &str = "this sandbox was restored from the record, without earlier background processes and skipped files";
+const UNDONE: &str = "the files are as they were before this call";
+
+/// The ledger stores it as JSON, for a call whose outcome gets lost.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Answer {
+    pub(crate) text: String,
+    pub(crate) data: Option<String>,
+    pub(crate) failed: bool,
+    pub(crate) note: Option<Json>,
+}
+
+impl Stop {
+    /// Its name for programs, and its description.
+    fn describe(&self, limits: &WorkspaceLimits) -> (&'static str, String) {
+        match self {
+            Self::Time(seconds) => (
+                "timeout_s",
+                format!("the command took longer than {seconds} s"),
+            ),
+            Self::Output => (
+                "output_mib",
+                format!("the command printed more than {} MiB", limits.output_mib),
+            ),
+            Self::Memory => (
+                "memory_mib",
+                format!(
+                    "the processes used more than {} MiB of memory",
+                    limits.memory_mib
+                ),
+            ),
+            Self::Processes => (
+                "processes",
+                format!("there were more than {} processes", limits.processes),
+            ),
+            Self::Disk => (
+                "disk_mib",
+                format!("the files filled the disk of {} MiB", limits.disk_mib),
+            ),
+            Self::Recorded => (
+                "recorded_mib",
+                format!(
+                    "this turn has changed more than {} MiB of files that the manifest's `skip` does not name",
+                    limits.recorded_mib
+                ),
+            ),
+            Self::Failure(why) => ("failure", why.clone()),
+        }
+    }
+}
+
+impl Answer {
+    pub(crate) fn new(
+        report: &Report,
+        traffic: &Traffic,
+        limits: &WorkspaceLimits,
+        is_restored: bool,
+    ) -> Self {
+        let undone = report.changes.as_ref().err();
+        let mut answer = match (&report.done, undone) {
+            (Done::Command(ran), _) => {
+                let failed = traffic
+                    .failed
+                    .iter()
+                    .map(|(address, why)| format!("the connection to {address} failed: {why}"));
+                let fixed = [
+                    (is_restored, RESTORED),
+                    (
+                        traffic.was_refused,
+                        "a connection was refused, because `connect` does not name its address",
+                    ),
+                ];
+                let fixed = fixed
+                    .into_iter()
+                    .filter(|(applies, _)| *applies)
+                    .map(|(_, remark)| remark.to_owned());
+                Self::of_command(ran, undone, limits, fixed.chain(failed).collect())
+            }
+            (Done::File(_), Some(stop)) => Self {
+                text: format!("{}, so {UNDONE}", stop.describe(limits).1),
+                failed: true,
+                ..Self::default()
+            },
+            (Done::File(result @ (Ok(text) | Err(text))), None) => Self {
+                text: text.clone(),
+                failed: result.is_err(),
+                ..Self::default()
+            },
+        };
+        let fates = report
+            .changes
+            .as_ref()
+            .map_or(&[][..], |changes| &changes.fates);
+        let named = Vec::from_iter(
+            fates
+                .iter()
+                .take(NAMED_MAX)
+                .map(|(path, fate)| json!({ "path": path, "change": fate })),
+        );
+        answer.note =
+            Some(json!({ "files": named, "changed": fates.len(), "connections": traffic.used }));
+        answer
+    }
+
+    /// Even a command that was undone may have reached the outside, so it is never an error, which a later attempt would repeat.
+    fn of_command(
+        ran: &Ran,
+        undone: Option<&Stop>,
+        limits: &WorkspaceLimits,
+        mut remarks: Vec<String>,
+    ) -> Self {
+        let (exit_code, stop) = (
+            ran.exit_code.filter(|_| undone.is_none()),
+            undone.or(ran.stopped.as_ref()),
+        );
+        let (limit, why) = stop.map(|stop| stop.describe(limits)).unzip();
+        let files = undone.map_or("the files keep their changes", |_| UNDONE);
+        remarks.extend(ran.remarks.iter().cloned());
+        remarks.extend(
+            why.map(|why| format!("stopped: {why}; all processes were ended, and {files}")),
+        );
+        let mut text = ran.output.clone();
+        for remark in remarks
+            .iter()
+            .chain(&exit_code.map(|code| format!("exit code {code}")))
+        {
+            let end = if text.is_empty() || text.ends_with('\n') {
+                ""
+            } else {
+                "\n"
+            };
+            text += &format!("{end}[{remark}]");
+        }
+        let data = json!({ "exit_code": exit_code, "output": ran.output, "cut_bytes": ran.cut_bytes, "stopped": limit, "remarks": remarks });
+        Self {
+            text,
+            data: Some(data.to_string()),
+            ..Self::default()
+        }
+    }
+}
+
+impl From<Answer> for ToolAnswer {
+    fn from(
+        Answer {
+            text,
+            data,
+            failed,
+            note,
+        }: Answer,
+    ) -> Self {
+        Self {
+            result: if failed {
+                Err(ToolError::Failed(text))
+            } else {
+                Ok(ToolOutput { text, data })
+            },
+            notes: note
+                .map(|note| ("workspace".to_owned(), note))
+                .into_iter()
+                .collect(),
+            cost: None,
+        }
+    }
+}

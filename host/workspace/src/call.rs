@@ -1,0 +1,245 @@
+//! One call of a tool. It reads the ledger and the template, so it runs on a thread that may block.
+
+use crate::answer::Answer;
+use crate::error::{Result, WorkspaceError};
+use crate::history::{self, FlowHistory, Line, Owner, Recorder, State, Step};
+use crate::patch;
+use crate::sandbox::Sandbox;
+use crate::seats::{Running, Seats};
+use crate::site::Site;
+use crate::tools::Request;
+use crate::wire::{Action, Done, Order, Ran, Report, Stop, mib};
+use manes_engine::provider::GuestContext;
+use manes_ledger::{Ledger, RecordQuery};
+use manes_manifest::WorkspaceScope;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+pub(crate) struct Call {
+    pub(crate) ledger: Arc<dyn Ledger>,
+    pub(crate) seats: Arc<Seats>,
+    pub(crate) site: Arc<Site>,
+    pub(crate) guest: GuestContext,
+    pub(crate) number: u64,
+    pub(crate) key: String,
+    pub(crate) is_repeated: bool,
+    /// It closes when the attempt no longer waits for the result.
+    pub(crate) caller: watch::Sender<()>,
+}
+
+fn cancelled() -> WorkspaceError {
+    WorkspaceError::Unusable("the call was cancelled".to_owned())
+}
+
+impl Call {
+    pub(crate) async fn answer(&self, request: Request) -> Result<Answer> {
+        let attempt = self.guest.journal.subject();
+        let (line, is_fork) = self.line()?;
+        let place = self.seats.take(
+            &line,
+            attempt.audience.user_id(),
+            self.site.section.concurrency,
+        );
+        let mut place = place.lock().await;
+        if self.caller.is_closed() {
+            return Err(cancelled());
+        }
+        if self.is_repeated
+            && let Some(result) = history::result(&self.ledger, attempt.flow, &self.key)?
+        {
+            return serde_json::from_str(&result)
+                .map_err(|why| WorkspaceError::Unusable(why.to_string()));
+        }
+        let mut recorder = Recorder::new(&*self.ledger, self.guest.journal.system(), &line);
+        recorder.envelope.flow = Some(attempt.flow);
+        let (step, is_restored) = match line.head(&self.ledger)? {
+            Some(head) => (head, true),
+            None => (self.begin(&mut recorder, is_fork).await?, is_fork),
+        };
+        let action = match request {
+            Request::Diff { path } => {
+                return Ok(Answer {
+                    text: patch::for_model(&self.ledger, step, &path)?,
+                    ..Answer::default()
+                });
+            }
+            Request::Inside(action) => action,
+        };
+        let running = match place
+            .take()
+            .filter(|running| running.step == step && Arc::ptr_eq(&running.site, &self.site))
+        {
+            Some(running) => running,
+            None => self.restore(step, is_restored).await?,
+        };
+        let envelope = &mut recorder.envelope;
+        (envelope.activation, envelope.attempt, envelope.call) = (
+            Some(attempt.activation),
+            Some(attempt.attempt),
+            Some(self.number),
+        );
+        let answer;
+        (answer, *place) = self.perform(running, action, recorder).await?;
+        Ok(answer)
+    }
+
+    /// The workspace of this flow, and whether the flow is a fork. Neither a fork nor a rerun changes the files of its thread.
+    fn line(&self) -> Result<(Line, bool)> {
+        let attempt = self.guest.journal.subject();
+        let mut root = self.ledger.positions(&RecordQuery::Flow(attempt.flow))?;
+        root.truncate(1);
+        let is_fork = self
+            .ledger
+            .read_each(&root)?
+            .iter()
+            .any(|root| root.envelope.origin.is_some());
+        let own = Line {
+            name: self.site.name.clone(),
+            owner: Owner::Flow(attempt.flow),
+        };
+        let is_shared = self.site.section.per == WorkspaceScope::Thread
+            && !is_fork
+            && own.head(&self.ledger)?.is_none();
+        let thread = attempt.audience.thread.as_ref().filter(|_| is_shared);
+        Ok((
+            Line {
+                owner: thread.map_or(own.owner, |thread| Owner::Thread(thread.id)),
+                ..own
+            },
+            is_fork,
+        ))
+    }
+
+    /// Records the files with which a workspace begins, so that a later template does not change them.
+    async fn begin(&self, recorder: &mut Recorder<'_>, is_fork: bool) -> Result<u64> {
+        let journal = &self.guest.journal;
+        let inherited =
+            || FlowHistory::read(&self.ledger, journal.subject().flow)?.inherited(&self.site.name);
+        let parent = match is_fork.then(inherited).transpose()?.flatten() {
+            Some(step) => step,
+            None => {
+                self.site
+                    .template
+                    .current(&self.ledger, journal.system())
+                    .await?
+            }
+        };
+        let audience = recorder
+            .envelope
+            .thread
+            .map(|_| journal.subject().audience.clone())
+            .unwrap_or_default();
+        let (thread, user) = (
+            audience.thread.map(|thread| thread.name),
+            audience.user.map(|user| user.name),
+        );
+        recorder
+            .step(
+                Step {
+                    parent: Some(parent),
+                    thread,
+                    user,
+                    ..Step::default()
+                },
+                None,
+            )
+            .await
+    }
+
+    async fn restore(&self, step: u64, is_restored: bool) -> Result<Running> {
+        let state = State::read(&self.ledger, step)?;
+        let chunk = |digest: &_| match self.caller.is_closed() {
+            true => Err(cancelled()),
+            false => state.chunk(&self.ledger, digest),
+        };
+        let sandbox =
+            Sandbox::start(&self.site.cells, self.site.setup(), &state.tree, chunk).await?;
+        Ok(Running {
+            sandbox,
+            site: self.site.clone(),
+            step,
+            recorded: state.recorded,
+            is_restored,
+        })
+    }
+
+    /// Returns the sandbox too, if the ledger now contains its files.
+    async fn perform(
+        &self,
+        mut running: Running,
+        action: Action,
+        mut recorder: Recorder<'_>,
+    ) -> Result<(Answer, Option<Running>)> {
+        let (limits, flow, parent) = (
+            &self.site.section.limits,
+            recorder.envelope.flow,
+            Some(running.step),
+        );
+        let recorded = if running.recorded.0 == flow {
+            running.recorded.1
+        } else {
+            0
+        };
+        let is_command = matches!(action, Action::Run { .. });
+        let is_restored = is_command && std::mem::take(&mut running.is_restored);
+        let order = Order {
+            action,
+            room_bytes: mib(limits.recorded_mib).saturating_sub(recorded),
+        };
+        let performed = running
+            .sandbox
+            .perform(&order, Some(&mut recorder), self.caller.closed())
+            .await;
+        let traffic = std::mem::take(&mut running.sandbox.traffic);
+        let (report, mut running) = match performed {
+            Err(_) if self.caller.is_closed() => return Err(cancelled()),
+            Err(WorkspaceError::Io(error)) => {
+                let why = format!(
+                    "the sandbox has failed ({})",
+                    running.sandbox.end(&error).await
+                );
+                let done = if is_command {
+                    Done::Command(Ran::default())
+                } else {
+                    Done::File(Err(why.clone()))
+                };
+                (
+                    Report {
+                        done,
+                        changes: Err(Stop::Failure(why)),
+                    },
+                    None,
+                )
+            }
+            report => (report?, Some(running)),
+        };
+        running.take_if(|_| report.changes.is_err());
+        if let (Some(past), Some(address)) = (&self.guest.host.past, traffic.failed.keys().next()) {
+            past.give_up(format!("its command needs a connection to {address}"));
+        }
+        let answer = Answer::new(&report, &traffic, limits, is_restored);
+        let changes = report.changes.unwrap_or_default();
+        // Any other call can simply be made again.
+        if !changes.entries.is_empty() || !traffic.used.is_empty() {
+            let flow_bytes = recorded + changes.bytes;
+            let step = Step {
+                parent,
+                changes: changes.entries,
+                flow_bytes,
+                ..Step::default()
+            };
+            let step = recorder
+                .step(
+                    step,
+                    Some((&self.key, serde_json::json!(answer).to_string())),
+                )
+                .await?;
+            running = running.map(|running| Running {
+                step,
+                recorded: (flow, flow_bytes),
+                ..running
+            });
+        }
+        Ok((answer, running))
+    }
+}
