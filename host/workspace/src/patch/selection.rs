@@ -1,0 +1,113 @@
+//! Decides which differences a patch contains, and describes the others.
+
+use super::blob::Blob;
+use super::ignored::Ignored;
+use super::names::{is_git, listed, stands_for};
+use crate::error::Result;
+use crate::history::State;
+use crate::tree::{Fate, Node, Tree, WORKSPACE};
+use manes_ledger::records::Records;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
+use std::path::Path;
+
+const GIT: &str = "changes in the files of git itself";
+const IGNORED: &str = "new files that a .gitignore ignores";
+const EMPTY: &str = "empty folders that were added or removed";
+const PERMISSIONS: &str = "changes of permissions that git cannot express";
+const NAMES_BYTES: usize = 1000;
+
+#[derive(Default)]
+pub(super) struct Selection<'a> {
+    pub(super) files: Vec<(&'a Path, Fate)>,
+    /// The other paths by their reason.
+    left_out: BTreeMap<&'static str, BTreeSet<&'a Path>>,
+}
+
+impl<'a> Selection<'a> {
+    fn leave_out(&mut self, reason: &'static str, path: &'a Path) {
+        self.left_out.entry(reason).or_default().insert(path);
+    }
+
+    pub(super) fn sentences(&self) -> Vec<String> {
+        let sentences = self.left_out.iter().map(|(reason, paths)| {
+            format!(
+                "the patch leaves out {reason}: {}",
+                listed(&Vec::from_iter(paths.iter().copied()), NAMES_BYTES)
+            )
+        });
+        sentences.collect()
+    }
+}
+
+fn is_empty_folder(tree: &Tree, path: &Path) -> bool {
+    tree.get(path).is_some_and(Node::is_folder)
+        && tree
+            .range::<Path, _>((Excluded(path), Unbounded))
+            .next()
+            .is_none_or(|(next, _)| !next.starts_with(path))
+}
+
+fn has_other_permissions(old: Option<&Node>, new: Option<&Node>) -> bool {
+    match (old, new) {
+        (Some(Node::Folder { mode: was }), Some(Node::Folder { mode })) => was != mode,
+        (Some(Node::File { mode: was, .. }), Some(Node::File { mode, .. })) => {
+            was != mode && !matches!(was ^ mode, 0o100 | 0o101 | 0o110 | 0o111)
+        }
+        _ => false,
+    }
+}
+
+/// The differences at or below `only`. If that path is itself left out of the whole patch, they are shown nevertheless.
+pub(super) fn select<'a>(
+    records: &'a impl Records,
+    states @ [old, new]: [&'a State; 2],
+    only: &Path,
+) -> Result<Selection<'a>> {
+    let (mut selection, mut ignored) = (Selection::default(), Ignored::new(records, new));
+    let mut paths = Vec::from_iter(old.tree.keys().chain(new.tree.keys()));
+    paths.sort();
+    paths.dedup();
+    let is_unasked = |root: &&Path| !only.starts_with(root);
+    for whole in paths {
+        let Some(path) = whole
+            .strip_prefix(WORKSPACE)
+            .ok()
+            .filter(|path| path.starts_with(only) && path.file_name().is_some())
+        else {
+            continue;
+        };
+        let [was, node] = states.map(|state| state.tree.get(whole));
+        let (fate, has_permissions) = (Fate::of(was, node), has_other_permissions(was, node));
+        let [was_empty, is_empty] = states.map(|state| is_empty_folder(&state.tree, whole));
+        let is_empty_change = (is_empty && !was_empty) || (was_empty && node.is_none());
+        if fate.is_none() && !has_permissions && !is_empty_change {
+            continue;
+        }
+        let [before, after] = states.map(|state| Blob::new(records, state, path));
+        let has_link = before.is_link() || after.is_link();
+        let is_reserved =
+            |name| is_git(name) || (has_link && stands_for(name, [".gitmodules", "gitmod~1"]));
+        let reserved = path
+            .ancestors()
+            .filter(|path| path.file_name().is_some_and(is_reserved));
+        if let Some(root) = reserved.last().filter(is_unasked) {
+            selection.leave_out(GIT, root);
+        } else if (was.is_none() || fate == Some(Fate::Added))
+            && let Some(root) = ignored.root(path, is_empty)?.filter(is_unasked)
+        {
+            selection.leave_out(IGNORED, root);
+        } else {
+            if is_empty_change {
+                selection.leave_out(EMPTY, path);
+            }
+            if has_permissions {
+                selection.leave_out(PERMISSIONS, path);
+            }
+            if before.mode() != after.mode() || !before.has_content_of(&after) {
+                selection.files.extend(fate.map(|fate| (path, fate)));
+            }
+        }
+    }
+    Ok(selection)
+}
