@@ -1,11 +1,14 @@
 //! Finds the files to which the messages of a request refer.
 
 use crate::types::{Attachment, FileContent, Message, Request, UserFile};
-use manes_engine::content::pictures::{Picture, Pictures, references};
+use manes_engine::content::pictures::{Picture, Pictures, SAVES_ATTACHMENT, references};
 use std::collections::HashSet;
 use std::sync::Arc;
 
 const GONE: &str = "it is no longer stored";
+/// A model with a workspace reads a longer text there, and gets only its beginning in the conversation.
+const WHOLE_BYTES_MAX: usize = 32 << 10;
+const BEGINNING_BYTES: usize = 2 << 10;
 
 /// Adds the files of the user, and the pictures of tools.
 pub(crate) fn add(request: &mut Request, known: &Pictures) {
@@ -15,6 +18,10 @@ pub(crate) fn add(request: &mut Request, known: &Pictures) {
             .pop()
             .map(|Picture { media_type, data }| Attachment { media_type, data })
     };
+    let can_save = request
+        .tools
+        .iter()
+        .any(|tool| tool.description.contains(SAVES_ATTACHMENT));
     let mut seen = HashSet::new();
     let texts = request
         .messages
@@ -30,6 +37,9 @@ pub(crate) fn add(request: &mut Request, known: &Pictures) {
             .filter(|id| is_id(id) && seen.insert((*id).to_owned()))
         {
             let content = match find(id) {
+                Some(file) if can_save && let Some(note) = for_workspace(&file) => {
+                    FileContent::Text(note.into())
+                }
                 Some(file) if let Some(text) = file.text() => FileContent::Text(text.into()),
                 Some(file) => FileContent::Binary(Arc::new(file)),
                 None => FileContent::Missing(GONE),
@@ -57,6 +67,30 @@ pub(crate) fn add(request: &mut Request, known: &Pictures) {
             }
         }
         result.text += &notes;
+    }
+}
+
+/// The text in the place of a file that servers would refuse, or that would use up a context or a budget.
+fn for_workspace(file: &Attachment) -> Option<String> {
+    let bytes = file.data.trim_end_matches('=').len() * 3 / 4;
+    let advice = format!(
+        "The file has {bytes} bytes. Save it with your tool for attachments to work with it."
+    );
+    match file.text() {
+        Some(text) => (text.len() > WHOLE_BYTES_MAX).then(|| {
+            let (beginning, _) = text.split_at(text.floor_char_boundary(BEGINNING_BYTES));
+            format!("{beginning}\n[This is only the beginning. {advice}]")
+        }),
+        None if ["image/", "audio/", "application/pdf"]
+            .iter()
+            .any(|kind| file.media_type.starts_with(kind)) =>
+        {
+            None
+        }
+        None => Some(format!(
+            "[Content of the type {} is not shown. {advice}]",
+            file.media_type
+        )),
     }
 }
 

@@ -308,6 +308,7 @@ async fn accept(mut arrivals: mpsc::Receiver<Arrival>, interceptor: Interceptor,
             open.join_next().await;
         }
         match arrival {
+            Arrival::Leaving { .. } => {}
             Arrival::Intercepted(stream) => drop(open.spawn(interceptor.clone().serve(stream))),
             // The program learns of the failure only afterwards, when `_held` closes.
             Arrival::Failed {

@@ -4,9 +4,10 @@ use manes_policy::grants::DirectoryGrant;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use tokio::net::unix::pipe;
 use tokio::net::{TcpStream, UnixStream};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 /// The argument with which the host starts its own executable as the first process of a cell.
 pub const RUNNER: &str = "run-cell";
@@ -47,6 +48,8 @@ pub struct Layout {
     pub template: PathBuf,
     /// The folder that the copy stands for. The readable and granted paths below it also appear in the copy.
     pub original: PathBuf,
+    /// Granted paths that appear only at their usual place, and not in the copy.
+    pub not_in_copy: Vec<PathBuf>,
     /// All readable paths, including those of the system.
     pub readable: Vec<PathBuf>,
     pub granted: Vec<DirectoryGrant>,
@@ -59,6 +62,8 @@ pub struct Layout {
     /// A further certificate authority that a cell trusts, as PEM.
     pub authority: String,
     pub memory_bytes: u64,
+    /// With this size of its files, the first process of a cell starts no `command`, but becomes an [`Attendant`](crate::Attendant).
+    pub attended_bytes: Option<u64>,
 }
 
 /// A running cell.
@@ -77,6 +82,11 @@ pub struct Cell {
 pub enum Arrival {
     /// It has one of the [`Layout::ports`], and its local address is the destination.
     Intercepted(TcpStream),
+    /// An attended cell asks for an address in [`Layout::connect`]. The connection opens after the permit, and holds it until it closes.
+    Leaving {
+        address: String,
+        permit: oneshot::Sender<Arc<()>>,
+    },
     /// It was meant for an address in [`Layout::connect`].
     Failed {
         address: String,

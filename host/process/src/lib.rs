@@ -1,5 +1,6 @@
-//! Programs that the host starts: MCP servers, native programs, and the code of an agent that runs outside of its sandbox.
+//! Programs that the host starts: MCP servers, native programs, the commands of workspaces, and the code of an agent that runs outside of its sandbox.
 
+mod attended;
 mod cell;
 mod confine;
 mod credentials;
@@ -8,6 +9,7 @@ mod own_folders;
 mod path;
 mod program;
 
+pub use attended::{Attendant, HOME, Inside, WORKSPACE};
 pub use cell::{Arrival, BUBBLEWRAP_CURE, Cell, Layout, Life, Method, RUNNER, Usage};
 pub use confine::{Cells, Confinement, Network, check_addresses, environment, method, run_cell};
 pub use credentials::conceal;

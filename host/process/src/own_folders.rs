@@ -29,6 +29,13 @@ impl OwnFolders {
         }
     }
 
+    /// Adds folders with the ledger or the keys.
+    #[must_use]
+    pub fn hiding(mut self, folders: &[PathBuf]) -> Self {
+        self.private.extend_from_slice(folders);
+        self
+    }
+
     /// # Errors
     /// One of the `needed` paths contains the project, the ledger or the keys.
     pub fn check_hidden(&self, needed: &[PathBuf]) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! Selects the flows whose content can be erased: flows that ended long ago.
 //!
-//! Records with current entries of the memory keep their bodies, except for the memory of the flow itself.
+//! Records with current entries of the memory keep their bodies, except for the memory of the flow itself. So do the
+//! records with the files that workspaces still need.
 //!
 //! A flow keeps its bodies while it has open work, dead letters or activations that wait for an
 //! answer, and as long as its last record is recent enough. All envelopes stay, so the whole ledger
@@ -12,7 +13,7 @@ use crate::forked;
 use crate::query::flows_with_letters;
 use crate::router::RouterSnapshot;
 use manes_format::ids::FlowId;
-use manes_ledger::{EraseRequest, ErasedBodies, Ledger, LedgerError, RecordRanges};
+use manes_ledger::{EraseRequest, ErasedBodies, Ledger, LedgerError, RecordQuery, RecordRanges};
 use manes_memory::{MemoryError, current_records, forget_flows};
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
@@ -51,7 +52,12 @@ pub async fn compact(
         },
     };
     let kept = kept(ledger)?;
-    let current = current_records(ledger)?;
+    let mut current = current_records(ledger)?;
+    let stays = |flow| {
+        Ok(kept.contains(&flow)
+            || ledger.positions(&RecordQuery::Flow(flow))?.last() >= Some(&until))
+    };
+    current.extend(manes_workspace::history::needed(ledger, stays)?);
     for segment in first.. {
         let Some(flows) = ledger.old_flows(segment, until)? else {
             break;

@@ -15,7 +15,9 @@ pub fn run() -> Option<ExitCode> {
     let number = |text: &OsString| text.to_str()?.parse::<usize>().ok();
     let text = |error: std::io::Error| error.to_string();
     let done = match (command.to_str()?, args) {
-        (manes_process::RUNNER, []) => return Some(manes_process::run_cell()),
+        (manes_process::RUNNER, []) => {
+            return Some(manes_process::run_cell(manes_workspace::attend));
+        }
         ("compile", [cache, bytes]) => engine::serve(Path::new(cache), number(bytes)?, None),
         ("compile", [cache, bytes, whole]) => {
             engine::serve(Path::new(cache), number(bytes)?, Some(number(whole)?))

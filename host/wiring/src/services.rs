@@ -6,6 +6,7 @@ use manes_mcp::McpFactory;
 use manes_openapi::OpenApiFactory;
 use manes_runtime::host::PreparedManifest;
 use manes_runtime::manifest::NativeCapabilities;
+use manes_skills::SkillsFactory;
 use manes_system::os;
 use std::path::Path;
 use std::sync::Arc;
@@ -45,6 +46,7 @@ impl Services {
             self.mcp.clone(),
             self.apis.clone(),
             self.documents.clone(),
+            Arc::new(SkillsFactory),
         ]
     }
 

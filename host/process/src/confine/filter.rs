@@ -75,6 +75,14 @@ pub(super) fn in_namespaces() -> Result<BpfProgram, Failure> {
     )
 }
 
+/// For the commands of an attended cell. In a namespace of their own, they could mount a file system that no limit covers.
+pub(super) fn without_mounts() -> Result<BpfProgram, Failure> {
+    refusing(
+        always([libc::SYS_fsopen, libc::SYS_mount]).collect(),
+        libc::EPERM,
+    )
+}
+
 /// For a program that may start threads, but no process. A filter cannot read the flags of `clone3`, so that call seems to be missing.
 pub(super) fn without_processes() -> Result<[BpfProgram; 2], Failure> {
     #[cfg(target_arch = "x86_64")]

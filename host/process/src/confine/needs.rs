@@ -13,7 +13,7 @@ const SYSTEM: &str = "/bin /lib /lib64 /sbin /usr/bin /usr/lib /usr/lib64 /usr/l
     /etc/os-release /etc/passwd /etc/pki/ca-trust /etc/pki/tls/certs /etc/pki/tls/openssl.cnf /etc/resolv.conf /etc/services /etc/ssl/certs \
     /etc/ssl/openssl.cnf /etc/timezone";
 /// What shells and compilers need besides.
-const TOOLS: &str = "/etc/alternatives /etc/fonts /etc/protocols /usr/include /usr/local/include /usr/local/libexec /usr/local/share";
+const TOOLS: &str = "/etc/alternatives /etc/fonts /etc/protocols /etc/terminfo /usr/include /usr/local/include /usr/local/libexec /usr/local/share";
 /// The endings of the arguments that are code.
 const SCRIPTS: [&str; 8] = ["cjs", "js", "mjs", "php", "py", "rb", "sh", "ts"];
 

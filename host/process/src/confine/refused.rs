@@ -81,6 +81,6 @@ pub fn environment(_: &Path, _: &OwnFolders) -> Vec<PathBuf> {
     Vec::new()
 }
 
-pub fn run_cell() -> std::process::ExitCode {
+pub fn run_cell(_: crate::attended::Attendant) -> std::process::ExitCode {
     std::process::ExitCode::FAILURE
 }

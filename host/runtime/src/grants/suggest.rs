@@ -312,6 +312,15 @@ fn services(
             {
                 text += &format!("\n{}", text::table(&format!("documents.{name}"), folder));
             }
+            None if let Some(workspace) =
+                manifest.and_then(|manifest| manifest.workspace.get(&name)) =>
+            {
+                text += &format!("\n{}", text::table(&format!("workspace.{name}"), workspace));
+            }
+            // The folders of skills are a setting of their agent.
+            None if agents
+                .keys()
+                .any(|role| crate::manifest::skills_server(role) == name) => {}
             None if name == own::SERVER && outside.peek().is_some() => {}
             None if name == snippet::SERVER => {
                 let limits = manifest

@@ -148,6 +148,7 @@ fn compare(
             ours.openapi != theirs.openapi || ours.stored_api_files().any(is_edited),
         ),
         ("documents", ours.documents != theirs.documents),
+        ("workspace", ours.workspace != theirs.workspace),
         ("memory", ours.memory != theirs.memory),
         ("secret", ours.secret != theirs.secret),
         ("people", ours.people != theirs.people),

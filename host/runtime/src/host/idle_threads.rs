@@ -66,6 +66,9 @@ impl Host {
     async fn threads_with_content(&self, before: u64) -> Result<BTreeSet<ThreadPrefix>, HostError> {
         let mut threads = self.memory().entries().await?.threads()?;
         self.each_change_of_thread(|prefix, _| threads.extend([prefix]))?;
+        for (user, thread) in manes_workspace::history::threads(self.ledger())? {
+            threads.extend(ThreadPrefix::of_names(user.as_deref(), &thread));
+        }
         let roots = self.ledger().positions(&RecordQuery::Roots {
             last: usize::MAX,
             before,

@@ -35,6 +35,7 @@ use manes_ledger::{Ledger, LedgerError};
 use manes_memory::{Memory, MemoryError};
 use manes_policy::topic::{Topic, TopicError};
 use manes_system::System;
+use manes_workspace::Workspaces;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -273,6 +274,7 @@ pub struct Host {
     pub(super) context: HostContext,
     /// Creates the native capabilities for a manifest.
     pub(super) native: Vec<Arc<dyn NativeCapabilities>>,
+    pub(super) workspaces: Arc<Workspaces>,
     /// Stubs that answer calls instead of the agents' providers, in a test.
     pub(super) script: Option<Arc<StubScript>>,
     /// Folders of the host itself, which no agent may be granted.
@@ -378,7 +380,19 @@ impl Host {
             replayer,
             prepared.embedders.clone(),
         );
-        let native = [&prepared.native[..], &own].concat();
+        let hidden = prepared
+            .own
+            .ledger
+            .iter()
+            .chain(&prepared.own.home)
+            .cloned()
+            .collect();
+        let workspaces = Arc::new(Workspaces::new(
+            context.ledger.clone(),
+            hidden,
+            prepared.script.is_some(),
+        ));
+        let native = [&prepared.native[..], &own, &[workspaces.clone()]].concat();
         let text = native.iter().find_map(|native| native.text()).cloned();
         let workers = WorkerSessions::new(context.clone(), wasm.fingerprint(), text, workers);
         let ended = Arc::new(AtomicBool::new(false));
@@ -387,6 +401,7 @@ impl Host {
             wasm,
             context,
             native,
+            workspaces,
             script: prepared.script.clone(),
             own: prepared.own.clone(),
             digests: FileDigests::default(),

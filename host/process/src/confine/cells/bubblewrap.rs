@@ -1,7 +1,8 @@
 //! The part of the machine that bubblewrap shows to all cells of a layout. Everything in it is read-only, except for granted folders.
 
 use super::plan::{self, Files, Plan, Role};
-use super::view::{self, COPY, HOME, SCRATCH};
+use super::view::{self, COPY, SCRATCH};
+use crate::attended::{HOME, WORKSPACE};
 use crate::cell::{Layout, RUNNER};
 use crate::confine::{Failure, needs};
 use manes_connect::PrivateNetwork;
@@ -28,6 +29,9 @@ const COMMON: &str = "--unshare-user --unshare-pid --unshare-net --unshare-ipc -
     --as-pid-1 --new-session --chdir / --cap-drop ALL --dev /dev --proc /proc";
 /// The runner gives up these capabilities before it starts the command.
 const OF_CELL: &str = "--uid 0 --gid 0 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE --remount-ro /proc";
+/// Commands such as `tar` and servers such as nginx would expect the privileges of root if they had its id.
+const OF_ATTENDED: &str = "--uid 1000 --gid 1000 --cap-add CAP_SYS_ADMIN --cap-add CAP_NET_ADMIN --cap-add CAP_NET_BIND_SERVICE \
+    --cap-add CAP_DAC_OVERRIDE --remount-ro /proc";
 /// Linux lets a nested cell mount its own `/proc` only if its namespace contains a complete one. That one is covered, and it is
 /// read-only, which then binds the new mount too.
 const OF_PARENT: &str = "--uid 1000 --gid 1000 --ro-bind /proc/sys /proc/sys --ro-bind /proc /run/manes/covered/proc \
@@ -67,9 +71,10 @@ impl Bubblewrap {
         let mut mount = |option: &str, from: &Path, to: &Path| {
             mounts.extend([option.into(), from.into(), to.into()])
         };
+        let copy = Path::new(layout.attended_bytes.map_or(COPY, |_| WORKSPACE));
         let mut files = Files {
             template: TEMPLATE.into(),
-            copy: COPY.into(),
+            copy: copy.into(),
             binds: Vec::new(),
             links: Vec::new(),
         };
@@ -79,20 +84,20 @@ impl Bubblewrap {
             mount(if is_writable { "--bind" } else { "--ro-bind" }, path, path);
             files
                 .binds
-                .extend(view::covers(path).then(|| (path.clone(), path.clone())));
+                .extend(view::covers(copy, path).then(|| (path.clone(), path.clone())));
         }
         for (target, link) in shown.links() {
             mount("--symlink", target, link);
             files
                 .links
-                .extend(view::covers(link).then(|| (target.clone(), link.clone())));
+                .extend(view::covers(copy, link).then(|| (target.clone(), link.clone())));
         }
         for (number, (path, text)) in replaced.iter().enumerate() {
             let file = own.path().join(number.to_string());
             std::fs::write(&file, text)?;
             mount("--ro-bind", &file, path.as_ref());
         }
-        for (from, to) in view::in_copy(layout, COPY.as_ref()).filter(|(from, to)| from != to) {
+        for (from, to) in view::in_copy(layout, copy).filter(|(from, to)| from != to) {
             // Node must find each package at one real path, whereas a walk through the project must enter a granted folder.
             match layout.readable.contains(&from) {
                 true => files.links.push((from, to)),
@@ -128,12 +133,17 @@ impl Bubblewrap {
         // Libraries may write while a parent loads them. No cell sees these files.
         let (options, folder) = match role {
             Role::Parent => (OF_PARENT, "--tmpfs"),
+            Role::Attended => (OF_ATTENDED, "--dir"),
             _ => (OF_CELL, "--dir"),
         };
         let mut command = os::helper_command(&self.program);
         command
             .args(COMMON.split(' ').chain(options.split(' ')))
-            .args(view::FRESH.iter().flat_map(|path| [folder, path]))
+            .args(
+                view::fresh(&self.plan.files.copy)
+                    .into_iter()
+                    .flat_map(|path| [folder.as_ref(), path]),
+            )
             .args(&self.mounts)
             .args(["--dir", SCRATCH, "--ro-bind"])
             .args([self.executable()?, EXECUTABLE.into()])
@@ -163,7 +173,7 @@ impl Bubblewrap {
     }
 }
 
-fn replaced_files(layout: &Layout) -> [(&'static str, String); 6] {
+fn replaced_files(layout: &Layout) -> [(&'static str, String); 7] {
     // Only a direct connection meets the certificate of a real server.
     let bundles = std::env::var("SSL_CERT_FILE").into_iter();
     let bundles =
@@ -172,6 +182,10 @@ fn replaced_files(layout: &Layout) -> [(&'static str, String); 6] {
         .filter(|_| !layout.connect.is_empty())
         .find_map(|file| std::fs::read_to_string(file).ok());
     [
+        (
+            "/etc/gitconfig",
+            "[user]\nname = agent\nemail = agent@localhost\n".into(),
+        ),
         ("/etc/group", "agent:x:0:\nagent:x:1000:\n".into()),
         ("/etc/hosts", "127.0.0.1 localhost manes\n".into()),
         (

@@ -1,24 +1,37 @@
 //! The host's side of a cell's network: its name server, and the connections that it opens.
 
-use crate::cell::Arrival;
+use crate::cell::{Arrival, Layout};
 use manes_connect::PrivateNetwork;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 /// The most direct connections on one port. Each takes two descriptors of the host.
 const CONNECTIONS_MAX: usize = 128;
 
+/// What happens to a connection to an allowed address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Passage {
+    Open,
+    WithPermit,
+    Sealed,
+}
+
 /// Serves the sockets that a runner has opened, until the result is dropped.
 pub(super) fn serve(
     mut sockets: impl Iterator<Item = OwnedFd>,
     network: &Arc<PrivateNetwork>,
-    is_sealed: bool,
+    layout: &Layout,
     arrived: &mpsc::Sender<Arrival>,
 ) -> io::Result<JoinSet<io::Result<()>>> {
+    let passage = match layout.attended_bytes {
+        _ if layout.is_sealed => Passage::Sealed,
+        Some(_) => Passage::WithPermit,
+        None => Passage::Open,
+    };
     let mut tasks = JoinSet::new();
     if let Some(names) = sockets.next().map(std::net::UdpSocket::from) {
         names.set_nonblocking(true)?;
@@ -29,7 +42,7 @@ pub(super) fn serve(
         tasks.spawn(accept(
             listener.try_into()?,
             network.clone(),
-            is_sealed,
+            passage,
             arrived.clone(),
         ));
     }
@@ -50,7 +63,7 @@ async fn resolve(socket: UdpSocket, network: Arc<PrivateNetwork>) -> io::Result<
 async fn accept(
     listener: TcpListener,
     network: Arc<PrivateNetwork>,
-    is_sealed: bool,
+    passage: Passage,
     arrived: mpsc::Sender<Arrival>,
 ) -> io::Result<()> {
     let mut open = JoinSet::new();
@@ -66,7 +79,7 @@ async fn accept(
                 open.spawn(forward(
                     inner,
                     address.to_string(),
-                    is_sealed,
+                    passage,
                     arrived.clone(),
                 ));
                 continue;
@@ -79,10 +92,21 @@ async fn accept(
 async fn forward(
     mut inner: TcpStream,
     address: String,
-    is_sealed: bool,
+    passage: Passage,
     arrived: mpsc::Sender<Arrival>,
 ) -> io::Result<()> {
-    let outer = match is_sealed {
+    let _permit = match passage {
+        Passage::WithPermit => {
+            let ((permit, given), address) = (oneshot::channel(), address.clone());
+            arrived
+                .send(Arrival::Leaving { address, permit })
+                .await
+                .map_err(io::Error::other)?;
+            Some(given.await.map_err(io::Error::other)?)
+        }
+        Passage::Open | Passage::Sealed => None,
+    };
+    let outer = match passage == Passage::Sealed {
         true => Err(io::ErrorKind::PermissionDenied.into()),
         false => TcpStream::connect(&address).await,
     };

@@ -5,7 +5,9 @@
     reason = "these system calls have no safe wrapper in the host's libraries"
 )]
 
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{
+    Signal, getpid, set_parent_process_death_signal, setpriority_process, setsid,
+};
 use seccompiler::BpfProgram;
 use std::ffi::CString;
 use std::io;
@@ -44,10 +46,13 @@ pub(super) fn mount(
     })
 }
 
-/// Empties all sets of this thread. Bubblewrap and Landlock set `no_new_privs`, so no later program regains a capability.
-pub(super) fn drop_capabilities() -> io::Result<()> {
+/// `CAP_DAC_OVERRIDE` as a set of capabilities.
+pub(super) const IGNORE_MODES: u32 = 1 << 1;
+
+/// Gives up all capabilities of this thread but `kept`. Bubblewrap and Landlock set `no_new_privs`, so no later program regains one.
+pub(super) fn drop_capabilities(kept: u32) -> io::Result<()> {
     const VERSION_3: u32 = 0x2008_0522;
-    let (mut header, sets) = ([VERSION_3, 0], [0_u32; 6]);
+    let (mut header, sets) = ([VERSION_3, 0], [kept, kept, 0, 0, 0, 0]);
     // SAFETY: The arrays have the layouts of the header and of the two sets that this version takes.
     checked(unsafe { libc::syscall(libc::SYS_capset, header.as_mut_ptr(), sets.as_ptr()) })
 }
@@ -82,4 +87,30 @@ pub(super) fn bind_to_runner(command: &mut Command, filters: [BpfProgram; 2]) {
     };
     // SAFETY: The closure makes only system calls, and allocates nothing.
     unsafe { command.pre_exec(bind) };
+}
+
+/// Enters new mounts and a new network. For another user than root, bubblewrap nests a second user namespace, whose capabilities
+/// do not count in the existing ones.
+pub(super) fn own_mounts_and_network() -> io::Result<()> {
+    // SAFETY: These flags affect neither the memory nor the descriptors of this process.
+    checked(unsafe { libc::unshare(libc::CLONE_NEWNS | libc::CLONE_NEWNET) })
+}
+
+/// Lets a command run in a session of its own, without capabilities, and at a lower priority than the process that watches it.
+pub(super) fn demote(command: &mut Command) {
+    let demote = || {
+        setsid()?;
+        let _may_be_lower = setpriority_process(None, 10);
+        drop_capabilities(0)
+    };
+    // SAFETY: The closure makes only system calls, and allocates nothing.
+    unsafe { command.pre_exec(demote) };
+}
+
+/// Kills all other processes of the cell in one step, which no fork can outrun.
+pub(super) fn end_others() {
+    if getpid().is_init() {
+        // SAFETY: The call takes no pointer.
+        unsafe { libc::kill(-1, libc::SIGKILL) };
+    }
 }

@@ -5,6 +5,7 @@
 
 mod bubblewrap;
 mod gateway;
+mod inside;
 mod kernel;
 mod network;
 mod parent;
@@ -99,6 +100,9 @@ impl Cells {
     /// This machine cannot confine cells, or an address is invalid.
     pub fn new(layout: Layout) -> Result<Self, String> {
         let network = PrivateNetwork::new(&layout.connect)?;
+        if let (Method::Landlock(why), Some(_)) = (method()?, layout.attended_bytes) {
+            return Err(format!("{why}; {BUBBLEWRAP_CURE}"));
+        }
         let bubblewrap =
             (method()? == Method::Bubblewrap).then(|| Bubblewrap::new(&layout, &network));
         Ok(Self {
@@ -130,8 +134,12 @@ impl Cells {
                 return forked;
             }
         }
-        let spawn = |ends: Ends| Ok(ends.attach(bubblewrap.command(Role::Whole)?)?.spawn()?);
-        self.launch(bubblewrap.plan(Role::Whole), spawn).await
+        let role = self
+            .layout
+            .attended_bytes
+            .map_or(Role::Whole, |_| Role::Attended);
+        let spawn = |ends: Ends| Ok(ends.attach(bubblewrap.command(role)?)?.spawn()?);
+        self.launch(bubblewrap.plan(role), spawn).await
     }
 
     async fn start_alone(&self, key: &str) -> Result<Cell, Failure> {
@@ -194,7 +202,7 @@ impl Cells {
         let mut handed = handed.into_iter();
         let meter = Meter::new(plan.role, &mut handed)?;
         let (arrived, arrivals) = mpsc::channel(ARRIVALS_MAX);
-        let gateway = gateway::serve(handed, &self.network, self.layout.is_sealed, &arrived)?;
+        let gateway = gateway::serve(handed, &self.network, &self.layout, &arrived)?;
         let life = Box::new(Running {
             _control: control,
             meter,

@@ -27,6 +27,8 @@ pub(super) enum Role {
     Parent,
     /// In the namespaces of such a fork. It only prepares the cell.
     Forked,
+    /// In bubblewrap. It prepares the cell, and becomes its attendant.
+    Attended,
     /// Under Landlock. It starts the command, which can start nothing else.
     Alone,
 }
@@ -39,6 +41,7 @@ pub(super) struct Plan {
     pub(super) files: Files,
     pub(super) ports: BTreeSet<u16>,
     pub(super) memory_bytes: u64,
+    pub(super) files_bytes: u64,
 }
 
 /// The files that belong to one cell.
@@ -64,6 +67,7 @@ impl Plan {
             files,
             ports: layout.ports.clone(),
             memory_bytes: layout.memory_bytes,
+            files_bytes: layout.attended_bytes.unwrap_or(layout.memory_bytes),
         }
     }
 

@@ -1,8 +1,11 @@
 //! The first process of a cell. When it exits, the kernel ends all others.
 
 use super::bubblewrap::EXECUTABLE;
+use super::inside::Processes;
 use super::plan::{self, Plan, Role};
+use super::usage::Meter;
 use super::{kernel, network, view};
+use crate::attended::Attendant;
 use crate::cell::RUNNER;
 use crate::confine::{Failure, filter};
 use rustix::fs::{Mode, OFlags};
@@ -23,8 +26,8 @@ const THREADS_MAX: u64 = 4096;
 
 /// Carries out the plan on standard input. Call it before the process has a second thread.
 #[must_use]
-pub fn run_cell() -> ExitCode {
-    match run() {
+pub fn run_cell(attendant: Attendant) -> ExitCode {
+    match run(attendant) {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             let _may_be_closed = writeln!(io::stderr(), "{why}");
@@ -33,7 +36,7 @@ pub fn run_cell() -> ExitCode {
     }
 }
 
-fn run() -> Result<(), Failure> {
+fn run(attendant: Attendant) -> Result<(), Failure> {
     kernel::withhold_inherited()?;
     let socket = plan::receive(io::stdin())?
         .pop()
@@ -42,8 +45,12 @@ fn run() -> Result<(), Failure> {
     io::stdin().read_line(&mut line)?;
     let plan: Plan = serde_json::from_str(&line)?;
     let mut handed = Vec::new();
+    let is_attended = plan.role == Role::Attended;
+    if is_attended {
+        kernel::own_mounts_and_network()?;
+    }
     match plan.role {
-        Role::Whole | Role::Forked => {
+        Role::Whole | Role::Forked | Role::Attended => {
             view::mount(&plan)?;
             handed.extend([place("/proc")?, place(view::SCRATCH)?]);
             handed.extend(network::listen(&plan.ports)?);
@@ -51,8 +58,20 @@ fn run() -> Result<(), Failure> {
         Role::Alone => view::fill(&plan.files)?,
         Role::Parent => {}
     }
-    kernel::drop_capabilities()?;
+    kernel::drop_capabilities(if is_attended { kernel::IGNORE_MODES } else { 0 })?;
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
+    if is_attended {
+        restrict(&plan)?;
+        seccompiler::apply_filter(&filter::without_mounts()?)?;
+        let meter = Meter::new(plan.role, &mut handed.iter().flat_map(OwnedFd::try_clone))?;
+        answer(handed)?;
+        std::thread::Builder::new().spawn(|| exit_with_host())?;
+        return Ok(attendant(
+            socket.into(),
+            plan.variables,
+            &mut Processes::new(meter),
+        )?);
+    }
     if plan.role == Role::Forked {
         drop(socket);
         kernel::ignore_children();
@@ -121,21 +140,28 @@ fn start(plan: &Plan, socket: OwnedFd) -> Result<Pid, Failure> {
             .stdin(Stdio::null())
             .env("MANES_CHANNEL", socket.as_raw_fd().to_string());
     }
-    lower(Resource::Data, plan.memory_bytes + RESERVED_BYTES)?;
-    lower(Resource::Core, 0)?;
+    restrict(plan)?;
     if plan.role == Role::Alone {
         kernel::bind_to_runner(&mut command, filter::without_processes()?);
-    } else {
-        seccompiler::apply_filter(&filter::in_namespaces()?)?;
-    }
-    // The cells of a parent would share this number, and without a namespace, all processes of the user would.
-    if plan.role == Role::Whole {
-        lower(Resource::Nproc, THREADS_MAX)?;
     }
     let child = command
         .spawn()
         .map_err(|error| format!("cannot start {program}: {error}"))?;
     Ok(Pid::from_child(&child))
+}
+
+/// Restricts this process, and thereby all that it starts.
+fn restrict(plan: &Plan) -> Result<(), Failure> {
+    lower(Resource::Data, plan.memory_bytes + RESERVED_BYTES)?;
+    lower(Resource::Core, 0)?;
+    if plan.role != Role::Alone {
+        seccompiler::apply_filter(&filter::in_namespaces()?)?;
+    }
+    // The cells of a parent would share this number, and without a namespace, all processes of the user would.
+    if matches!(plan.role, Role::Whole | Role::Attended) {
+        lower(Resource::Nproc, THREADS_MAX)?;
+    }
+    Ok(())
 }
 
 fn lower(resource: Resource, to: u64) -> io::Result<()> {

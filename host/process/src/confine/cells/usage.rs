@@ -57,6 +57,15 @@ impl Meter {
         }
     }
 
+    /// The memory of all processes but the first, at the last measurement.
+    pub(super) fn bytes_of_commands(&self) -> u64 {
+        let others = self
+            .known
+            .iter()
+            .filter(|(folder, _)| !folder.ends_with("1"));
+        others.map(|(_, process)| process.bytes).sum()
+    }
+
     fn folders(&self) -> Vec<PathBuf> {
         let top = PathBuf::from(format!("/proc/self/fd/{}", self.processes.as_raw_fd()));
         if self.scratch.is_none() {

@@ -2,8 +2,9 @@
 
 use super::kernel;
 use super::plan::{Files, Plan, Role};
+use crate::attended::HOME;
 use crate::cell::Layout;
-use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC};
+use libc::{MS_BIND, MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY, MS_REC, MS_STRICTATIME};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd as _;
@@ -11,22 +12,28 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 pub(super) const COPY: &str = "/app";
-pub(super) const HOME: &str = "/home/agent";
-/// The folders that each cell gets anew. They share one file system, and thereby one limit.
-pub(super) const FRESH: [&str; 4] = [COPY, HOME, "/tmp", "/dev/shm"];
 pub(super) const SCRATCH: &str = "/run/manes/scratch";
 /// All copied files have this time, 1 January 2000, so that a listing is the same in every cell.
 const MODIFIED: Duration = Duration::from_secs(946_684_800);
 
+/// An empty file takes memory too, so a cell gets one inode for this many bytes.
+const INODE_BYTES: u64 = 2048;
+
+/// The folders that each cell gets anew. They share one file system, and thereby one limit.
+pub(super) fn fresh(copy: &Path) -> [&Path; 4] {
+    [copy, HOME.as_ref(), "/tmp".as_ref(), "/dev/shm".as_ref()]
+}
+
 /// True if a fresh folder would hide this path of the machine.
-pub(super) fn covers(path: &Path) -> bool {
-    FRESH.iter().any(|fresh| path.starts_with(fresh))
+pub(super) fn covers(copy: &Path, path: &Path) -> bool {
+    fresh(copy).iter().any(|fresh| path.starts_with(fresh))
 }
 
 /// The readable and granted paths below the original folder, each with its place in `copy`.
 pub(super) fn in_copy(layout: &Layout, copy: &Path) -> impl Iterator<Item = (PathBuf, PathBuf)> {
     let granted = layout.granted.iter().map(|grant| grant.host().into());
     let mut paths = Vec::from_iter(layout.readable.iter().cloned().chain(granted));
+    paths.retain(|path| !layout.not_in_copy.contains(path));
     paths.sort();
     paths.dedup_by(|inner, outer| inner.starts_with(outer));
     paths.into_iter().filter_map(move |path| {
@@ -59,14 +66,15 @@ pub(super) fn mount(plan: &Plan) -> io::Result<()> {
         .iter()
         .map(|(from, to)| Ok((File::open(from)?, to)));
     let binds = binds.collect::<io::Result<Vec<_>>>()?;
-    kernel::mount(
-        "tmpfs",
-        SCRATCH,
-        MS_NOSUID | MS_NODEV,
-        &format!("size={}", plan.memory_bytes),
-    )?;
-    for path in FRESH {
-        let folder = format!("{SCRATCH}{path}");
+    let (mut flags, mut options) = (MS_NOSUID | MS_NODEV, format!("size={}", plan.files_bytes));
+    if plan.role == Role::Attended {
+        // A write through a mapping may change no other time than that of the last access.
+        flags |= MS_STRICTATIME;
+        options += &format!(",nr_inodes={}", plan.files_bytes / INODE_BYTES);
+    }
+    kernel::mount("tmpfs", SCRATCH, flags, &options)?;
+    for path in fresh(&plan.files.copy) {
+        let folder = format!("{SCRATCH}{}", path.display());
         fs::create_dir_all(&folder)?;
         kernel::mount(&folder, path, MS_BIND, "")?;
     }

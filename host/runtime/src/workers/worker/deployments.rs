@@ -330,12 +330,28 @@ impl Plan<'_> {
             return Ok(built_in.clone());
         }
         let manifest = self.manifest()?;
+        if manifest.workspace.contains_key(name) {
+            // As the leader, this host would run its commands.
+            manes_workspace::try_sandbox(manifest, name)
+                .await
+                .map_err(|why| format!("[workspace.{name}]: {why}"))?;
+            return Err(Refusal::Pinned(format!(
+                "the workspace {name} is on the leader's machine"
+            )));
+        }
         let is_local = manifest.documents.contains_key(name)
+            || manifest.role_of_skills(name).is_some()
             || manifest
                 .mcp
                 .get(name)
                 .is_some_and(|server| server.url.is_none());
         if is_local && agent.hosts != Some(AgentHosts::All) {
+            // This host could not take over without the skills.
+            if manifest.role_of_skills(name).is_some() {
+                for service in &factory.services {
+                    service.create_one(manifest, name, &agent.grants).await?;
+                }
+            }
             // As the leader, this host would start the program.
             for value in manifest
                 .mcp
