@@ -9,6 +9,7 @@
 //! | `call`, `tape` | describe calls, and pair new ones with recorded ones |
 //! | `tools` | compare today's tools with those of the turn |
 //! | `world`, `purse`, `races` | answer each call from the record, make it within the budget, or stop the run |
+//! | `workspaces` | run new commands on the files of their moment |
 //! | `scratch`, `services` | the host of one run |
 
 mod call;
@@ -21,6 +22,7 @@ mod services;
 mod tape;
 mod tools;
 mod version;
+mod workspaces;
 mod world;
 
 pub use memory::UsedValues;
@@ -230,6 +232,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
             .deployments
             .iter()
             .filter(|(position, ..)| *position < turn.began.0);
+        let (workspaces, wishes) = workspaces::Workspaces::new();
         let world = Arc::new(World {
             deployments: deployments
                 .map(|(_, name, leaf)| (name.clone(), *leaf))
@@ -239,6 +242,7 @@ impl<'a, R: Records> Rerunner<'a, R> {
             options: self.options.clone(),
             lost: moment.lost,
             stopped: SetOnce::new(),
+            workspaces,
             races: races::Races::default(),
             state: Mutex::default(),
         });
@@ -248,7 +252,11 @@ impl<'a, R: Records> Rerunner<'a, R> {
             &self.components.wasm,
         )
         .await?;
-        let (flow, mut used) = Box::pin(scratch.run(root)).await?;
+        let ledger = scratch.host.ledger().clone();
+        let (flow, mut used) = tokio::select! {
+            ended = Box::pin(scratch.run(root)) => ended?,
+            never = Box::pin(workspaces::supply(wishes, self.records, turn, &*ledger)) => match never {},
+        };
         used.0.retain(|key, _| is_new(key));
         let (stopped, model_ms) = (world.stopped.get().cloned(), world.state().model_ms);
         let actions = world.actions(&recorded::published(&flow));

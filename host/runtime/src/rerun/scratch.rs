@@ -34,7 +34,7 @@ impl Clock for Behind {
 }
 
 pub(super) struct Scratch {
-    host: Host,
+    pub(super) host: Host,
     system: System,
     world: Arc<World>,
 }

@@ -7,6 +7,7 @@ use super::recorded::{Recorded, RecordedTurn, Taped, error_in};
 use super::tape::{Attempt, Tape};
 use super::tools::{Check, is_listed, set_arguments};
 use super::version::Version;
+use super::workspaces::{self, Workspaces};
 use crate::unfinished;
 use manes_api::ComparedAction;
 use manes_engine::abort::AbortReason;
@@ -52,6 +53,7 @@ pub(super) struct World {
     /// Why the run cannot go on.
     pub(super) stopped: SetOnce<String>,
     pub(super) races: Races,
+    pub(super) workspaces: Workspaces,
     pub(super) state: Mutex<State>,
 }
 
@@ -129,7 +131,7 @@ impl World {
         self.turn.attempt(&subject.agent, Some(subject.event))
     }
 
-    /// A write has no way to `Real`.
+    /// A write has no way to `Real` here. Only [`workspaces`] makes new ones, which stay in their sandbox.
     fn source<'a>(&'a self, subject: &AttemptContext, call: &'a Call) -> Source<'a> {
         let (calls, attempt, target) = (&self.turn.calls[..], self.attempt(subject), &call.target);
         let tape = &mut self.state().tape;
@@ -167,6 +169,12 @@ impl World {
             ),
             Kind::Recall => (tape.recall(calls, attempt, call), Source::Real),
             Kind::Note | Kind::Remember => (tape.change(calls, attempt, call), Source::Real),
+            // Like its prompt, the skills of a role are a part of the version.
+            Kind::Read if self.reads_skill(call) => (
+                tape.read(calls, attempt, call)
+                    .filter(|_| self.version.is_old),
+                Source::Real,
+            ),
             Kind::Read => (tape.read(calls, attempt, call), self.new_read(target)),
             Kind::Sealed => (
                 tape.read(calls, attempt, call),
@@ -184,6 +192,11 @@ impl World {
             }) => Source::Nowhere((*why).to_owned()),
             found => found.map_or(otherwise, Source::Record),
         }
+    }
+
+    fn reads_skill(&self, call: &Call) -> bool {
+        workspaces::server(call)
+            .is_some_and(|server| self.version.manifest.role_of_skills(server).is_some())
     }
 
     /// Describes a call with the handles of the record.
@@ -257,7 +270,17 @@ impl World {
         {
             return Ok(Some(tool_result::error(case, why.clone()))).into();
         }
-        let source = match (described.kind, self.source(subject, &described)) {
+        let mut source = self.source(subject, &described);
+        if let Some(name) = workspaces::server(&described)
+            && self.version.manifest.workspace.contains_key(name)
+            && !self.stopped.initialized()
+        {
+            let recorded = self.workspaces.recorded(&self.turn, name, &described).await;
+            source = recorded.map_or_else(Source::Nowhere, |taped| {
+                taped.map_or(Source::Real, Source::Record)
+            });
+        }
+        let source = match (described.kind, source) {
             (_, nowhere @ Source::Nowhere(_)) => nowhere,
             (Kind::Model, source) => self.source_of_answer(source, &call, real),
             (_, Source::Record(taped)) if check == Check::Passes => {

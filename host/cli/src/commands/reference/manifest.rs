@@ -58,6 +58,7 @@ pub(super) fn page() -> anyhow::Result<String> {
         ("mcp", "`[mcp.NAME]`"),
         ("openapi", "`[openapi.NAME]`"),
         ("documents", "`[documents.NAME]`"),
+        ("workspace", "`[workspace.NAME]`"),
         ("code", "`[code]`"),
         ("memory", "`[memory]`"),
         ("expose", "`[expose.NAME]`"),
@@ -77,6 +78,13 @@ pub(super) fn page() -> anyhow::Result<String> {
             keys(&section["properties"], &required)
         );
         let limits = &section["properties"]["limits"];
+        if name == "workspace" {
+            let _ = write!(
+                out,
+                "\n### `limits` of a workspace\n\n{}",
+                keys(&limits["properties"], &names(&limits["required"]))
+            );
+        }
         // The limits of roles and workflows are those of agents.
         if !matches!(name, "agent" | "capability") {
             continue;

@@ -198,6 +198,9 @@ impl CaseRunner {
                 .values_mut()
                 .filter_map(|server| server.directories.as_mut())
                 .for_each(Vec::clear);
+            manifest
+                .workspace
+                .retain(|name, _| case.live.contains(name));
             // A search by words is the same in each run.
             manifest
                 .documents
@@ -234,6 +237,11 @@ impl CaseRunner {
             .cloned()
             .chain(scripted)
             .chain(own)
+            .chain(
+                manifest
+                    .roles_with_skills()
+                    .map(manes_runtime::manifest::skills_server),
+            )
             .chain(has_snippets.then(|| snippet::SERVER.to_owned()))
             .collect();
         let stubs = lines(case, &manifest, &prepared)?;
@@ -255,7 +263,9 @@ impl CaseRunner {
                 functions,
             ));
         }
-        let mut prepared = prepared.with_native(context::services().documents.clone());
+        let mut prepared = prepared
+            .with_native(context::services().documents.clone())
+            .with_native(Arc::new(manes_skills::SkillsFactory));
         if reads_are_real || has_scripts {
             prepared = prepared.with_native(context::services().models.clone());
         }
@@ -328,6 +338,7 @@ impl CaseRunner {
         });
         let mut known: Vec<&str> = capabilities
             .chain(manifest.documents.keys().map(String::as_str))
+            .chain(manifest.workspace.keys().map(String::as_str))
             .chain(
                 manifest
                     .agent

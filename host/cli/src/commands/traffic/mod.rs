@@ -219,6 +219,7 @@ impl<'a> Trial<'a> {
                 all.mcp.clone(),
                 all.apis.clone(),
                 all.documents.clone(),
+                Arc::new(manes_skills::SkillsFactory),
             ],
             embedders: Arc::new(manes_llm::EmbedderFactory),
         };
