@@ -130,6 +130,9 @@ pub fn with_manifest_line(manifest: &Manifest, error: &HostError) -> Option<Stri
             (name, "capabilities")
         }
         HostError::UnknownTool { name, key, .. } => (name, *key),
+        HostError::Folder { name, .. } if let Some(role) = name.strip_suffix(".skills") => {
+            (manifest.agent.get_key_value(role)?.0, "skills")
+        }
         HostError::Folder { name, .. } => (name, "directories"),
         HostError::Read { name, .. } | HostError::Load { name, .. } => (name, "component"),
         _ => return None,

@@ -17,7 +17,7 @@ use crate::users::manes;
 use serde_json::{Value, json};
 
 /// A model that calls the tool in its question, and answers with the result.
-fn caller() -> Mock {
+pub(crate) fn caller() -> Mock {
     Mock::new(|request| match request.results().last() {
         Some(result) => Reply::say(result),
         None => {
@@ -29,13 +29,13 @@ fn caller() -> Mock {
 }
 
 /// The result of a call as the model reads it.
-fn call(desk: &Desk, tool: &str, arguments: &Value) -> String {
+pub(crate) fn call(desk: &Desk, tool: &str, arguments: &Value) -> String {
     let ran = ask(desk, &format!("{tool} {arguments}")).json();
     ran["results"][0]["data"].as_str().unwrap().to_owned()
 }
 
 /// Checks that all flows replay from the ledger alone, and that it does not have this text.
-fn replay_without(desk: &Desk, secret: &str) {
+pub(crate) fn replay_without(desk: &Desk, secret: &str) {
     let elsewhere = Desk::new("");
     crate::cli::desk::copy(&desk.ledger(), &elsewhere.ledger());
     for flow in crate::users::listed(&elsewhere, "flows", "flow") {
