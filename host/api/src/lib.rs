@@ -27,6 +27,7 @@ mod transcripts;
 mod usage;
 mod users;
 mod versions;
+mod workspaces;
 
 pub use comparisons::{
     ActionChange, ComparedAction, ComparedTurn, ComparisonSummary, ComparisonView, TurnOutcome,
@@ -65,3 +66,4 @@ pub use transcripts::{FlowWait, TranscriptQuery, TranscriptView, TurnView};
 pub use usage::{ThreadView, ThreadsQuery, Usage, UsageQuery, UsageSeries, UsageView};
 pub use users::{ForgetReply, ForgetRequest};
 pub use versions::{DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply};
+pub use workspaces::{ChangedFile, PatchQuery, PatchView};

@@ -56,6 +56,7 @@ mod versions;
 mod waiting;
 mod watches;
 mod webhooks;
+mod workspaces;
 
 pub use axum::Router;
 pub use axum::body::Body;
@@ -74,3 +75,4 @@ pub use routes::{host_api, ledger_api, list as routes, openapi};
 pub use runs::messages::Chat;
 pub use select::RecordSelector;
 pub use state::LedgerFolders;
+pub use workspaces::FlowWorkspace;

@@ -203,6 +203,8 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
                     client has missed more than 20,000 records, and has to read the list again."),
         get("/v1/flows/{flow}", Token, flows::show).about("One flow. A very large flow takes time and memory, because it is read whole. \
                     A token without `--read` gets no calls and logs, and only the data of the first event and of the results."),
+        get("/v1/flows/{flow}/patch", Read, crate::workspaces::patch).about("The changes in a workspace of a flow, or those of one call. \
+                    It takes turns with replays. The error is `refused` if the files were erased."),
         get("/v1/threads", Token, flows::threads)
             .about("Up to 1,000 threads, the most recent first. Without `user`, the host searches the newest 10,000 flows."),
         get("/v1/decisions", Token, letters::open_decisions)

@@ -15,7 +15,7 @@ topics: POST /v1/runs, POST /v1/events, POST /v1/chat/completions, POST /v1/ag-u
 topics approve operate: POST /v1/decisions/{activation}
 read operate: GET /v1/dead-letters, GET /v1/records, GET /v1/records/stream, GET /v1/checkpoint, GET /v1/flows/{flow}/text
 read operate: POST /v1/flows/{flow}/replay, POST /v1/flows/{flow}/policy, POST /v1/flows/{flow}/case, GET /v1/flows/{flow}/grants, GET /v1/usage, GET /v1/baselines
-read operate: GET /v1/comparisons, GET /v1/comparisons/{id}
+read operate: GET /v1/comparisons, GET /v1/comparisons/{id}, GET /v1/flows/{flow}/patch
 read operate: GET /v1/memory, GET /v1/deployments, GET /v1/manifest, GET /v1/manifest/drift
 operate: POST /v1/verify, POST /v1/dead-letters/{activation}/requeue, POST /v1/dead-letters/{activation}/dismiss
 operate: POST /v1/forks/{activation}, POST /v1/baselines/{agent}, POST /v1/memory, POST /v1/deployments/{name}/pause
