@@ -3,10 +3,12 @@
 mod commands;
 mod front_door;
 mod operator;
+mod workspace;
 
 pub(crate) use commands::*;
 pub(crate) use front_door::*;
 pub(crate) use operator::*;
+pub(crate) use workspace::*;
 
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
@@ -178,6 +180,14 @@ pub(crate) enum CliCommand {
         after_help = "Example: manes flows --last 20\n         manes flows --user ada --status failed --since 7d"
     )]
     Flows(FlowsArgs),
+    /// Print the patch of a flow's workspace, or export its files
+    #[command(after_help = "Both commands read only the ledger.\n\
+            Example: manes workspace diff 4bf9\n         \
+            manes workspace export 4bf9 result")]
+    Workspace {
+        #[command(subcommand)]
+        command: WorkspaceCommand,
+    },
     /// List records
     #[command(after_help = "Example: manes log --flow 4bf9 --kind outcome")]
     Log(LogArgs),

@@ -19,7 +19,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
     ),
     (
         "Events and flows",
-        "emit cancel retry requeue dismiss log tail memory",
+        "emit cancel retry requeue dismiss log tail memory workspace",
     ),
     ("Improving answers", "fork eval score baseline"),
     ("Proofs", "verify checkpoint receipt export key"),

@@ -132,6 +132,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Schema => Ok(commands::completion::schema()),
         CliCommand::Mcp => commands::mcp::mcp(global).await,
         CliCommand::Tools(args) => commands::tools::tools(global, args).await,
+        CliCommand::Workspace { command } => commands::workspace::workspace(global, &command),
         CliCommand::Workflow(args) => commands::workflow::workflow(global, &args),
         CliCommand::Grants(args) => commands::grants::grants(global, args.command).await,
         CliCommand::Completion(args) => Ok(commands::completion::completion(&args)),

@@ -1,5 +1,7 @@
 //! Text output: colours only on a terminal, escaped guest text, short ids.
 
+pub(crate) mod workspace;
+
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
@@ -286,6 +288,13 @@ fn branch(
                 .map(|about| format!("{below}  native: {}", plain(about))),
         );
         out.extend(log_notes(activation).map(|line| format!("{below}  {}", style.dim(&line))));
+        let with_details = |c: &CallView, inner: &str| {
+            let details = workspace::details(c, calls, style).into_iter();
+            details.fold(
+                format!("{below}  {inner}{}", call(c, style)),
+                |text, line| text + &format!("\n{below}     {inner}{line}"),
+            )
+        };
         if calls {
             // The calls of a capability are recorded before the agent's call that they served. Here
             // they are shown below it.
@@ -293,19 +302,13 @@ fn branch(
             // The pipe of a native program only repeats the other calls.
             calls.retain(|call| !call.function.starts_with(PROCESS) || call.ended.is_some());
             calls.sort_by_key(|c| (c.parent.unwrap_or(c.call), c.parent.is_some(), c.record));
-            let shown = |c: &&CallView| {
-                format!(
-                    "{below}  {}{}",
-                    if c.parent.is_some() { "  " } else { "" },
-                    call(c, style)
-                )
-            };
+            let shown = |c: &&CallView| with_details(c, if c.parent.is_some() { "  " } else { "" });
             out.extend(calls.iter().map(shown));
         } else {
             let shown = activation.calls.iter().filter(|call| {
                 call.denied || tool(call).is_some() || call.function.starts_with(PROOF)
             });
-            out.extend(shown.map(|c| format!("{below}  {}", call(c, style))));
+            out.extend(shown.map(|c| with_details(c, "")));
         }
         out.extend(activation.question.as_ref().map(|question| {
             let arguments = excerpt(&plain(&question.arguments.to_string()));
@@ -499,6 +502,7 @@ pub(crate) fn call(call: &CallView, style: Style) -> String {
         (None, false) if is_chosen(call) => format!("→ {} (your answer)", json(&call.outcome)),
         (None, false) if call.status == "reused" => format!("→ {} (reused)", json(&call.outcome)),
         (None, false) if call.status == "open" => style.dim("running"),
+        (None, false) if let Some(ran) = workspace::Ran::of(call) => ran.end(style),
         (None, false) if let Some(said) = &call.said => {
             let calls = said.tools.iter().map(|tool| format!(" {tool}(…)"));
             format!(

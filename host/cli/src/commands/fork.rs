@@ -23,7 +23,7 @@ pub(crate) async fn fork(global: &Global, args: ForkArgs) -> anyhow::Result<Comm
     })?;
     let (activation, with_workflow) = {
         let reader = context::reader(global)?;
-        let activation = find(&reader, &args)?.activation;
+        let activation = find(&reader, &args.id, args.call)?.activation;
         let record = query::gather_around(&reader, activation)?;
         let plan = ForkPlan::new(&record, activation, args.call, answer.is_some());
         let plan = plan.map(|plan| {
@@ -88,9 +88,9 @@ fn confirm_effects(plan: &ForkPlan<'_>, record: &FlowRecord) -> anyhow::Result<(
 }
 
 /// Finds the last attempt that has made the call.
-fn find(reader: &LedgerReader, args: &ForkArgs) -> anyhow::Result<ActivationView> {
+pub(super) fn find(reader: &LedgerReader, id: &str, number: u64) -> anyhow::Result<ActivationView> {
     let view = |flow, record| -> FlowView { query::view(flow, record) };
-    let attempts = match query::resolve(reader, &args.id)?.map_err(usage)? {
+    let attempts = match query::resolve(reader, id)?.map_err(usage)? {
         NamedId::Flow(flow) => view(flow, &query::gather(reader, flow)?).activations,
         NamedId::Activation(id) => {
             let record = query::gather_activation(reader, id)?;
@@ -98,7 +98,7 @@ fn find(reader: &LedgerReader, args: &ForkArgs) -> anyhow::Result<ActivationView
             view(flow.unwrap_or_default(), &record).activations
         }
     };
-    let makes_call = |attempt: &ActivationView| chosen_call(attempt, args.call).is_some();
+    let makes_call = |attempt: &ActivationView| chosen_call(attempt, number).is_some();
     // Only the last attempt of each activation counts.
     let mut found: Vec<ActivationView> = Vec::new();
     for attempt in attempts.into_iter().filter(makes_call) {
@@ -107,20 +107,18 @@ fn find(reader: &LedgerReader, args: &ForkArgs) -> anyhow::Result<ActivationView
     }
     if found.len() > 1 {
         let line = |attempt: &ActivationView| {
-            let call = chosen_call(attempt, args.call).map(|call| call.function.as_str());
+            let call = chosen_call(attempt, number).map(|call| call.function.as_str());
             let (id, function) = (attempt.activation.short(), call.unwrap_or_default());
             format!("\n  {id}  {}  {}", attempt.agent, render::plain(function))
         };
         return Err(usage(format!(
-            "several activations make call {} in this flow; name one of them instead of the flow:{}",
-            args.call,
+            "several activations make call {number} in this flow; name one of them instead of the flow:{}",
             found.iter().map(line).collect::<String>()
         )));
     }
     found.pop().ok_or_else(|| {
         usage(format!(
-            "no attempt makes call {}; `manes flow {} --calls` lists the calls",
-            args.call, args.id
+            "no attempt makes call {number}; `manes flow {id} --calls` lists the calls"
         ))
     })
 }

@@ -41,3 +41,4 @@ pub(crate) mod up;
 pub(crate) mod verify;
 pub(crate) mod wit;
 pub(crate) mod workflow;
+pub(crate) mod workspace;
