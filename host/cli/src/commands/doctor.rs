@@ -63,6 +63,7 @@ pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
         .into_iter()
         .chain(tools(global).await)
         .chain([confinement(global)])
+        .chain(Box::pin(workspaces(global)).await)
         .chain(Box::pin(models(global)).await)
         .chain(rules(global).await);
     let findings: Vec<DoctorCheck> = findings.collect();
@@ -198,6 +199,21 @@ fn confinement(global: &Global) -> DoctorCheck {
         ),
         (Err(why), None) => DoctorCheck::open(what, "not available", why),
     }
+}
+
+/// Runs a command in the sandbox of each workspace.
+async fn workspaces(global: &Global) -> Vec<DoctorCheck> {
+    let Ok(manifest) = context::manifest(global) else {
+        return Vec::new();
+    };
+    let (what, mut checks) = ("workspace", Vec::new());
+    for name in manifest.workspace.keys() {
+        checks.push(match manes_workspace::try_sandbox(&manifest, name).await {
+            Ok(()) => DoctorCheck::good(what, format!("{name} has run a command in its sandbox")),
+            Err(why) => DoctorCheck::bad(what, format!("{name} cannot run commands"), why),
+        });
+    }
+    checks
 }
 
 fn manifest(global: &Global) -> DoctorCheck {

@@ -7,11 +7,14 @@ use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{build, context, paths, render};
+use manes_engine::providers::tool_source::ToolSource as _;
 use manes_mcp::{AcceptedTools, ToolChange};
 use manes_openapi::{Operation, Spec};
 use manes_policy::grants::Catalog;
 use manes_runtime::host::ProtectedFolders;
-use manes_runtime::manifest::{DocumentsSection, Manifest, McpSection, OpenApiSection};
+use manes_runtime::manifest::{
+    DocumentsSection, Manifest, McpSection, OpenApiSection, skills_server,
+};
 use serde::Serialize;
 use std::sync::Arc;
 
@@ -66,6 +69,10 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
     for (server, section) in &manifest.documents {
         lists.push(of_documents(&manifest, server, section).await);
     }
+    for role in manifest.roles_with_skills() {
+        lists.push(of_skills(&manifest, role));
+    }
+    lists.push(Ok(of_workspaces(&manifest)));
     let (mut tools, mut is_complete) = (Vec::new(), true);
     for list in lists {
         match list {
@@ -82,7 +89,7 @@ pub(crate) async fn tools(global: &Global, args: ToolsArgs) -> anyhow::Result<Co
         print(&tools);
         if tools.is_empty() && is_complete {
             print_note!(
-                "the manifest has no tools; add a toolbox as [capability.NAME], or [mcp.NAME], [openapi.NAME] or [documents.NAME]"
+                "the manifest has no tools; add a toolbox as [capability.NAME], or [mcp.NAME], [workspace.NAME], [openapi.NAME] or [documents.NAME]"
             );
         }
     }
@@ -151,6 +158,9 @@ pub(super) async fn catalog(
     {
         lists.push(of_api(manifest, server, section).await);
     }
+    for role in manifest.roles_with_skills() {
+        lists.extend(is_wanted(&skills_server(role)).then(|| of_skills(manifest, role)));
+    }
     let search = |server: &String| {
         ToolView::new(
             server,
@@ -160,6 +170,7 @@ pub(super) async fn catalog(
         )
     };
     lists.push(Ok(manifest.documents.keys().map(search).collect()));
+    lists.push(Ok(of_workspaces(manifest)));
     let missing = lists
         .iter()
         .filter_map(|list| list.as_ref().err())
@@ -245,6 +256,25 @@ async fn of_documents(
         &manes_documents::description(server),
         manes_documents::parameters(),
     )])
+}
+
+fn of_skills(manifest: &Manifest, role: &str) -> Result<Vec<ToolView>, String> {
+    let skills = manes_skills::SkillTool::new(manifest, role)?;
+    for warning in skills.warnings() {
+        print_note!("the skills of {role}: {}", render::plain(warning));
+    }
+    let (server, tools) = (skills_server(role), skills.list().into_iter());
+    Ok(tools
+        .map(|tool| ToolView::new(&server, &tool.name, &tool.description, tool.parameters))
+        .collect())
+}
+
+fn of_workspaces(manifest: &Manifest) -> Vec<ToolView> {
+    let tools = manifest.workspace.iter().flat_map(|(server, section)| {
+        let tools = manes_workspace::tools(section).into_iter();
+        tools.map(move |tool| ToolView::new(server, &tool.name, &tool.description, tool.parameters))
+    });
+    tools.collect()
 }
 
 fn print(tools: &[ToolView]) {
