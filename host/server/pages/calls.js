@@ -2,6 +2,7 @@
 import { html } from './vendor/lit.js';
 import { brief, inert, value } from './value.js';
 import { cachedShare, count } from './words.js';
+import { commandOf } from './workspace.js';
 
 /** `wasi:io/streams@0.2#[method]input-stream.read` as the interface and the usual name of the function. */
 export function functionName(text) {
@@ -46,6 +47,8 @@ export function callSummary(call) {
     return { asked: brief(last?.text ?? last, 30), answered: status === 'open' ? 'waiting…' : brief(answer, 70) };
   }
   if (call.said) return { asked: '', answered: brief(call.said.text || call.said.tools.join('  '), 70) };
+  const ran = commandOf(call);
+  if (ran) return { asked: brief(ran.command, 30), answered: ran.end };
   const shown = (isTool(call) ? args.slice(1) : args ?? []).filter((arg) => isTelling(arg) && !arg['@']);
   const answered = status === 'open' ? 'running…' : isTelling(result) ? brief((isTool(call) && result.text) || result, 70) : '';
   return { asked: shown.map((arg) => brief(arg, 44)).join('  '), answered };
