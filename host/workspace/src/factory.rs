@@ -69,6 +69,7 @@ impl Workspaces {
             .map_err(|why| why.to_string())?
             .with_version(&serde_json::json!(site.section).to_string())
             .with_effects(reading_tools(READING))
+            .iterative()
             .with_gate(site.gate.clone())
             .repeating_if(move |flow, intent| {
                 history::can_repeat(&ledger, flow, intent).unwrap_or(false)

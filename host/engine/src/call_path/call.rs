@@ -74,6 +74,8 @@ pub struct CallPath {
     pub(super) progress: Progress,
     /// The equal calls of tools and models.
     pub(super) equal_calls: EqualCalls,
+    /// The same for iterative tools. It takes no part in progress, because a replay does not know these tools.
+    pub(super) calls_since_edit: EqualCalls,
     /// The calls that led to the effects of an earlier attempt.
     pub(super) prior: PriorCalls,
     /// The calls that the guest has started.
@@ -124,6 +126,7 @@ impl CallPath {
             local: 0,
             progress: Progress::default(),
             equal_calls: EqualCalls::default(),
+            calls_since_edit: EqualCalls::default(),
             prior: PriorCalls::default(),
             open: OpenCalls::default(),
             absence: Absence::default(),
@@ -411,7 +414,7 @@ impl CallPath {
                 }
             }
         }
-        self.count_equal_call(digest, outcome);
+        self.count_equal_call(classification, digest, outcome);
     }
 
     /// Accepts the record of a call as its answer. Returns the key of the call, if the attempt will continue live.

@@ -79,10 +79,12 @@ impl CallPath {
         let Some(digest) = self.call_digest(classification, &call.args) else {
             return Ok(());
         };
+        let counted = match self.is_iterative(classification) {
+            true => &self.calls_since_edit,
+            false => &self.equal_calls,
+        };
         let mut equal = EqualCalls::default();
-        equal
-            .counts
-            .extend(self.equal_calls.counts.get_key_value(&digest));
+        equal.counts.extend(counted.counts.get_key_value(&digest));
         for outcome in self.open.results_of(digest).filter(|_| counts_open) {
             equal.count(digest, Digest::of(&outcome.to_bytes()), max);
         }
@@ -103,15 +105,30 @@ impl CallPath {
     }
 
     /// Counts a call of a tool or model. Recorded calls count too, so a resumed attempt has the same counts.
-    pub(super) fn count_equal_call(&mut self, call: Option<Digest>, outcome: Option<&Value>) {
-        if let Some(call) = call {
-            let has_result = matches!(outcome, Some(Value::Result(Ok(_))));
-            let outcome = outcome.map(Value::to_bytes).unwrap_or_default();
-            let max = self.limits().repeats_max;
-            if self.equal_calls.count(call, Digest::of(&outcome), max) && has_result {
-                self.note_progress();
-            }
+    pub(super) fn count_equal_call(
+        &mut self,
+        classification: &Classification,
+        call: Option<Digest>,
+        outcome: Option<&Value>,
+    ) {
+        let Some(call) = call else { return };
+        let has_result = matches!(outcome, Some(Value::Result(Ok(_))));
+        let outcome = Digest::of(&outcome.map(Value::to_bytes).unwrap_or_default());
+        let max = self.limits().repeats_max;
+        let is_new = self.equal_calls.count(call, outcome, max) && has_result;
+        if is_new {
+            self.note_progress();
         }
+        if self.is_iterative(classification) {
+            if is_new && classification.effect == Effect::Write {
+                self.calls_since_edit = EqualCalls::default();
+            }
+            self.calls_since_edit.count(call, outcome, max);
+        }
+    }
+
+    fn is_iterative(&self, classification: &Classification) -> bool {
+        matches!(&classification.facts, CallFacts::Tool { name, .. } if self.providers.is_iterative(name))
     }
 
     /// Records a refused call, and returns its error.

@@ -107,6 +107,11 @@ pub trait ProviderFactory: Any + Send + Sync + Debug {
         false
     }
 
+    /// True if agents edit the state on which this tool works. An equal call after a new edit is then no sign of a loop.
+    fn is_iterative(&self, _tool: &str) -> bool {
+        false
+    }
+
     /// True if a stub of a test has answered the guest's call with this number.
     fn has_stubbed(&self, _guest: &GuestContext, _call: u64) -> bool {
         false

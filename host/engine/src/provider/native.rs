@@ -64,6 +64,7 @@ pub struct NativeCapability {
     /// The names of a function and of the model that helps it.
     model: Option<(&'static str, String)>,
     is_only_on_leader: bool,
+    is_iterative: bool,
     pub(crate) is_only_by_name: bool,
     tools: Arc<Functions>,
     create: Box<Create>,
@@ -88,6 +89,7 @@ impl NativeCapability {
             can_repeat: Box::new(|_, _| false),
             model: None,
             is_only_on_leader: false,
+            is_iterative: false,
             is_only_by_name: false,
             tools: Arc::default(),
             create: Box::new(move |guest| Box::new(create(guest, known.clone()))),
@@ -153,6 +155,13 @@ impl NativeCapability {
         cost: impl Fn(&[Value]) -> CostRange + Send + Sync + 'static,
     ) -> Self {
         self.cost = Box::new(cost);
+        self
+    }
+
+    /// See [`ProviderFactory::is_iterative`].
+    #[must_use]
+    pub const fn iterative(mut self) -> Self {
+        self.is_iterative = true;
         self
     }
 
@@ -246,6 +255,10 @@ impl ProviderFactory for NativeCapability {
 
     fn can_repeat(&self, _tool: &str, flow: FlowId, intent: Digest) -> bool {
         (self.can_repeat)(flow, intent)
+    }
+
+    fn is_iterative(&self, _tool: &str) -> bool {
+        self.is_iterative
     }
 
     fn is_only_on_leader(&self) -> bool {

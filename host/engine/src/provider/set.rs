@@ -121,6 +121,13 @@ impl ProviderSet {
         known.is_some_and(|(provider, intent)| provider.can_repeat(tool, flow, intent))
     }
 
+    /// See [`ProviderFactory::is_iterative`].
+    pub(crate) fn is_iterative(&self, tool: &str) -> bool {
+        self.capabilities
+            .values()
+            .any(|provider| provider.is_iterative(tool))
+    }
+
     /// See [`ProviderFactory::model`].
     #[must_use]
     pub fn model(&self, provider: &str, function: &FunctionId) -> Option<&str> {

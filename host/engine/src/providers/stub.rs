@@ -127,6 +127,12 @@ impl ProviderFactory for StubbedProvider {
         self.real.as_ref()?.gate(args)
     }
 
+    fn is_iterative(&self, tool: &str) -> bool {
+        self.real
+            .as_ref()
+            .is_some_and(|real| real.is_iterative(tool))
+    }
+
     fn has_stubbed(&self, guest: &GuestContext, call: u64) -> bool {
         self.host.past.is_some() || self.script.has_answered(guest.journal.subject(), call)
     }

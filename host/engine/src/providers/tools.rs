@@ -174,7 +174,11 @@ impl ToolCapability {
 
     /// The server of the tool that the arguments of a call name.
     fn server(&self, args: &[Value]) -> Option<&Arc<dyn ProviderFactory>> {
-        self.servers.get(args.first()?.as_str()?.split_once('/')?.0)
+        self.server_of(args.first()?.as_str()?)
+    }
+
+    fn server_of(&self, tool: &str) -> Option<&Arc<dyn ProviderFactory>> {
+        self.servers.get(tool.split_once('/')?.0)
     }
 }
 
@@ -227,10 +231,13 @@ impl ProviderFactory for ToolCapability {
     }
 
     fn can_repeat(&self, tool: &str, flow: FlowId, intent: Digest) -> bool {
-        let server = tool
-            .split_once('/')
-            .and_then(|(name, _)| self.servers.get(name));
-        server.is_some_and(|server| server.can_repeat(tool, flow, intent))
+        self.server_of(tool)
+            .is_some_and(|server| server.can_repeat(tool, flow, intent))
+    }
+
+    fn is_iterative(&self, tool: &str) -> bool {
+        self.server_of(tool)
+            .is_some_and(|server| server.is_iterative(tool))
     }
 
     fn gate(&self, args: &[Value]) -> Option<Gate> {
