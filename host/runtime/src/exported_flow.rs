@@ -51,6 +51,8 @@ pub fn export(
             .agent
             .as_deref()
             .is_some_and(|name| agents.contains(name)),
+        // A replay needs no files, and they could not be restored without their template.
+        RecordKind::Workspace => false,
         _ => {
             envelope.flow == Some(flow)
                 || envelope

@@ -9,6 +9,9 @@ use crate::undoing;
 use manes_engine::shared::inherited_tasks::key_in_fork;
 use manes_format::ids::{ActivationId, EventKey};
 use manes_format::record::EndStatus;
+use manes_ledger::records::Records;
+use manes_workspace::WorkspaceError;
+use manes_workspace::history::{CallId, FlowHistory};
 
 /// An attempt, and the call from which it continues.
 #[derive(Debug, Clone, Copy)]
@@ -156,6 +159,44 @@ impl<'a> ForkPlan<'a> {
         let whole = attempts_of(&self.flow.attempts, &again);
         repeated.extend(whole.into_iter().map(|attempt| (attempt, 1)));
         repeated
+    }
+
+    /// The workspaces whose files do not fit what the fork does again, because steps of a workflow have changed them at the same time.
+    ///
+    /// # Errors
+    /// The files were erased, or the ledger cannot be read.
+    pub fn mixed_workspaces(&self, records: &impl Records) -> Result<Vec<String>, WorkspaceError> {
+        let (start, mut mixed) = (&self.chosen.attempt.start.envelope, Vec::new());
+        let (Some(flow), Some(activation), Some(attempt), false) = (
+            start.flow,
+            start.activation,
+            start.attempt,
+            self.workflows.is_empty(),
+        ) else {
+            return Ok(mixed);
+        };
+        let (history, repeated) = (FlowHistory::read(records, flow)?, self.repeated());
+        let is_repeated = |call: CallId| {
+            repeated.iter().any(|(attempt, from)| {
+                attempt.start.envelope.activation == Some(call.activation) && call.number >= *from
+            })
+        };
+        for name in history.names()? {
+            let last = history.before(
+                &name,
+                CallId {
+                    activation,
+                    attempt,
+                    number: self.chosen.call,
+                },
+            )?;
+            if history.writes(&name).any(|(step, call)| {
+                call.activation != activation && (Some(step) <= last) == is_repeated(call)
+            }) {
+                mixed.push(name);
+            }
+        }
+        Ok(mixed)
     }
 
     /// The effects of the fork that the writes of [`Self::repeated`] do not show.

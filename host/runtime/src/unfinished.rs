@@ -204,7 +204,15 @@ impl Found<'_> {
         let mut positions = self.ledger.positions(&RecordQuery::Flow(flow))?;
         positions.retain(|position| *position < durable);
         positions.extend(durable..*self.ledger.ordered().borrow());
-        self.ledger.read_each(&positions)
+        let mut records = Vec::new();
+        manes_ledger::read_each(
+            |from, max| self.ledger.read(from, max),
+            &positions,
+            |entry| {
+                records.extend((entry.envelope.kind() != RecordKind::Workspace).then_some(entry));
+            },
+        )?;
+        Ok(records)
     }
 }
 

@@ -178,7 +178,7 @@ impl RecordSelector {
         let kind = envelope.kind();
         let is_call = matches!(
             kind,
-            RecordKind::Start | RecordKind::Intent | RecordKind::Outcome
+            RecordKind::Start | RecordKind::Intent | RecordKind::Outcome | RecordKind::Workspace
         );
         let on_topic = |pattern: &Pattern| {
             let topic = envelope.topic.as_deref().map(str::parse::<Topic>);

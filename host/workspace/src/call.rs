@@ -35,11 +35,7 @@ impl Call {
     pub(crate) async fn answer(&self, request: Request) -> Result<Answer> {
         let attempt = self.guest.journal.subject();
         let (line, is_fork) = self.line()?;
-        let place = self.seats.take(
-            &line,
-            attempt.audience.user_id(),
-            self.site.section.concurrency,
-        );
+        let place = self.seats.take(&line, attempt.audience.user_id());
         let mut place = place.lock().await;
         if self.caller.is_closed() {
             return Err(cancelled());
@@ -147,6 +143,8 @@ impl Call {
     }
 
     async fn restore(&self, step: u64, is_restored: bool) -> Result<Running> {
+        self.seats
+            .make_room(&self.site.name, self.site.section.concurrency);
         let state = State::read(&self.ledger, step)?;
         let chunk = |digest: &_| match self.caller.is_closed() {
             true => Err(cancelled()),

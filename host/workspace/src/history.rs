@@ -16,6 +16,6 @@ pub use moment::{CallId, FlowHistory};
 pub(crate) use receipts::{can_repeat, result};
 pub(crate) use recorder::Recorder;
 pub use recorder::transplant;
-pub use retention::{needed, threads};
+pub use retention::{ends, needed, threads};
 pub use state::State;
 pub(crate) use step::Step;

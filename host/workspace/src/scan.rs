@@ -73,10 +73,12 @@ impl Stamp {
 /// The patterns of `skip`, for paths as a sandbox has them.
 pub(crate) fn skipping(patterns: &[String]) -> Result<Gitignore, ignore::Error> {
     let mut builder = GitignoreBuilder::new(crate::tree::WORKSPACE);
-    for pattern in ["__pycache__"]
-        .into_iter()
-        .chain(patterns.iter().map(String::as_str))
-    {
+    // A pattern such as `build` must not remove a branch of that name.
+    let (of_git, others): (Vec<_>, Vec<_>) = patterns
+        .iter()
+        .map(String::as_str)
+        .partition(|pattern| pattern.contains(".git/"));
+    for pattern in [vec!["__pycache__"], others, vec!["!**/.git/**"], of_git].concat() {
         builder.add_line(None, pattern)?;
     }
     builder.build()

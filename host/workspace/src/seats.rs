@@ -60,8 +60,7 @@ impl Seats {
         self.all().extract_if(.., is_over).collect()
     }
 
-    /// The place of a workspace. Idle ones of its section end, so that at most `most` remain.
-    pub(crate) fn take(self: &Arc<Self>, line: &Line, user: Option<UserId>, most: u32) -> Place {
+    pub(crate) fn take(self: &Arc<Self>, line: &Line, user: Option<UserId>) -> Place {
         self.sweeping.call_once(|| self.sweep());
         let mut all = self.all();
         let known = all.extract_if(.., |seat| seat.line == *line).next();
@@ -72,16 +71,21 @@ impl Seats {
             place: place.clone(),
             idle_rounds: 0,
         });
-        let mut excess = most as usize
-            ..all
-                .iter()
-                .filter(|seat| seat.line.name == line.name)
-                .count();
-        drop(all);
-        self.remove(|seat| {
-            seat.line.name == line.name && seat.is_idle() && excess.next().is_some()
-        });
         place
+    }
+
+    /// Ends idle sandboxes of a section, so that at most `most` remain together with that of the caller.
+    pub(crate) fn make_room(&self, name: &str, most: u32) {
+        self.remove(|seat| {
+            seat.is_idle() && seat.place.try_lock().is_ok_and(|place| place.is_none())
+        });
+        let mut excess = most as usize
+            ..self
+                .all()
+                .iter()
+                .filter(|seat| seat.line.name == name)
+                .count();
+        self.remove(|seat| seat.line.name == name && seat.is_idle() && excess.next().is_some());
     }
 
     /// Ends the sandboxes of a user, after the calls that are still recording.

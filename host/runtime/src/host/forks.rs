@@ -45,6 +45,15 @@ impl Host {
                 return Err(cannot(format!("the manifest has no agent {agent}")));
             }
         }
+        if let Some(name) = plan
+            .mixed_workspaces(ledger)
+            .map_err(|why| cannot(why.to_string()))?
+            .first()
+        {
+            return Err(cannot(format!(
+                "steps that ran beside it have changed the workspace {name}, and the fork would lose or double these changes; fork the workflow before these steps, or only the agent with --alone"
+            )));
+        }
         self.check_handles(&plan.chosen).await.map_err(cannot)?;
         if let Some(answer) = answer
             && let Some(function) = self.function_of(plan.chosen.attempt, call).await?

@@ -155,6 +155,9 @@ impl Host {
                 let version = locked.entries().version(&key)?.0 + 1;
                 records.push(self.removal(key, version, thread.user));
             }
+            if let Some(id) = thread.id {
+                records.extend(manes_workspace::history::ends(ledger, id, self.now_ns())?);
+            }
             prefixes.push(prefix);
             all_flows.extend(flows);
         }

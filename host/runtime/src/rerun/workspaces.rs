@@ -17,6 +17,8 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 pub(super) struct Wish {
     name: String,
     before: Option<CallId>,
+    /// The position of the last recorded result that the new run has got from this workspace.
+    after: u64,
     done: oneshot::Sender<Result<(), WorkspaceError>>,
 }
 
@@ -80,11 +82,17 @@ impl Workspaces {
                 number: taped.number,
             })
         });
+        let writes = own.iter().filter(|taped| taped.call.kind == Kind::Write);
+        let after = writes
+            .take(*followed)
+            .last()
+            .map_or(0, |taped| taped.position);
         let (done, granted) = oneshot::channel();
         self.wishes
             .send(Wish {
                 name: name.to_owned(),
                 before,
+                after,
                 done,
             })
             .await
@@ -111,12 +119,19 @@ pub(super) async fn supply(
         .first()
         .and_then(|root| root.envelope.flow)
         .unwrap_or_default();
-    while let Some(Wish { name, before, done }) = wishes.recv().await {
+    while let Some(Wish {
+        name,
+        before,
+        after,
+        done,
+    }) = wishes.recv().await
+    {
         let copied = async {
             let history = FlowHistory::read(records, flow)?;
-            match before
-                .map_or_else(|| history.at_end(&name), |call| history.before(&name, call))?
-            {
+            match before.map_or_else(
+                || history.at_end(&name),
+                |call| history.before_within(&name, call, after..u64::MAX),
+            )? {
                 Some(step) => {
                     transplant((records, step), (scratch, &System::real()), &name, flow).await
                 }

@@ -40,7 +40,7 @@ impl Owner {
 }
 
 impl Line {
-    /// The position of its last step. `None` also if that was erased with its thread, whose name then begins a new one.
+    /// The position of its last step. `None` also if its thread has ended, whose name then begins a new one.
     pub(crate) fn head(&self, records: &impl Records) -> Result<Option<u64>> {
         for step in self.owner.steps(records)?.rev() {
             let step = step?;

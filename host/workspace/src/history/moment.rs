@@ -9,6 +9,7 @@ use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery};
 use manes_policy::classifier::TOOLS;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// A call of an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,7 +115,19 @@ impl<'a, R: Records> FlowHistory<'a, R> {
     /// # Errors
     /// It was erased, or the ledger cannot be read.
     pub fn before(&self, name: &str, call: CallId) -> Result<Option<u64>> {
-        self.before_both(name, call, u64::MAX)
+        self.before_within(name, call, 0..u64::MAX)
+    }
+
+    /// The position of each step that a call in this flow has caused, with that call.
+    pub fn writes(&self, name: &str) -> impl Iterator<Item = (u64, CallId)> {
+        let flow = self.entries.first().and_then(|root| root.envelope.flow);
+        let own = self
+            .lines
+            .get(name)
+            .into_iter()
+            .flatten()
+            .filter(move |step| step.envelope.flow == flow);
+        own.filter_map(|step| Some((step.index, CallId::of(&step.envelope)?)))
     }
 
     /// The last step that a call has made before a position, after its parent.
@@ -158,17 +171,26 @@ impl<'a, R: Records> FlowHistory<'a, R> {
 
     fn at_fork(&self, name: &str, fork: &Entry, latest: u64) -> Result<Option<u64>> {
         let call = CallId::of(&fork.envelope).ok_or(WorkspaceError::Malformed(fork.index))?;
-        self.before_both(
+        self.before_within(
             name,
             CallId {
                 number: call.number.min(latest),
                 ..call
             },
-            fork.index,
+            0..fork.index,
         )
     }
 
-    fn before_both(&self, name: &str, call: CallId, position: u64) -> Result<Option<u64>> {
+    /// Like [`Self::before`], for a moment that is known to lie between two positions.
+    ///
+    /// # Errors
+    /// The step was erased, or the ledger cannot be read.
+    pub fn before_within(
+        &self,
+        name: &str,
+        call: CallId,
+        known: Range<u64>,
+    ) -> Result<Option<u64>> {
         let event = self
             .of_attempt(call)
             .next()
@@ -188,15 +210,26 @@ impl<'a, R: Records> FlowHistory<'a, R> {
             .of_attempt(call)
             .find(is_reached)
             .map_or(u64::MAX, |entry| entry.index);
+        // A started call can end after later ones have begun.
+        let is_earlier = |made: CallId| {
+            made.number < call.number
+                && CallId {
+                    number: call.number,
+                    ..made
+                } == call
+        };
+        let own = self
+            .writes(name)
+            .filter(|(_, made)| is_earlier(*made))
+            .last();
         self.last_before(name, |step| {
-            let made = CallId::of(&step.envelope).filter(|made| made.activation == call.activation);
-            step.index > position
-                || match made {
-                    // A started call can end after later ones have begun.
-                    Some(made) if made.attempt == call.attempt => made.number >= call.number,
-                    Some(made) if made.attempt < call.attempt => self.is_reused_from(made, call),
-                    _ => step.index > reached,
-                }
+            match CallId::of(&step.envelope).filter(|made| made.activation == call.activation) {
+                _ if step.index > known.end => true,
+                _ if own.is_some_and(|(own, _)| step.index <= own) => false,
+                Some(made) if made.attempt == call.attempt => true,
+                Some(made) if made.attempt < call.attempt => self.is_reused_from(made, call),
+                _ => step.index > reached.max(known.start),
+            }
         })
     }
 

@@ -3,8 +3,8 @@
 use super::state::State;
 use super::step::{Step, is};
 use crate::error::WorkspaceError;
-use manes_format::ids::FlowId;
-use manes_format::record::WorkspacePart;
+use manes_format::ids::{FlowId, ThreadId};
+use manes_format::record::{Envelope, Record, RecordKind, WorkspacePart};
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, LedgerError, RecordQuery, Tag};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -75,4 +75,30 @@ pub fn threads(records: &impl Records) -> Result<Vec<(Option<String>, String)>, 
         threads.extend(step.thread.map(|thread| (step.user, thread)))
     })?;
     Ok(threads)
+}
+
+/// Steps without a body, which end the workspaces of a thread at once. Otherwise a new turn could build on files that are being erased.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn ends(
+    records: &impl Records,
+    thread: ThreadId,
+    time_ns: u64,
+) -> Result<Vec<Record>, LedgerError> {
+    let mut names = BTreeSet::new();
+    let steps = records.positions(&RecordQuery::Tagged(Tag::ThreadSteps(thread)))?;
+    records.each_at(&steps, |step| {
+        names.extend(step.body.and(step.envelope.provider.clone()))
+    })?;
+    let end = |name| Envelope {
+        status: Some(WorkspacePart::Step.number()),
+        thread: Some(thread),
+        provider: Some(name),
+        ..Envelope::new(RecordKind::Workspace, time_ns)
+    };
+    Ok(names
+        .into_iter()
+        .map(|name| Record::new(end(name), None, true))
+        .collect())
 }
