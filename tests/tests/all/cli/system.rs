@@ -79,3 +79,21 @@ fn an_old_python_is_named_and_a_newer_one_beside_it_is_used() {
             .contains("a.py")
     );
 }
+
+/// `None` if the test is skipped, because this machine cannot use bubblewrap.
+pub(crate) fn with_bubblewrap() -> Option<()> {
+    can_confine().then_some(())?;
+    let probe = std::process::Command::new("bwrap")
+        .args("--unshare-all --ro-bind / / --proc /proc curl --version".split(' '))
+        .output();
+    if !probe.is_ok_and(|ended| ended.status.success()) {
+        let need = "install bubblewrap and curl, and allow user namespaces";
+        assert!(
+            std::env::var_os("MANES_TEST_BUBBLEWRAP").is_none(),
+            "{need}"
+        );
+        manes_tests::skip(need);
+        return None;
+    }
+    Some(())
+}

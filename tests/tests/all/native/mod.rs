@@ -36,19 +36,7 @@ struct Project {
 impl Project {
     /// `None` if this machine cannot run it.
     fn new(source: &'static str) -> Option<Self> {
-        crate::cli::system::can_confine().then_some(())?;
-        let probe = std::process::Command::new("bwrap")
-            .args("--unshare-all --ro-bind / / --proc /proc curl --version".split(' '))
-            .output();
-        if !probe.is_ok_and(|ended| ended.status.success()) {
-            let need = "install bubblewrap and curl, and allow user namespaces";
-            assert!(
-                std::env::var_os("MANES_TEST_BUBBLEWRAP").is_none(),
-                "{need}"
-            );
-            manes_tests::skip(need);
-            return None;
-        }
+        crate::cli::system::with_bubblewrap()?;
         let project = Self {
             desk: Desk::new(""),
             source,
