@@ -10,7 +10,7 @@ mod langgraph;
 mod local;
 mod packing;
 mod resuming;
-mod retention;
+pub(crate) mod retention;
 mod roles;
 mod shop;
 mod sign_in;

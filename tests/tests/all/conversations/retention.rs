@@ -12,7 +12,7 @@ fn set(desk: &Desk, line: &str) {
     desk.write_manifest(&format!("{line}\n{manifest}"));
 }
 
-fn is_on_disk(desk: &Desk, text: &str) -> bool {
+pub(crate) fn is_on_disk(desk: &Desk, text: &str) -> bool {
     let grep = Cmd::program("grep").args(["-rlFs", "-Dskip", text]);
     !grep
         .args([desk.ledger(), desk.home().join("derived")])
