@@ -163,10 +163,11 @@ fn prepare_folder(desk: &Desk, work: &Path) -> (String, String) {
 }
 
 /// Pages whose commands run in order, in [`super::tutorial`].
-const PAGES_RUN_IN_ORDER: [&str; 17] = [
+const PAGES_RUN_IN_ORDER: [&str; 18] = [
     "docs/capabilities.md",
     "docs/components.md",
     "docs/workflows.md",
+    "examples/coder/README.md",
     "examples/refund/README.md",
     "examples/research/README.md",
     "examples/software-team/README.md",

@@ -297,6 +297,14 @@ fn teams_of_agents_do_what_their_pages_say() {
 }
 
 #[test]
+fn the_coder_fixes_the_test_as_its_page_shows() {
+    if crate::cli::system::with_bubblewrap().is_some() {
+        let files = ["checkout", "model.toml"];
+        run_page_in("coder", &files, "examples/coder/README.md");
+    }
+}
+
+#[test]
 fn a_person_approves_the_payment_as_the_pages_show_it() {
     let files = ["bank", "files", "model.toml"];
     run_page_in("desk", &files, "examples/desk/README.md");

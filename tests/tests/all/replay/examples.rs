@@ -43,11 +43,12 @@ fn with_own_components(manifest: &str, folder: &Path) -> String {
 fn every_example_replays_without_its_models_tools_and_files() {
     let folders = fs::read_dir(repository().join("examples")).expect("the examples");
     let folders = folders.map(|entry| entry.expect("a folder"));
-    // The other folders have no agents. The listed examples need other compilers or their application, and have their own tests.
+    // The other folders have no agents. The listed examples need other compilers, bubblewrap or their application, and have their own tests.
     let projects = folders.filter(|folder| {
         folder.path().join("manes.toml").exists()
             && ![
                 "analyst",
+                "coder",
                 "embed",
                 "hot-load",
                 "langgraph",
