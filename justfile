@@ -240,6 +240,10 @@ bench-outside: build setup-clients
     MANES_HOME=target/languages target/release/manes setup python
     MANES_HOME="$PWD/target/languages" target/clients/bin/python tests/outside/bench.py target/release/manes
 
+# Compare a command in a workspace of 10,000 and of 100,000 files with the same command in bash.
+bench-workspace: build
+    python3 tests/workspace/bench.py target/release/manes
+
 # Measure a ledger that several hosts share. This starts a NATS server on loopback.
 bench-nats: build fixtures
     target/release/bench --nats
