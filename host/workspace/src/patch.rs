@@ -7,6 +7,7 @@ mod ignored;
 mod names;
 mod reading;
 mod selection;
+mod tracked;
 
 pub(crate) use names::{is_git, listed};
 pub(crate) use reading::for_model;

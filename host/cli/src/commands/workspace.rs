@@ -13,6 +13,7 @@ use manes_server::{FlowWorkspace, RouteError};
 use manes_workspace::WorkspaceError;
 use manes_workspace::history::{CallId, State};
 use manes_workspace::patch::{Form, Patch};
+use manes_workspace::tree::WORKSPACE;
 use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 use std::path::Path;
 
@@ -113,6 +114,11 @@ fn diff(
         let mut out = BufWriter::new(io::stdout().lock());
         paths.try_for_each(|path| patch.write(path, Form::Bytes, &mut out))?;
         out.flush()?;
+        if !patch.files.is_empty() && !old.tree.contains_key(&Path::new(WORKSPACE).join(".git")) {
+            print_note!(
+                "if the template is a subfolder of a repository, git skips this patch, unless you run `git apply --directory=SUBFOLDER` at the top"
+            );
+        }
     }
     if patch.files.is_empty() && patch.left_out.is_empty() {
         print_note!("nothing has changed");

@@ -3,6 +3,7 @@
 use super::blob::Blob;
 use super::ignored::Ignored;
 use super::names::{is_git, listed, stands_for};
+use super::tracked::{INDEX, tracked};
 use crate::error::Result;
 use crate::history::State;
 use crate::tree::{Fate, Node, Tree, WORKSPACE};
@@ -13,6 +14,7 @@ use std::path::Path;
 
 const GIT: &str = "changes in the files of git itself";
 const IGNORED: &str = "new files that a .gitignore ignores";
+const UNTRACKED: &str = "changes in ignored files, which git could not restore";
 const EMPTY: &str = "empty folders that were added or removed";
 const PERMISSIONS: &str = "changes of permissions that git cannot express";
 const NAMES_BYTES: usize = 1000;
@@ -65,6 +67,7 @@ pub(super) fn select<'a>(
     only: &Path,
 ) -> Result<Selection<'a>> {
     let (mut selection, mut ignored) = (Selection::default(), Ignored::new(records, new));
+    let (mut was_ignored, tracked) = (Ignored::new(records, old), tracked(records, old)?);
     let mut paths = Vec::from_iter(old.tree.keys().chain(new.tree.keys()));
     paths.sort();
     paths.dedup();
@@ -81,7 +84,8 @@ pub(super) fn select<'a>(
         let (fate, has_permissions) = (Fate::of(was, node), has_other_permissions(was, node));
         let [was_empty, is_empty] = states.map(|state| is_empty_folder(&state.tree, whole));
         let is_empty_change = (is_empty && !was_empty) || (was_empty && node.is_none());
-        if fate.is_none() && !has_permissions && !is_empty_change {
+        // Even `git status` rewrites the index.
+        if (fate.is_none() && !has_permissions && !is_empty_change) || path == INDEX {
             continue;
         }
         let [before, after] = states.map(|state| Blob::new(records, state, path));
@@ -97,6 +101,13 @@ pub(super) fn select<'a>(
             && let Some(root) = ignored.root(path, is_empty)?.filter(is_unasked)
         {
             selection.leave_out(IGNORED, root);
+        } else if was.is_some()
+            && tracked
+                .as_ref()
+                .map_or(node.is_none(), |tracked| !tracked.contains(path))
+            && let Some(root) = was_ignored.root(path, was_empty)?.filter(is_unasked)
+        {
+            selection.leave_out(UNTRACKED, root);
         } else {
             if is_empty_change {
                 selection.leave_out(EMPTY, path);

@@ -345,3 +345,27 @@ fn attachments_of_any_type_arrive_without_using_up_a_budget() {
         assert!(!request.contains("base64"));
     }
 }
+
+#[test]
+fn a_patch_spares_the_files_that_git_could_not_restore() {
+    let Some(coder) = Coder::new("") else { return };
+    let prepare = "cd checkout; echo '*.db' > .gitignore; echo x | tee own.db other.db tracked.db; git init -q; git add -f . ':!o*'";
+    crate::cli::cmd::Cmd::program("sh")
+        .args(["-ec", prepare])
+        .inside(coder.desk.folder())
+        .ok();
+    let (flow, _) = coder.turn(
+        "",
+        json!(["git status; rm own.db; echo y | tee other.db tracked.db"]),
+    );
+    let diff = coder.manes(&format!("workspace diff {flow}")).ok();
+    assert_eq!(
+        diff.stderr,
+        "the patch leaves out changes in ignored files, which git could not restore: other.db, own.db\n"
+    );
+    assert!(
+        diff.stdout.starts_with("diff --git a/tracked.db"),
+        "{}",
+        diff.stdout
+    );
+}
