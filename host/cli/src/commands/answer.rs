@@ -179,12 +179,25 @@ fn show(reader: &LedgerReader, letter: &DeadLetter) -> anyhow::Result<CommandExi
             |origin| style.dim(&format!("in {}", render::plain(&origin))),
         );
         (
-            vec![render::plain(path), render::plain(&value.to_string())],
+            vec![
+                render::plain(path),
+                render::plain(
+                    &long_text(value).map_or_else(|| value.to_string(), |_| "see below".to_owned()),
+                ),
+            ],
             origin,
         )
     };
     for line in render::table("  ", [8, 12], arguments.iter().map(row)) {
         print_line!("    {line}");
+    }
+    for (path, value) in &arguments {
+        if let Some(text) = long_text(value) {
+            print_line!("    {}:", render::plain(path));
+            for line in render::lines(text).lines() {
+                print_line!("    │ {line}");
+            }
+        }
     }
     let attempt = query::gather_activation(reader, letter.activation)?;
     let flow = query::view(letter.flow, &attempt);
@@ -272,6 +285,11 @@ fn show_input(tool: &str, input: &InputView) {
     for line in render::table("  ", [8, 8], fields(input).map(row)) {
         print_line!("    {line}");
     }
+}
+
+/// A text such as a patch, which nobody could read in one line.
+fn long_text(value: &Json) -> Option<&str> {
+    value.as_str().filter(|text| text.lines().count() > 5)
 }
 
 /// The single values in the arguments, with their paths.
