@@ -21,7 +21,7 @@ pub struct WorkspaceSection {
     pub template: Option<PathBuf>,
     /// Who gets a copy: each `thread`, or each `flow`. A flow without a thread always gets its own.
     pub per: WorkspaceScope,
-    /// Folders that commands can read at their usual paths, and that are not recorded. The `bin` of each joins `PATH`.
+    /// Folders that commands can read at their usual paths, and that are not recorded. The `bin` or `.bin` of each joins `PATH`.
     #[schemars(extend("examples" = [["venv"]]))]
     pub read: Vec<PathBuf>,
     /// Files that are neither copied nor recorded, written as in `.gitignore`. They are lost when the sandbox ends. `__pycache__` is always among them.
@@ -30,7 +30,7 @@ pub struct WorkspaceSection {
     /// The addresses to which commands may open TCP connections, each as `HOST:PORT`.
     #[schemars(extend("examples" = [["packages.example.com:443"]]))]
     pub connect: Vec<String>,
-    /// Environment variables for commands. The model can read them.
+    /// Environment variables for commands. The model can read them. Only `$PATH` in `PATH` is expanded.
     #[schemars(extend("examples" = [{ "PYTHONPATH": "/workspace/src" }]))]
     pub env: BTreeMap<String, String>,
     /// The most sandboxes that run at once. A further one replaces the one that has been idle longest, or waits.
@@ -115,6 +115,20 @@ impl WorkspaceSection {
             if !(1..=max).contains(&value) {
                 return Err(("limits", format!("{key} must be from 1 to {max}")));
             }
+        }
+        let is_void = |pattern: &&String| {
+            pattern
+                .trim_start_matches('!')
+                .split('/')
+                .any(|name| [".", "..", "~"].contains(&name))
+        };
+        if let Some(pattern) = self.skip.iter().find(is_void) {
+            return Err((
+                "skip",
+                format!(
+                    "{pattern:?} matches nothing; write a name such as \"build\", or \"/build\" for the top of the workspace only"
+                ),
+            ));
         }
         for (name, value) in &self.env {
             if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {

@@ -71,7 +71,11 @@ pub fn attend(
         }
         let Order { action, room_bytes } = channel.receive()?;
         let is_read = matches!(action, Action::Read { .. });
-        let done = match action {
+        let written = match &action {
+            Action::Write { path, .. } | Action::Edit { path, .. } => Some(files::resolve(path)),
+            _ => None,
+        };
+        let mut done = match action {
             Action::Run { command, timeout_s } => {
                 tracker.distrust(&inside.mapped_files());
                 Done::Command(shell.run(inside, &command, timeout_s)?)
@@ -104,6 +108,12 @@ pub fn attend(
             _ if shell::is_disk_full() => Err(ScanError::Disk),
             _ => tracker.scan(roots.iter().copied(), &rules),
         };
+        if let (Some(Ok(file)), Done::File(Ok(text))) =
+            (written.map(std::fs::canonicalize), &mut done)
+            && !tracker.contains(&file)
+        {
+            *text += "; this file is skipped, so it is neither recorded nor a part of the patch";
+        }
         report(&mut channel, done, found)?;
     }
 }

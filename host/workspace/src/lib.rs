@@ -6,7 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `factory`, `tools`, `call`, `answer` | the source of tools, and one call from its arguments to its result |
-//! | `site`, `template` | what the workspaces of one section share |
+//! | `site`, `layout`, `template` | what the workspaces of one section share |
 //! | `seats`, `sandbox`, `wire` | the running sandboxes, and the host's end of each |
 //! | `attendant` | the first process of a sandbox. It alone touches the files, so every link resolves inside |
 //! | `patch`, `export` | the difference between two states, and the files of one in a folder |
@@ -20,6 +20,7 @@ mod error;
 mod export;
 mod factory;
 pub mod history;
+mod layout;
 pub mod patch;
 mod sandbox;
 mod scan;

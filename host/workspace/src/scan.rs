@@ -123,6 +123,10 @@ impl Tracker {
         );
     }
 
+    pub(crate) fn contains(&self, path: &Path) -> bool {
+        self.0.contains_key(path.as_os_str())
+    }
+
     /// Lets the next scan read these files whatever their times are.
     pub(crate) fn distrust(&mut self, inodes: &[u64]) {
         for known in self.0.values_mut().take_while(|_| !inodes.is_empty()) {

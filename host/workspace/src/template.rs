@@ -2,19 +2,22 @@
 
 use crate::error::{Result, WorkspaceError};
 use crate::history::{Line, Owner, Recorder, State, Step};
+use crate::layout::{readable, real};
 use crate::scan::{Found, Rules, ScanError, Tracker, skipping};
-use crate::tree::{Fate, WORKSPACE};
+use crate::tree::WORKSPACE;
 use crate::wire::mib;
 use ignore::gitignore::Gitignore;
 use manes_engine::provider::GrantedFolder;
 use manes_ledger::Ledger;
 use manes_manifest::{Manifest, WorkspaceSection};
-use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
+use manes_policy::grants::DirectoryGrant;
 use manes_system::System;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::Mutex;
+
+const CREDENTIALS: [&str; 2] = [".env", ".env.local"];
 
 pub(crate) struct Template {
     line: Line,
@@ -28,11 +31,6 @@ pub(crate) struct Template {
     last: Mutex<Option<(u64, Tracker)>>,
 }
 
-pub(crate) fn readable(folder: &Path) -> Result<DirectoryGrant, String> {
-    DirectoryGrant::new(folder.to_string_lossy(), "/", DirectoryAccess::Read)
-        .map_err(|why| why.to_string())
-}
-
 impl Template {
     pub(crate) fn new(
         manifest: &Manifest,
@@ -43,19 +41,27 @@ impl Template {
             .template
             .as_ref()
             .map(|folder| manifest.resolve(folder));
+        if folder
+            .as_ref()
+            .is_some_and(|folder| folder.join(".git").is_file())
+        {
+            tracing::warn!(target: "manes::manifest", "[workspace.{name}]: git will fail there, because the template is a worktree or a submodule; use a clone instead");
+        }
         let inside = |path: &PathBuf| {
-            Some(Path::new(WORKSPACE).join(path.strip_prefix(folder.as_ref()?).ok()?))
+            Some(
+                Path::new(WORKSPACE).join(
+                    real(manifest, path)
+                        .strip_prefix(real(manifest, folder.as_ref()?))
+                        .ok()?,
+                ),
+            )
         };
         Ok(Self {
             line: Line {
                 name: name.to_owned(),
                 owner: Owner::Template,
             },
-            mounted: section
-                .read
-                .iter()
-                .filter_map(|path| inside(&manifest.resolve(path)))
-                .collect(),
+            mounted: section.read.iter().filter_map(inside).collect(),
             folder: folder.as_deref().map(readable).transpose()?,
             project: manifest.folder.clone(),
             skip: skipping(&section.skip).map_err(|why| format!("`skip`: {why}"))?,
@@ -77,16 +83,6 @@ impl Template {
         let position = match parent {
             Some(position) if found.changes.is_empty() => position,
             _ => {
-                for (path, _) in found
-                    .fates
-                    .iter()
-                    .filter(|(path, fate)| path.ends_with(".env") && *fate != Fate::Removed)
-                {
-                    tracing::warn!(
-                        "[workspace.{}]: the ledger keeps {path:?} for good, and commands can read it; if it contains credentials, replace them, and add it to `skip`",
-                        self.line.name
-                    );
-                }
                 let mut recorder = Recorder::new(&**ledger, system, &self.line);
                 for chunk in found.chunks {
                     recorder.chunk(&chunk).await?;
@@ -120,6 +116,23 @@ impl Template {
         Ok((head, tracker))
     }
 
+    fn skips(&self, path: &Path, is_folder: bool) -> bool {
+        let verdict = self.skip.matched(path, is_folder);
+        if verdict.is_none() && !is_folder && CREDENTIALS.iter().any(|name| path.ends_with(name)) {
+            let (name, file) = (
+                &self.line.name,
+                path.strip_prefix(WORKSPACE).unwrap_or(path).display(),
+            );
+            tracing::warn!(target: "manes::manifest", "[workspace.{name}]: {file} is not copied, because the ledger would keep its credentials for good; add \"{file}\" to `skip`, or \"!{file}\" to copy it");
+            return true;
+        }
+        verdict.is_ignore()
+            || self
+                .mounted
+                .iter()
+                .any(|mounted| Some(&**mounted) == path.parent())
+    }
+
     fn scan(&self, tracker: &mut Tracker) -> Result<Found, String> {
         let open = |grant| {
             GrantedFolder::open(grant, &self.project)
@@ -131,10 +144,7 @@ impl Template {
             .map(|folder| crate::scan::open(folder.as_fd(), ".", rustix::fs::OFlags::DIRECTORY))
             .transpose()
             .map_err(|why| why.to_string())?;
-        let skips = |path: &Path, is_folder, _| {
-            self.skip.matched(path, is_folder).is_ignore()
-                || self.mounted.iter().any(|mounted| mounted == path)
-        };
+        let skips = |path: &Path, is_folder, _| self.skips(path, is_folder);
         let rules = Rules {
             skips: &skips,
             disk_bytes: mib(self.disk_mib),

@@ -5,18 +5,22 @@ use crate::wire::Done;
 use rustix::fs::{Mode, OFlags};
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const FILE_MIB_MAX: u64 = 64;
 /// The most text that one read returns.
 const TEXT_BYTES_MAX: usize = 32 << 10;
 
-/// Lets a tool work on the file that a model has named.
-pub(super) fn at(path: &str, work: impl FnOnce(&Path) -> io::Result<String>) -> Done {
-    let file = match path.strip_prefix("~/") {
+pub(super) fn resolve(path: &str) -> PathBuf {
+    match path.strip_prefix("~/") {
         Some(rest) => Path::new(manes_process::HOME).join(rest),
         None => Path::new(WORKSPACE).join(path),
-    };
+    }
+}
+
+/// Lets a tool work on the file that a model has named.
+pub(super) fn at(path: &str, work: impl FnOnce(&Path) -> io::Result<String>) -> Done {
+    let file = resolve(path);
     Done::File(work(&file).map_err(|why| format!("{}: {why}", file.display())))
 }
 
