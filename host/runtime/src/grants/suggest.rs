@@ -321,6 +321,7 @@ fn services(
             None if agents
                 .keys()
                 .any(|role| crate::manifest::skills_server(role) == name) => {}
+            None if format!("{name}/") == manes_policy::grants::PEOPLE => {}
             None if name == own::SERVER && outside.peek().is_some() => {}
             None if name == snippet::SERVER => {
                 let limits = manifest

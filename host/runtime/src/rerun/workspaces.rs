@@ -3,6 +3,7 @@
 
 use super::call::{Call, Kind};
 use super::recorded::{RecordedTurn, Taped};
+use crate::manifest::Manifest;
 use manes_ledger::Ledger;
 use manes_ledger::records::Records;
 use manes_system::System;
@@ -10,6 +11,8 @@ use manes_workspace::WorkspaceError;
 use manes_workspace::history::{CallId, FlowHistory, transplant};
 use std::collections::HashMap;
 use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 /// Asks for the files of a workspace before a recorded call, or else at the end of the turn.
@@ -35,6 +38,30 @@ pub(super) fn server(call: &Call) -> Option<&str> {
     matches!(call.kind, Kind::Read | Kind::Write).then_some(server)
 }
 
+/// True if a call names a folder of skills that was edited after this time. The record would hide what its scripts do now.
+fn uses_newer_skill(call: &Call, skills: &[PathBuf], time_ns: u64) -> bool {
+    let (arguments, time) = (
+        call.args.to_string(),
+        UNIX_EPOCH + Duration::from_nanos(time_ns),
+    );
+    let mut folders = skills.iter().flat_map(|folder| folder.canonicalize());
+    folders.any(|folder| arguments.contains(&*folder.to_string_lossy()) && is_newer(&folder, time))
+}
+
+fn is_newer(path: &Path, time: SystemTime) -> bool {
+    path.symlink_metadata().is_ok_and(|found| {
+        let mut content = found
+            .is_dir()
+            .then(|| path.read_dir())
+            .into_iter()
+            .flatten()
+            .flatten()
+            .flatten();
+        found.modified().is_ok_and(|modified| modified > time)
+            || content.any(|entry| is_newer(&entry.path(), time))
+    })
+}
+
 impl Workspaces {
     pub(super) fn new() -> (Self, mpsc::Receiver<Wish>) {
         let (wishes, receiver) = mpsc::channel(1);
@@ -51,7 +78,7 @@ impl Workspaces {
     pub(super) async fn recorded<'a>(
         &self,
         turn: &'a RecordedTurn,
-        name: &str,
+        (manifest, name): (&Manifest, &str),
         call: &Call,
     ) -> Result<Option<&'a Taped>, String> {
         let mut all = self.followed.lock().await;
@@ -70,7 +97,9 @@ impl Workspaces {
             .split_inclusive(|taped| taped.call.kind == Kind::Write)
             .nth(*followed)
             .unwrap_or_default();
-        if let Some(same) = next.iter().find(|taped| taped.call == *call) {
+        if let Some(same) = next.iter().find(|taped| taped.call == *call)
+            && !uses_newer_skill(call, &manifest.skills_in_workspace(name), turn.began.1)
+        {
             *followed += usize::from(call.kind == Kind::Write);
             return Ok(Some(same));
         }

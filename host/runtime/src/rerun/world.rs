@@ -275,7 +275,10 @@ impl World {
             && self.version.manifest.workspace.contains_key(name)
             && !self.stopped.initialized()
         {
-            let recorded = self.workspaces.recorded(&self.turn, name, &described).await;
+            let recorded = self
+                .workspaces
+                .recorded(&self.turn, (&self.version.manifest, name), &described)
+                .await;
             source = recorded.map_or_else(Source::Nowhere, |taped| {
                 taped.map_or(Source::Real, Source::Record)
             });

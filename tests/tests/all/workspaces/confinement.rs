@@ -95,6 +95,7 @@ fn a_section_that_cannot_be_confined_is_refused() {
         ("read = ['.']", "would give access to"),
         ("connect = ['nowhere']", "`connect`"),
         ("env = { A = 'secret:a' }", "cannot be a secret"),
+        ("skip = ['./.env']", "matches nothing"),
         ("limits.disk_mib = 0", "disk_mib must be"),
     ] {
         coder.edit_manifest(std::mem::replace(&mut last, line), line);
@@ -102,4 +103,43 @@ fn a_section_that_cannot_be_confined_is_refused() {
         assert!(refused.contains(reason), "{line}: {refused}");
     }
     assert!(coder.model.requests().is_empty());
+}
+
+#[test]
+fn each_spelling_of_a_readable_folder_means_the_same() {
+    let Some(coder) = Coder::new("read = ['data/../checkout/modules/']\nenv.PATH = '/own:$PATH'")
+    else {
+        return;
+    };
+    coder.write("checkout/modules/.bin/tool", "found");
+    coder.expect(
+        "",
+        &[
+            (
+                json!("IFS=:; set -- $PATH; echo $1 $(cat $2/tool)"),
+                "/own found",
+            ),
+            (json!("touch modules/new"), "Read-only"),
+            (json!(["diff", {}]), "Nothing has changed"),
+        ],
+    );
+}
+
+#[test]
+fn a_file_with_credentials_is_copied_only_on_request() {
+    let Some(coder) = Coder::new("skip = []") else {
+        return;
+    };
+    coder.write("checkout/.env", "canary42");
+    let ran = coder
+        .manes("run coder")
+        .arg(coder.plan(json!(["cat .env"])))
+        .ok();
+    assert!(ran.stderr.contains(".env is not copied"), "{}", ran.stderr);
+    assert!(!crate::conversations::retention::is_on_disk(
+        &coder.desk,
+        "canary42"
+    ));
+    coder.edit_manifest("[]", "['!.env']");
+    assert_eq!(coder.sh("", "cat .env"), "canary42");
 }

@@ -171,3 +171,22 @@ fn a_workflow_is_not_forked_between_the_changes_of_parallel_steps() {
     let refused = fork_first("beside").run().stderr;
     assert!(refused.contains("would lose or double"), "{refused}");
 }
+
+#[test]
+fn an_evaluation_runs_the_edited_script_of_a_skill() {
+    let Some(coder) = Coder::new("") else { return };
+    coder.edit_manifest("tools", "skills = ['skills']\ntools");
+    coder.write(
+        "skills/lint/SKILL.md",
+        "---\nname: lint\ndescription: Checks.\n---\nRun it.",
+    );
+    coder.write("skills/lint/it.sh", "echo old");
+    coder.sh(
+        "",
+        &format!("sh {:?}", coder.desk.folder().join("skills/lint/it.sh")),
+    );
+    assert_eq!(coder.manes("eval --since 1h").json()["same"], 1);
+    coder.write("skills/lint/it.sh", "echo new");
+    assert_eq!(coder.manes("eval --since 1h").json()["answered"], 1);
+    assert_eq!(printed(&coder.results()[0]), "new");
+}

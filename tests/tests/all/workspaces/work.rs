@@ -154,6 +154,10 @@ fn a_test_case_runs_commands_only_in_a_live_workspace() {
     coder.manes("test").ok();
     coder.write("cases/a.toml", case);
     assert_ne!(coder.manes("test").run().code, Some(0));
+    let stub = "[[call]]\nagent = 'show'\nfunction = 'manes:tools/tools#call'\nargs = '\"repo/run\", \"{}\"'\nfails = 'no'";
+    coder.write("cases/a.toml", &format!("live = ['repo']\n{case}{stub}"));
+    let mixed = coder.manes("test").run();
+    assert!((mixed.stdout + &mixed.stderr).contains("remove each [[call]] of repo/"));
 }
 
 #[test]
@@ -191,7 +195,13 @@ fn skipped_files_are_lost_but_no_branch_and_no_recorded_file() {
         "git init -qb build/fix; git commit -q --allow-empty -m first; mkdir build",
     );
     coder.edit_manifest("'build'", "'build', '*.txt'");
-    coder.sh("--thread t", "touch b.txt");
+    coder.expect(
+        "--thread t",
+        &[(
+            json!(["write", { "path": "b.txt", "text": "" }]),
+            "this file is skipped",
+        )],
+    );
     assert_eq!(
         coder.sh("--thread t", "echo *; git log --format=%s"),
         "a.txt\nfirst"

@@ -648,7 +648,17 @@ fn lines(
     }
     case.call
         .iter()
-        .map(|call| line(case, call, &functions))
+        .map(|call| {
+            let stub = line(case, call, &functions)?;
+            let tool = stub.args.iter().flatten().next().and_then(|tool| tool.as_str()?.split_once('/'));
+            match tool.filter(|_| stub.function.unversioned() == manes_policy::classifier::TOOLS) {
+                Some((name, _)) if manifest.workspace.contains_key(name) && case.live.iter().any(|live| live == name) => Err(case.error_at(
+                    &call.function,
+                    format!("the workspace {name} is live, and its files would not fit this recorded result; remove each [[call]] of {name}/"),
+                )),
+                _ => Ok(stub),
+            }
+        })
         .collect()
 }
 
