@@ -392,7 +392,8 @@ impl Host {
             hidden,
             prepared.script.is_some(),
         ));
-        let native = [&prepared.native[..], &own, &[workspaces.clone()]].concat();
+        let mut native = [&prepared.native[..], &own].concat();
+        native.push(workspaces.clone());
         let text = native.iter().find_map(|native| native.text()).cloned();
         let workers = WorkerSessions::new(context.clone(), wasm.fingerprint(), text, workers);
         let ended = Arc::new(AtomicBool::new(false));

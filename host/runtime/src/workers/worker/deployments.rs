@@ -277,7 +277,7 @@ impl Plan<'_> {
             system,
             providers,
         };
-        let claims = introspection::claims(&parts.component, &asker).await?;
+        let claims = Box::pin(introspection::claims(&parts.component, &asker)).await?;
         Ok(parts.capability((*body).clone(), leaf, claims))
     }
 
@@ -332,7 +332,7 @@ impl Plan<'_> {
         let manifest = self.manifest()?;
         if manifest.workspace.contains_key(name) {
             // As the leader, this host would run its commands.
-            manes_workspace::try_sandbox(manifest, name)
+            Box::pin(manes_workspace::try_sandbox(manifest, name))
                 .await
                 .map_err(|why| format!("[workspace.{name}]: {why}"))?;
             return Err(Refusal::Pinned(format!(
