@@ -25,7 +25,7 @@ enum Needs {
 }
 
 /// The beginning of each example, what it needs, and its exit code in the prepared folder.
-const EXAMPLES: [(&str, Needs, i32); 70] = [
+const EXAMPLES: [(&str, Needs, i32); 71] = [
     ("manes agents", Needs::Host, 0),
     ("manes answer 7c1e", Needs::Host, 2), // no question is open
     ("manes answer", Needs::Nothing, 0),
@@ -96,6 +96,7 @@ const EXAMPLES: [(&str, Needs, i32); 70] = [
     ("manes verify", Needs::Nothing, 0),
     ("manes wit add", Needs::Nothing, 0),
     ("manes wit write", Needs::Nothing, 0),
+    ("manes workspace", Needs::Nothing, 2), // the flow has used no workspace
 ];
 
 /// Fills the folder `work` with the files and flows that the examples name. Returns the ids of a
