@@ -1,7 +1,7 @@
 //! Hosts that are killed, and flows that are cancelled, during a command.
 
 use super::{Coder, printed};
-use crate::cli::cmd::until;
+use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::Up;
 use crate::models::mock::{Mock, Reply};
 use crate::shared::server::NatsServer;
@@ -41,7 +41,7 @@ impl Waiting {
 
     fn release(&self) {
         let id = until("the command", || self.process());
-        crate::cli::cmd::Cmd::program("kill").arg(id).ok();
+        Cmd::program("kill").arg(id).ok();
     }
 }
 
@@ -183,5 +183,55 @@ fn another_host_takes_over_with_the_recorded_files() {
             .get(2)
             .cloned())),
         "one\nwaited\n400000"
+    );
+}
+
+/// Kills its process at the sync with the number in `LAST_SYNC`. The written block then survives, and nobody has learnt of it.
+const DYING: &str = "#include <signal.h>\n#include <stdlib.h>\n\
+    int fdatasync(int file) { static int count; return ++count == atoi(getenv(\"LAST_SYNC\")) ? raise(SIGKILL) : 0; }";
+
+#[test]
+fn a_command_counts_once_after_a_kill_at_each_sync() {
+    let Some(coder) = Coder::new("[workflow.add]\nsteps = [{ do = 'repo/run' }]") else {
+        return;
+    };
+    let library = coder.desk.folder().join("dying.so");
+    Cmd::program("cc")
+        .args(["-shared", "-fPIC", "-xc", "-", "-o"])
+        .arg(&library)
+        .stdin(DYING)
+        .ok();
+    coder.sh("--thread t", "touch log");
+    let (mut lines, mut lost_outcomes) = (Vec::new(), 0);
+    for sync in (1..).map(|sync: u32| sync.to_string()) {
+        let command = json!({ "command": format!("echo {sync} >> log") });
+        let add = || {
+            coder
+                .manes(&format!("run --thread t --id {sync} add"))
+                .arg(command.to_string())
+        };
+        let dying = add()
+            .env("LD_PRELOAD", &library)
+            .env("LAST_SYNC", &sync)
+            .start()
+            .end("the host");
+        let last = coder
+            .manes("log --json --bodies")
+            .ok()
+            .json_lines()
+            .pop()
+            .unwrap();
+        lost_outcomes +=
+            u32::from(last["kind"] == "workspace" && last.to_string().contains("exit code"));
+        assert_eq!(add().ok().json()["exit_code"], 0);
+        lines.push(sync);
+        if dying.code.is_some() {
+            break;
+        }
+    }
+    assert_eq!(coder.sh("--thread t", "cat log"), lines.join("\n"));
+    assert!(
+        lost_outcomes > 0,
+        "no kill fell between a step and its outcome"
     );
 }
