@@ -29,6 +29,8 @@ ROWS = [
     ("a role, 150 users", ["role", "asyncio"], "150 2", ["cpu_ms_per_turn"]),
     ("a role, 1,500 users", ["role", "asyncio"], "1500 2", ["cpu_ms_per_turn", "first_word_p95_s"]),
     ("a graph, 100 tool steps", ["graph", "graph-memory"], "1 1 0 100", ["seconds", "cpu_ms_per_turn"]),
+    ("TypeScript on ai, 10 users", ["js-ai", "node-ai"], "10 3", TURN),
+    ("TypeScript on LangGraph.js, 10 users", ["js-streamed", "node"], "10 3", TURN),
     # With fewer turns, Node would spend most of its time in its compiler.
     ("TypeScript on ai, 100 users", ["js-ai", "node-ai"], "100 3", TURN),
     ("TypeScript on LangGraph.js, 100 users", ["js-streamed", "node"], "100 3", TURN),
