@@ -82,13 +82,12 @@ fn each_line_appears_once_after_seeded_kills_and_more_of_them_in_a_soak() {
         rotation()
     );
     up.terminate();
-    let log = coder.manes("log --kind outcome --bodies").ok().stdout;
-    println!(
-        "{} of {kills} kills interrupted a command",
-        log.lines()
-            .filter(|line| line.contains("manes:tools") && line.contains("unknown"))
-            .count()
-    );
+    let log = coder.manes("log --kind outcome --json").ok().json_lines();
+    let unknown = manes_format::record::CallStatus::Unknown.number();
+    let lost = log
+        .iter()
+        .filter(|call| call["provider"] == "tools" && call["status"] == unknown);
+    println!("{} of {kills} kills interrupted a command", lost.count());
     coder.manes("verify").ok();
 }
 
