@@ -31,7 +31,10 @@ pub(crate) struct Coder {
 }
 
 fn decide(request: &Request, plans: &[Value]) -> Reply {
-    let mut messages = request.body["messages"].as_array().unwrap().iter();
+    // `manes doctor` asks the server about itself.
+    let Some(mut messages) = request.body["messages"].as_array().map(|all| all.iter()) else {
+        return Reply::error(404, "unknown");
+    };
     let message = messages
         .rfind(|message| message["role"] == "user")
         .unwrap()
