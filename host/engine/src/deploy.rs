@@ -5,6 +5,7 @@
 //! contracts, grants, limits, config, names (not values) of environment variables, and the engine.
 
 use crate::content::http::{INCOMING_HANDLER, SERVE_SETTING};
+use crate::content::shares::{self, Undivided};
 use crate::interface::Interface;
 use crate::limits::{Limits, Renewed};
 use crate::provider::process::ProgramHost;
@@ -278,6 +279,17 @@ impl DeploymentBody {
     #[must_use]
     pub fn explicit_concurrency(&self) -> Option<u32> {
         (!self.waiting_is_free).then_some(self.concurrency)
+    }
+
+    /// The body with the limits of the manifest in the place of a partition's shares.
+    #[must_use]
+    pub fn undivided(mut self) -> Self {
+        if let Some(whole) = Undivided::in_settings(&self.config) {
+            self.config.remove(shares::SETTING);
+            self.grants.budgets = whole.budgets;
+            self.concurrency = whole.concurrency.unwrap_or(self.concurrency);
+        }
+        self
     }
 
     /// Returns the canonical encoding.

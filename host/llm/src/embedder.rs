@@ -4,7 +4,7 @@ use crate::breaker::Breaker;
 use crate::endpoint::Endpoint;
 use crate::model::{Retries, UNFIT};
 use crate::received::TOKEN_BYTES;
-use crate::setup::{LOCAL_CONCURRENCY, at, credentials, price};
+use crate::setup::{at, credentials, price};
 use manes_engine::provider::embedding::{EmbedError, Embedder};
 use manes_engine::provider::{BoxFuture, GuestContext};
 use manes_engine::scheduling::gate::Gate;
@@ -65,10 +65,7 @@ impl EmbeddingModel {
             .await
             .map_err(|why| at(name, &why))?;
         let patience = Duration::from_secs(section.timeout_s());
-        let most = section.concurrency.or(section
-            .uses
-            .starts_with("ollama/")
-            .then_some(LOCAL_CONCURRENCY));
+        let most = section.fixed_concurrency();
         Ok(Self {
             name: name.to_owned(),
             identity: section.embedding_identity(),

@@ -17,7 +17,8 @@ use manes_manifest::NativeCapabilities;
 use manes_manifest::SCRIPT;
 use manes_manifest::dotenv;
 use manes_manifest::{
-    CloudAuth, Manifest, ModelPrice, ModelSection, SecretSection, SecretValue, VariableValue,
+    CloudAuth, LOCAL_CONCURRENCY, Manifest, ModelPrice, ModelSection, SecretSection, SecretValue,
+    VariableValue,
 };
 use manes_policy::budget::Budgets;
 use manes_policy::classifier::{DEFAULT_MODEL, MODELS};
@@ -33,9 +34,6 @@ use std::time::Duration;
 const WIT: &str = include_str!("../../../wit/llm/llm.wit");
 /// `uses` for the built-in script.
 const BUILT_IN: &str = "script";
-
-/// The requests at once for a server that runs on one machine. It refuses none, and answers each more slowly.
-pub(crate) const LOCAL_CONCURRENCY: u32 = 4;
 
 /// Creates the models of each manifest that a host applies.
 #[derive(Debug, Default)]
@@ -144,12 +142,13 @@ impl ModelFactory {
                     .to_string()
                     .as_bytes(),
             );
-            let is_local =
-                !manifest.model.contains_key(&name) || section.uses.starts_with("ollama/");
-            let is_local = is_local && matches!(source, ModelSource::Endpoint(_));
-            let most = section
-                .concurrency
-                .or(is_local.then_some(LOCAL_CONCURRENCY));
+            let is_found =
+                !manifest.model.contains_key(&name) && matches!(source, ModelSource::Endpoint(_));
+            let partitions = manifest.partition.map_or(1, |partition| partition.count);
+            let most = match is_found {
+                true => Some((LOCAL_CONCURRENCY / partitions).max(1)),
+                false => section.fixed_concurrency(),
+            };
             let patience = Duration::from_secs(section.timeout_s());
             let model = Model {
                 settings: hashed,

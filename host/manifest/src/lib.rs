@@ -19,6 +19,7 @@ mod needs;
 mod openapi;
 mod order;
 mod outside;
+mod partition;
 mod place;
 mod program;
 mod project;
@@ -52,10 +53,11 @@ pub use confinement::ProgramDirectory;
 pub use documents::DocumentsSection;
 pub use manes_policy::did_you_mean;
 pub use memory::MemorySection;
-pub use model::{CloudAuth, ModelPrice, ModelSection};
+pub use model::{CloudAuth, LOCAL_CONCURRENCY, ModelPrice, ModelSection};
 pub use native::{EmbeddingModels, NativeCapabilities};
 pub use openapi::{ApiFiles, OpenApiSection};
 pub use outside::{OutsideSection, outside_name};
+pub use partition::Partition;
 pub use program::MODELS_SETTING;
 pub use program::native::{NativeSection, native_name};
 pub use program::setting::only_loading;
@@ -135,6 +137,10 @@ pub struct Manifest {
     /// `MANES_LEDGER` override it. The default is `.manes/ledger` in the manifest's folder.
     #[schemars(length(min = 1), extend("examples" = ["/var/lib/manes/hello"]))]
     pub ledger: Option<PathBuf>,
+    /// The number of [partitions](partitions.md) among which a service on NATS divides its users. It is fixed when the service is
+    /// created, and the default is 1. On a ledger in a folder, and in tests, the project runs undivided.
+    #[schemars(range(min = 1, max = partition::PARTITIONS_MAX), extend("examples" = [4]))]
+    pub partitions: Option<u32>,
     /// Whether the ledger [stores once](retention.md#the-size-of-conversations) what a conversation repeats. Manes 0.3 and its verifiers cannot read such
     /// a ledger, so the default is `false` for ledgers that 0.3 or an earlier version has created, and otherwise `true`. A host reads this key when it starts.
     pub packed: Option<bool>,
@@ -248,6 +254,12 @@ pub struct Manifest {
     /// The deployed project to which this manifest belongs. Its files and components replace those in `folder`.
     #[serde(skip)]
     pub stored: Option<Arc<Project>>,
+    /// The partition whose shares this manifest has. Only [`Manifest::for_partition`] sets it.
+    #[serde(skip)]
+    pub partition: Option<Partition>,
+    /// The manifest before it was divided.
+    #[serde(skip)]
+    whole: Option<Arc<Self>>,
     /// The original text.
     #[serde(skip)]
     text: String,
@@ -803,7 +815,8 @@ impl Manifest {
             .and_then(|()| self.check_documents())
             .and_then(|()| self.check_skills())
             .and_then(|()| self.check_workspaces())
-            .map_err(|(place, message)| (path(&place), message))
+            .map_err(|(place, message)| (path(&place), message))?;
+        self.check_partitions()
     }
 
     /// Checks the sections for models, servers and credentials.

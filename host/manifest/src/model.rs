@@ -17,6 +17,8 @@ const MAX_TOKENS_LEAST: u32 = 4096;
 const TIMEOUT_S_DEFAULT: u64 = 600;
 /// Default longest pause in a streamed answer, in seconds. Anthropic's SDK allows as much.
 const STALL_S_DEFAULT: u64 = 300;
+/// The requests at once for a server that runs on one machine. It refuses none, and answers each more slowly.
+pub const LOCAL_CONCURRENCY: u32 = 4;
 /// The values of `reasoning_effort`.
 const EFFORTS: [&str; 7] = ["none", "minimal", "low", "medium", "high", "xhigh", "max"];
 /// The fields of requests on which records and budgets rely, as JSON pointers.
@@ -193,6 +195,13 @@ impl ModelSection {
     pub fn embedding_identity(&self) -> Digest {
         let parts = json!([self.uses, self.url, sorted(&self.extra_body)]);
         Digest::of(parts.to_string().as_bytes())
+    }
+
+    /// The most requests at once, unless the host has to find that number itself.
+    #[must_use]
+    pub fn fixed_concurrency(&self) -> Option<u32> {
+        let is_local = self.uses.starts_with("ollama/");
+        self.concurrency.or(is_local.then_some(LOCAL_CONCURRENCY))
     }
 
     /// The lowest and the highest limit of an answer. The host never lowers a limit that the section sets.

@@ -74,7 +74,7 @@ pub(super) fn parsed(error: &toml::de::Error) -> String {
             true,
             Some((
                 key @ &("ledger" | "packed" | "retain" | "retain_threads" | "results"
-                | "cloudevents" | "budget" | "unstreamed" | "strict_rules"),
+                | "cloudevents" | "budget" | "unstreamed" | "strict_rules" | "partitions"),
                 _,
             )),
         ) => {

@@ -149,14 +149,15 @@ impl Manifest {
     /// The manifest of a stored project, in the place of this one.
     ///
     /// # Errors
-    /// It is not valid on this machine.
+    /// It is not valid on this machine, or has another number of partitions.
     pub fn with_project(&self, project: Arc<Project>) -> Result<Self, String> {
         let parsed = Self::parse(&project.manifest, &self.folder)?;
-        Ok(Self {
+        Self {
             file: self.file.clone(),
             stored: Some(project),
             ..parsed
-        })
+        }
+        .for_partition_of(self)
     }
 
     /// The text of a file in the stored project.

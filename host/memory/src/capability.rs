@@ -41,13 +41,15 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 /// The most entries in one answer.
 const ENTRIES_MAX: usize = 1_000;
 
-/// The memory as a capability of agents. With a `model`, it also searches by meaning.
+/// The memory as a capability of agents. With a `model`, it also searches by meaning. `is_divided` says that it belongs to one of
+/// several partitions.
 ///
 /// # Errors
 /// The contract of Manes cannot be read.
 pub fn capability(
     memory: Arc<Memory>,
     model: Option<Arc<dyn Embedder>>,
+    is_divided: bool,
 ) -> Result<NativeCapability, WitError> {
     let interfaces = NativeInterfaces::from(parse_wit(WIT)?);
     let meaning = model.map(|model| Arc::new(Meaning::new(model)));
@@ -57,6 +59,7 @@ pub fn capability(
         memory: memory.clone(),
         meaning: meaning.clone(),
         guest: guest.clone(),
+        is_divided,
     };
     // The ledger can delay a call, if another attempt commits its changes.
     let capability = NativeCapability::new(NAME, interfaces, create)
@@ -85,6 +88,7 @@ struct MemoryInstance {
     memory: Arc<Memory>,
     meaning: Option<Arc<Meaning>>,
     guest: GuestContext,
+    is_divided: bool,
 }
 
 /// Why a call returns an error.
@@ -443,7 +447,14 @@ impl MemoryInstance {
             Some(Value::U32(limit)) => *limit,
             _ => 0,
         };
+        let has_user = self.attempt().audience.user_name().is_some();
         let answer = match call.function.name.as_str() {
+            _ if self.is_divided && has_user && memory_keys::is_shared(text(0)) => {
+                Err(Refusal::Invalid(format!(
+                    "only events without a user can use {:?}, because each partition has its own memory; use a key below user/",
+                    text(0)
+                )))
+            }
             "get" => self.get(text(0)).await,
             "put" => self.change(text(0), Some(text(1)), version(2)).await,
             "append" => self.append(text(0), text(1)),

@@ -24,6 +24,7 @@ use manes_engine::abort::AbortReason;
 use manes_engine::attempt::{self, AttemptResult};
 use manes_engine::content::event::{Event, HISTORY};
 use manes_engine::content::pictures::{Picture, references};
+use manes_engine::content::shares::Undivided;
 use manes_engine::deploy::Deployment;
 use manes_engine::journal::{
     AttemptContext, ForkedCalls, Journal, MemoryChanges, RecordedPrefix, SharedState,
@@ -253,6 +254,7 @@ impl AttemptTask {
             deployment: deployment.leaf,
             generation: self.generation,
             budgets: deployment.budgets().clone(),
+            undivided: Undivided::in_settings(&deployment.config).map(Box::new),
             flow_events_max: deployment.limits.flow_events_max,
             call_kib: deployment.limits.call_kib,
             shared: self.shared.clone(),

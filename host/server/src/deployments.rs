@@ -71,7 +71,9 @@ pub(crate) async fn load(
 fn current_manifest(host: &Host) -> Result<Manifest, RouteError> {
     match &host.manifest().file {
         Some(file) => Manifest::read(file)
-            .map_err(|error| RouteError::new(ErrorCode::Refused, error.to_string())),
+            .map_err(|error| error.to_string())
+            .and_then(|read| read.for_partition_of(&host.manifest()))
+            .map_err(|why| RouteError::new(ErrorCode::Refused, why)),
         None => Ok(Manifest::clone(&host.manifest())),
     }
 }

@@ -16,6 +16,12 @@ pub fn user_segment(user: Option<&str>) -> String {
     }
 }
 
+/// True if a key or a rule, as agents write it, can mean the same entry for different users.
+#[must_use]
+pub fn is_shared(key: &str) -> bool {
+    !matches!(key.split_once('/'), Some(("user" | "thread" | "flow", _)))
+}
+
 /// Turns `user/…` into `users/USER/…`, and `thread/…` into `threads/USER/THREAD/…`. Returns `None` for other keys, and an error if the
 /// name is missing.
 #[must_use]

@@ -9,6 +9,7 @@ pub mod native;
 pub mod own;
 pub mod pictures;
 pub(crate) mod printed;
+pub mod shares;
 pub(crate) mod shown_request;
 pub mod snippet;
 pub mod thoughts;

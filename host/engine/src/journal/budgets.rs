@@ -67,10 +67,20 @@ impl AttemptContext {
                     *reserves_time,
                     &self.shared.slot,
                 )
-                .await;
+                .await
+                .map_err(|why| self.with_origin(why));
         };
         let _note = self.shared.slot.note(Wait::Budget);
-        leader.reserve(call, request).await
+        let reserved = leader.reserve(call, request).await;
+        reserved.map_err(|why| self.with_origin(why))
+    }
+
+    /// Explains the amount in a refusal, if it differs from the manifest.
+    fn with_origin(&self, why: String) -> String {
+        match self.undivided.as_ref().and_then(|whole| whole.origin(&why)) {
+            Some(origin) => format!("{why}; {origin}"),
+            None => why,
+        }
     }
 
     /// Checks whether budgets have room for a call, if the open calls cost nothing.
@@ -84,7 +94,11 @@ impl AttemptContext {
     ) -> Result<(), String> {
         match self.budget_leader() {
             Some(leader) => leader.check(choice, call.clone()).await,
-            None => self.shared.spending.check(&choice.of(&self.budgets), call),
+            None => self
+                .shared
+                .spending
+                .check(&choice.of(&self.budgets), call)
+                .map_err(|why| self.with_origin(why)),
         }
     }
 
@@ -137,7 +151,7 @@ impl AttemptContext {
             spending.with(|all| all.reserve(&self.budgets, &charge.charge, charge.amounts));
         reserved.map_err(|why| {
             self.shared.flow_events.release(events);
-            AbortReason::Budget(why)
+            AbortReason::Budget(self.with_origin(why))
         })
     }
 

@@ -3,6 +3,7 @@
 use super::memory::MemoryChanges;
 use crate::abort::AbortReason;
 use crate::content::event::Audience;
+use crate::content::shares::Undivided;
 use crate::journal::background::Background;
 use crate::journal::scope::CallScope;
 use crate::recorded::kept::Kept;
@@ -98,6 +99,8 @@ pub struct AttemptContext {
     pub root: Option<Arc<RootEvent>>,
     /// The budgets of the agent.
     pub budgets: Budgets,
+    /// The amounts in the manifest, if some budgets are the shares of a partition.
+    pub undivided: Option<Box<Undivided>>,
     /// The most events that the flow may have.
     pub flow_events_max: u64,
     /// The largest outcome of a call, in KiB.

@@ -13,7 +13,7 @@ pub const PROGRAM_SETTING: &str = "manes.program";
 /// The place of the store for an event with a user.
 const USER_STORE: &str = "user/store/";
 /// The place of the store that all events without a user share.
-const AGENT_STORE: &str = "agent/store/";
+pub(crate) const AGENT_STORE: &str = "agent/store/";
 
 /// What a program can keep for the next event of its thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -48,6 +48,7 @@ pub fn suggest(
     manifest: Option<&Manifest>,
     subject: &str,
 ) -> Result<SuggestedGrants, LedgerError> {
+    let manifest = manifest.map(Manifest::undivided);
     let mut agents: BTreeMap<String, AgentNeeds> = BTreeMap::new();
     let mut of_capabilities = BTreeSet::new();
     for ReplayedAttempt { attempt, calls } in replayed.attempts {
@@ -63,6 +64,7 @@ pub fn suggest(
             .deployment
             .as_ref()
             .and_then(DeploymentBody::of)
+            .map(DeploymentBody::undivided)
             .or(agent.body.take());
         let nothing = Grants::default();
         let granted = agent.body.as_ref().map_or(&nothing, |body| &body.grants);
@@ -202,6 +204,9 @@ fn manifest_text(
         .collect();
     if let Some(ledger) = manifest.and_then(|manifest| manifest.ledger.as_ref()) {
         text += &text::line("ledger", ledger);
+    }
+    if let Some(count) = manifest.and_then(|manifest| manifest.partitions) {
+        text += &text::line("partitions", &count);
     }
     text += &text::list("results", &results.into_iter().collect::<Vec<_>>());
     let bodies = || agents.values().filter_map(|agent| agent.body.as_ref());

@@ -91,8 +91,10 @@ impl Host {
                 .collect()
         };
         let digests = self.digests.clone();
-        let compared =
-            tokio::task::spawn_blocking(move || compare(&ours, &file, &loaded, &digests)).await;
+        let compared = tokio::task::spawn_blocking(move || {
+            compare(ours.undivided(), &file, &loaded, &digests)
+        })
+        .await;
         compared.unwrap_or_else(|_| Ok(ManifestDrift::default()))
     }
 }

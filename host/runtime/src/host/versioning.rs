@@ -168,9 +168,11 @@ impl Host {
             let old = self.project(&before.project)?;
             changes = self.project(&version.project)?.changes(&old);
             allows = match plan.manifest.with_project(old) {
-                Ok(old) => plan
-                    .manifest
-                    .widenings(&plan.catalog, &old, &registry.catalog),
+                Ok(old) => plan.manifest.undivided().widenings(
+                    &plan.catalog,
+                    old.undivided(),
+                    &registry.catalog,
+                ),
                 Err(why) => vec![format!(
                     "unknown, because version {} cannot be read: {why}",
                     before.number

@@ -1,6 +1,6 @@
 //! Gives the memory its embedding model.
 
-use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities};
+use crate::manifest::{EmbeddingModels, Manifest, NativeCapabilities, Partition};
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_memory::Memory;
 use std::collections::BTreeSet;
@@ -26,7 +26,8 @@ impl NativeCapabilities for MemoryFactory {
                 (Some(embedders), Some(name)) => Some(embedders.create(manifest, name).await?),
                 _ => None,
             };
-            let capability = manes_memory::capability(self.memory.clone(), model)
+            let is_divided = manifest.partition.is_some_and(Partition::is_divided);
+            let capability = manes_memory::capability(self.memory.clone(), model, is_divided)
                 .map_err(|error| error.to_string())?;
             Ok(vec![Arc::new(capability) as Arc<dyn ProviderFactory>])
         })

@@ -5,6 +5,7 @@ use crate::router::RouterSnapshot;
 use manes_api::{
     AgentView, AgentWithComponent, BudgetView, CapabilityWithComponent, DeploymentsView,
 };
+use manes_engine::content::shares::Undivided;
 use manes_engine::deploy::{self, ACTIVE, DeploymentBody, REMOVED};
 use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::Digest;
@@ -61,11 +62,14 @@ pub fn deployed_with(
             .flat_map(|body| body.providers.iter())
             .filter_map(provider)
             .collect();
+        let whole = body.and_then(|body| Undivided::in_settings(&body.config));
         let budgets = body.map(|body| &body.grants.budgets);
         let budgets = budgets.into_iter().flat_map(|budgets| {
             spending.with(|spending| {
                 let of_periods = spending.of_periods(budgets, &agent.name, now_ns);
-                of_periods.map(budget_view).collect::<Vec<_>>()
+                of_periods
+                    .map(|budget| budget_view(budget, whole.as_ref()))
+                    .collect::<Vec<_>>()
             })
         });
         AgentWithComponent {
@@ -117,13 +121,15 @@ fn waits_for(body: &DeploymentBody) -> Vec<String> {
 
 /// The lines of the manifest that grant something.
 fn grants(body: &DeploymentBody) -> Vec<String> {
-    let lines = text::lines(&body.grants);
+    let lines = text::lines(&body.clone().undivided().grants);
     lines.lines().map(str::to_owned).collect()
 }
 
-fn budget_view(budget: BudgetUse<'_>) -> BudgetView {
+fn budget_view(budget: BudgetUse<'_>, whole: Option<&Undivided>) -> BudgetView {
+    let share =
+        whole.map(|whole| format!(" (the share of one of {} partitions)", whole.partitions));
     BudgetView {
-        budget: budget.budget.to_string(),
+        budget: format!("{}{}", budget.budget, share.unwrap_or_default()),
         shared: budget.is_shared,
         used: budget.budget.amount_text(budget.used),
         percent: budget.budget.percent(budget.used),

@@ -148,6 +148,7 @@ impl RecordedTurn {
                 .deployment
                 .as_ref()
                 .and_then(DeploymentBody::of)
+                .map(DeploymentBody::undivided)
                 .ok_or(ERASED)?;
             turn.settings
                 .extend(deployment.providers.values().map(ToString::to_string));

@@ -33,7 +33,7 @@ pub(super) fn page() -> anyhow::Result<String> {
             &serde_json::json!({
                 "ledger": top["ledger"], "results": top["results"], "cloudevents": top["cloudevents"],
                 "budget": top["budget"], "unstreamed": top["unstreamed"], "retain": top["retain"],
-                "retain_threads": top["retain_threads"], "packed": top["packed"],
+                "retain_threads": top["retain_threads"], "packed": top["packed"], "partitions": top["partitions"],
                 "retry_for": top["retry_for"], "keep_alive": top["keep_alive"], "strict_rules": top["strict_rules"]
             }),
             &[]

@@ -120,6 +120,7 @@ impl Plan<'_> {
                 let read = match self.factory.recorded.project()? {
                     Some(project) => Manifest::at_place_of(file)
                         .with_project(project)
+                        .and_then(Manifest::for_worker)
                         .map_err(|_| "the deployed manifest is invalid on this machine".to_owned()),
                     None => Manifest::read_with_addresses(file)
                         .map_err(|_| format!("{} is missing or invalid", file.display())),
