@@ -146,7 +146,8 @@ impl Host {
             .content
             .extensions
             .insert(TURN.to_owned(), serde_json::json!(mark).to_string());
-        self.submit_restoring(submission, None, restored).await
+        self.submit_restoring(submission, None, restored, None)
+            .await
     }
 
     /// Cancels the open turns after a position, and waits for their ends.

@@ -525,6 +525,22 @@ impl Host {
         self.submit_for(submission, None).await
     }
 
+    /// Like [`Host::submit`], but returns as soon as the event has its position, so consecutive events share a block and keep their order.
+    /// The caller may acknowledge the event only when the returned number of records is [durable](Ledger::durable).
+    ///
+    /// # Errors
+    /// Like [`Host::submit`].
+    pub async fn submit_in_order(&self, mut submission: Submission) -> Result<u64, HostError> {
+        submission.content.extensions.remove(TURN);
+        let (placed, position) = oneshot::channel();
+        let submitted = self.submit_restoring(submission, None, BTreeMap::new(), Some(placed));
+        tokio::select! {
+            biased;
+            Ok(position) = position => Ok(position + 1),
+            receipt = submitted => Ok(receipt?.index + 1),
+        }
+    }
+
     /// The receipt of an event without a user that `submitter` has submitted under this id, whatever its content was.
     ///
     /// # Errors
@@ -552,7 +568,7 @@ impl Host {
         known: Option<UserId>,
     ) -> Result<SubmissionReceipt, HostError> {
         submission.content.extensions.remove(TURN);
-        self.submit_restoring(submission, known, BTreeMap::new())
+        self.submit_restoring(submission, known, BTreeMap::new(), None)
             .await
     }
 
@@ -562,6 +578,7 @@ impl Host {
         submission: Submission,
         known: Option<UserId>,
         restored: BTreeMap<String, MemoryChange>,
+        placed: Option<oneshot::Sender<u64>>,
     ) -> Result<SubmissionReceipt, HostError> {
         match self.check(&submission).await {
             // A repeated event needs no place in a queue.
@@ -603,7 +620,13 @@ impl Host {
                 content,
             };
             submissions
-                .record(&context, event.with_audience(&audience), restored, &id)
+                .record(
+                    &context,
+                    event.with_audience(&audience),
+                    restored,
+                    &id,
+                    placed,
+                )
                 .await
         });
         work.await.unwrap_or(Err(HostError::Stopped))

@@ -12,7 +12,10 @@ use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, oneshot};
+
+/// Number of records among which an event is sought that has just been appended. Others append at the same time.
+const NEIGHBORS_MAX: usize = 64;
 
 /// The key of a submitted event. Each user has their own ids, so an equal id never leads into the flow of another user.
 pub(crate) fn event_key(
@@ -37,7 +40,7 @@ impl PendingSubmissions {
     }
 
     /// Appends the event with the `restored` entries of the memory, unless it was submitted before. This must not be cancelled halfway, so
-    /// run it in its own task.
+    /// run it in its own task. `placed` gets the position of a new event, if that is known before the event is durable.
     ///
     /// # Errors
     /// The ledger failed, or a different event with this key is recorded. The conflict is recorded.
@@ -47,6 +50,7 @@ impl PendingSubmissions {
         event: Event,
         restored: BTreeMap<String, MemoryChange>,
         id: &str,
+        placed: Option<oneshot::Sender<u64>>,
     ) -> Result<SubmissionReceipt, HostError> {
         let pending = self.with(|pending| pending.entry(event.key).or_default().clone());
         let mut new = false;
@@ -57,7 +61,7 @@ impl PendingSubmissions {
                 }
                 let record = event.record(context.system.salt(), None);
                 let position = match restored.is_empty() {
-                    true => Some(context.ledger.append(vec![record]).await?.first),
+                    true => Some(append(&*context.ledger, record, event.key, placed).await?),
                     false => {
                         MemoryWriter::of(context)
                             .write_after(
@@ -90,6 +94,27 @@ impl PendingSubmissions {
             false => resolve_duplicate(context, &event, id, index?).await,
         }
     }
+}
+
+/// Appends the record of an event, and returns its position when it is durable.
+async fn append(
+    ledger: &dyn Ledger,
+    record: Record,
+    key: EventKey,
+    placed: Option<oneshot::Sender<u64>>,
+) -> Result<u64, LedgerError> {
+    let placed = placed.map(|placed| (placed, *ledger.ordered().borrow()));
+    let appended = ledger.append(vec![record]);
+    // A record without a position can still be refused, and a later one would then overtake it.
+    if let Some((placed, from)) = placed
+        && let Ok(entries) = ledger.read(from, NEIGHBORS_MAX)
+        && let Some(entry) = entries
+            .iter()
+            .find(|entry| entry.envelope.event == Some(key))
+    {
+        let _unheard = placed.send(entry.index);
+    }
+    Ok(appended.await?.first)
 }
 
 /// Returns the position of the event if it was submitted before. A submitted event is the first
