@@ -2,17 +2,17 @@
 
 mod answer;
 mod delayed;
+mod incoming;
 mod message;
 pub(crate) mod requests;
 
 use crate::cloud_events;
-use delayed::DelayedThreads;
-use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
+use incoming::receive;
+use manes_cluster::{OutgoingEvents, ServerError, SharedLedger};
 use manes_engine::content::event::Event;
-use manes_format::ids::{hash, hex};
 use manes_format::record::RecordKind;
-use manes_runtime::host::{Host, HostError, Submission};
-use message::{MessageEvent, PRINCIPAL};
+use manes_ledger::Ledger;
+use manes_runtime::host::Host;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -46,83 +46,9 @@ async fn repeat<F: Future<Output = Result<Infallible, ServerError>>>(
     }
 }
 
-/// Submits the messages of other programs as events.
-async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
-    let mut incoming = shared.incoming_events().await?;
-    let mut delayed = DelayedThreads::default();
-    loop {
-        submit(host, incoming.next().await?, &mut delayed).await;
-    }
-}
-
-async fn submit(host: &Host, event: IncomingEvent, delayed: &mut DelayedThreads) {
-    let content_type = event.content_type.clone();
-    let MessageEvent {
-        id,
-        thread,
-        content,
-    } = MessageEvent::read(
-        host,
-        &event.topic,
-        content_type,
-        &event.headers,
-        &event.data,
-    );
-    let submit = |id: &str, content| {
-        host.submit(Submission {
-            submitter: PRINCIPAL.to_owned(),
-            id: id.to_owned(),
-            topic: event.topic.clone(),
-            content,
-        })
-    };
-    if thread
-        .as_ref()
-        .is_some_and(|thread| !delayed.join(thread, &event.id))
-    {
-        return event.delay(RETRY).await;
-    }
-    let submitted = match id {
-        None => submit(&event.id, content).await,
-        Some(id) => {
-            match submit(&id, content.clone()).await {
-                // The sender has used an id for two different events, and neither may be lost.
-                Err(HostError::Conflict { .. }) => {
-                    let parts = [id.as_bytes(), event.topic.as_bytes(), &event.data];
-                    submit(&hex(&hash("cloudevent", &parts)), content).await
-                }
-                submitted => submitted,
-            }
-        }
-    };
-    match submitted {
-        Ok(_) => {}
-        // These messages can never become events.
-        Err(
-            error @ (HostError::Topic { .. }
-            | HostError::Name(_)
-            | HostError::EventSize { .. }
-            | HostError::Conflict { .. }),
-        ) => {
-            tracing::warn!(
-                topic = event.topic,
-                "discarding a message from NATS: {error}"
-            );
-        }
-        Err(error) => {
-            tracing::debug!(%error, "a message from NATS waits");
-            return event.delay(RETRY).await;
-        }
-    }
-    if let Some(thread) = &thread {
-        delayed.leave(thread);
-    }
-    event.confirm().await;
-}
-
 /// Publishes the events of the ledger, beginning with the first unpublished one.
 async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
-    let (outgoing, mut next) = shared.outgoing_events().await?;
+    let (mut outgoing, mut next) = shared.outgoing_events().await?;
     let ledger = host.ledger();
     let mut durable = ledger.durable();
     loop {
@@ -133,10 +59,28 @@ async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, Serve
             // The host is stopping.
             return std::future::pending().await;
         }
-        let entries = ledger.read_durable(next, WINDOW);
-        for entry in entries.map_err(ServerError::new)? {
+        let sent = send_batch(&**ledger, &mut outgoing, next).await?;
+        next = outgoing.finish_batch().await?.unwrap_or(sent);
+    }
+}
+
+/// Sends the events from the record `next` on, until the batch is full or no durable one is left. Returns the record after them.
+async fn send_batch(
+    ledger: &dyn Ledger,
+    outgoing: &mut OutgoingEvents,
+    mut next: u64,
+) -> Result<u64, ServerError> {
+    loop {
+        let entries = ledger
+            .read_durable(next, WINDOW)
+            .map_err(ServerError::new)?;
+        if entries.is_empty() {
+            return Ok(next);
+        }
+        for entry in entries {
+            next = entry.index + 1;
             if entry.envelope.kind() == RecordKind::Event
-                // The event may have been erased while the earlier ones were published.
+                // The event may have been erased while the earlier ones were sent.
                 && let Some(entry) = ledger.read(entry.index, 1).map_err(ServerError::new)?.pop()
                 && let Some(event) = entry
                     .body
@@ -146,10 +90,14 @@ async fn publish(shared: &SharedLedger, host: &Host) -> Result<Infallible, Serve
                 let id = event.key.to_string();
                 let message = cloud_events::write(&event).into_bytes();
                 outgoing
-                    .publish(entry.index, &id, &event.topic, message)
+                    .send(entry.index, &id, &event.topic, message)
                     .await?;
+                if outgoing.is_batch_full() {
+                    return Ok(next);
+                }
             }
-            next = entry.index + 1;
         }
+        // This task also receives messages and signals.
+        tokio::task::yield_now().await;
     }
 }

@@ -4,34 +4,37 @@
 //! event of the ledger is published on `manes.NAME.out.TOPIC`. Each direction has a stream of its own, so
 //! nothing is lost while no host leads.
 
+mod outgoing;
+
+pub use outgoing::OutgoingEvents;
+
 use crate::connect::{describe, stream_of};
 use crate::nats::NatsServer;
-use crate::server::{RECORD_HEADER, ServerError};
+use crate::server::ServerError;
 use async_nats::HeaderMap;
-use async_nats::jetstream::consumer::{AckPolicy, Consumer, pull};
-use async_nats::jetstream::message::PublishMessage;
-use async_nats::jetstream::stream::{
-    Config, DiscardPolicy, LastRawMessageErrorKind, RetentionPolicy, Stream,
-};
+use async_nats::jetstream::consumer::{AckPolicy, Consumer, FromConsumer as _, pull};
+use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};
 use async_nats::jetstream::{AckKind, Message};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// Time after which the server delivers a message again that no host has confirmed.
 const CONFIRM_MAX: Duration = Duration::from_secs(10);
-/// Size of the stream with the published events. The oldest ones are deleted first. The ledger keeps
-/// them.
-const PUBLISHED_BYTES_MAX: i64 = 1 << 30;
+/// Name of the consumer of the incoming messages.
+const CONSUMER: &str = "leader";
+const MISSED: &str = "a message was lost on its way, or went to another host";
 /// Upper bound for the size of a message's headers.
 pub(crate) const HEADERS_BYTES: usize = 1024;
 
-/// Messages of other programs that wait to become events.
+/// Messages of other programs that wait to become events. Each arrives for the first time after all earlier ones that
+/// are still unconfirmed.
 #[expect(missing_debug_implementations, reason = "the client's stream has none")]
 pub struct IncomingEvents {
     messages: pull::Stream,
+    /// The number of the last delivery. The server also counts repeated ones.
+    delivered: u64,
     /// The part of a subject before the topic.
     prefix: String,
 }
@@ -58,25 +61,18 @@ impl IncomingEvents {
             retention: RetentionPolicy::WorkQueue,
             ..settings(server, "in", &prefix)
         };
-        let stream = open(server, config).await?;
-        let consumer = pull::Config {
-            durable_name: Some("leader".to_owned()),
-            ack_policy: AckPolicy::Explicit,
-            ack_wait: CONFIRM_MAX,
-            ..pull::Config::default()
-        };
-        let consumer: Consumer<pull::Config> = stream
-            .get_or_create_consumer("leader", consumer)
-            .await
-            .map_err(|error| failed(&error))?;
-        let messages = consumer.messages().await.map_err(|error| failed(&error))?;
-        Ok(Self { messages, prefix })
+        let consumer = consumer_from_start(&open(server, config).await?).await?;
+        Ok(Self {
+            messages: consumer.messages().await.map_err(|error| failed(&error))?,
+            delivered: consumer.cached_info().delivered.consumer_sequence,
+            prefix,
+        })
     }
 
     /// Waits for the next message.
     ///
     /// # Errors
-    /// The server did not answer. Call this function again.
+    /// The server did not answer, or a message was lost on its way. Open the messages again.
     pub async fn next(&mut self) -> Result<IncomingEvent, ServerError> {
         let Some(message) = self.messages.next().await else {
             return Err(ServerError::new("the server has closed the connection"));
@@ -87,6 +83,10 @@ impl IncomingEvents {
             Some(headers.get(name)?.as_str().to_owned())
         };
         let info = message.info().map_err(|error| failed(&*error))?;
+        if info.consumer_sequence != self.delivered + 1 {
+            return Err(ServerError::new(MISSED));
+        }
+        self.delivered = info.consumer_sequence;
         // The sequence numbers begin again if the stream is created again.
         let time = info.published.unix_timestamp_nanos();
         let id = header("Nats-Msg-Id");
@@ -125,71 +125,39 @@ impl IncomingEvent {
     }
 }
 
-/// Publishes the events of the ledger for other programs.
-#[derive(Debug)]
-pub struct OutgoingEvents {
-    server: Arc<NatsServer>,
-    prefix: String,
-}
-
-impl OutgoingEvents {
-    /// Returns the publisher, and the number of the record from which it must continue.
-    pub(crate) async fn open(server: Arc<NatsServer>) -> Result<(Self, u64), ServerError> {
-        let prefix = server.subject("out.");
-        let config = Config {
-            discard: DiscardPolicy::Old,
-            max_bytes: PUBLISHED_BYTES_MAX,
-            ..settings(&server, "out", &prefix)
-        };
-        let stream = open(&server, config).await?;
-        // The message with the last sequence number may be erased.
-        let next = match stream
-            .get_last_raw_message_by_subject(&format!("{prefix}>"))
-            .await
-        {
-            Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => 0,
-            last => {
-                let last = last.map_err(|error| failed(&error))?;
-                let record = last.headers.get(RECORD_HEADER);
-                record
-                    .and_then(|record| record.as_str().parse::<u64>().ok())
-                    .map_or(0, |record| record + 1)
-            }
-        };
-        Ok((Self { server, prefix }, next))
+/// A consumer that begins with the first unconfirmed message.
+///
+/// The server would repeat what an earlier leader has received only after [`CONFIRM_MAX`], behind newer messages. A work queue
+/// contains exactly the unconfirmed messages, so a new consumer gets them at once and in order.
+async fn consumer_from_start(stream: &Stream) -> Result<Consumer<pull::Config>, ServerError> {
+    let config = pull::Config {
+        durable_name: Some(CONSUMER.to_owned()),
+        ack_policy: AckPolicy::Explicit,
+        ack_wait: CONFIRM_MAX,
+        ..pull::Config::default()
+    };
+    let consumer = stream.get_or_create_consumer(CONSUMER, config).await;
+    let consumer = consumer.map_err(|error| failed(&error))?;
+    let info = consumer.cached_info();
+    // An operator may have created another kind of stream, which would repeat or lose its messages.
+    let is_queue = stream.cached_info().config.retention == RetentionPolicy::WorkQueue;
+    if info.num_ack_pending == 0 || !is_queue {
+        return Ok(consumer);
     }
-
-    /// Publishes an event: the one in the record with this number. If the event was published a moment
-    /// ago, the server ignores the second message. An event that is too large for a message is skipped.
-    ///
-    /// # Errors
-    /// The server did not store the message.
-    pub async fn publish(
-        &self,
-        record: u64,
-        id: &str,
-        topic: &str,
-        event: Vec<u8>,
-    ) -> Result<(), ServerError> {
-        if event.len() + HEADERS_BYTES > self.server.client().max_payload() {
-            tracing::warn!(
-                record,
-                topic,
-                "the event is too large for a message on this server"
-            );
-            return Ok(());
-        }
-        let mut headers = HeaderMap::new();
-        headers.insert("Nats-Msg-Id", id);
-        headers.insert("Content-Type", "application/cloudevents+json");
-        headers.insert(RECORD_HEADER, record.to_string().as_str());
-        let message = PublishMessage::build()
-            .payload(event.into())
-            .headers(headers);
-        let subject = format!("{}{topic}", self.prefix);
-        let sent = self.server.context().send_publish(subject, message).await;
-        let stored = sent.map_err(|error| failed(&error))?.await;
-        stored.map(drop).map_err(|error| failed(&error))
+    let config = pull::Config::try_from_consumer_config(info.config.clone());
+    let config = config.map_err(|error| failed(&*error))?;
+    stream.delete_consumer(CONSUMER).await.map_err(|error| {
+        ServerError::new(format!(
+            "{}, or this user may not publish on $JS.API.CONSUMER.DELETE.{}.{CONSUMER}",
+            describe(&error),
+            info.stream_name
+        ))
+    })?;
+    let consumer = stream.create_consumer(config).await;
+    let consumer = consumer.map_err(|error| failed(&error))?;
+    match consumer.cached_info().num_ack_pending {
+        0 => Ok(consumer),
+        _ => Err(ServerError::new(MISSED)),
     }
 }
 

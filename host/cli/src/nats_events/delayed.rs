@@ -1,11 +1,12 @@
 //! Keeps the messages of a thread in order while the server has to deliver some of them again.
 
+use manes_cluster::ServerError;
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A message that has not come again for this long was removed from the server.
-const ABSENCE_MAX: Duration = Duration::from_secs(120);
+/// A message that has not come again for this long may have been removed from the server.
+const ABSENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The unconfirmed messages of each thread: their ids, and the times of their last deliveries. The server limits their number.
 #[derive(Debug, Default)]
@@ -13,15 +14,20 @@ pub(super) struct DelayedThreads(HashMap<String, VecDeque<(String, Instant)>>);
 
 impl DelayedThreads {
     /// Notes a delivery. Returns true if the message is the first one of its thread.
-    pub(super) fn join(&mut self, thread: &str, id: &str) -> bool {
+    ///
+    /// # Errors
+    /// The first one stays away. Only the server knows whether it still exists, so the deliveries must begin again.
+    pub(super) fn join(&mut self, thread: &str, id: &str) -> Result<bool, ServerError> {
         let now = Instant::now();
         let line = self.0.entry(thread.to_owned()).or_default();
         match line.iter_mut().find(|(known, _)| known == id) {
             Some((_, at)) => *at = now,
             None => line.push_back((id.to_owned(), now)),
         }
-        line.retain(|(_, at)| now - *at < ABSENCE_MAX);
-        line.front().is_some_and(|(first, _)| first == id)
+        match line.front() {
+            Some((first, at)) if now - *at < ABSENCE_MAX => Ok(first == id),
+            _ => Err(ServerError::new("a delayed message has not come again")),
+        }
     }
 
     /// Removes the first message of a thread.
@@ -42,10 +48,14 @@ mod tests {
     #[test]
     fn a_message_waits_only_for_earlier_ones_of_its_thread() {
         let mut delayed = DelayedThreads::default();
-        assert!(delayed.join("a", "1") && delayed.join("b", "2"));
-        assert!(!delayed.join("a", "3") && !delayed.join("a", "4") && delayed.join("a", "1"));
+        assert!(delayed.join("a", "1").unwrap() && delayed.join("b", "2").unwrap());
+        assert!(
+            !delayed.join("a", "3").unwrap()
+                && !delayed.join("a", "4").unwrap()
+                && delayed.join("a", "1").unwrap()
+        );
         delayed.leave("a");
-        assert!(!delayed.join("a", "4") && delayed.join("a", "3"));
+        assert!(!delayed.join("a", "4").unwrap() && delayed.join("a", "3").unwrap());
         ["a", "a", "b"]
             .into_iter()
             .for_each(|thread| delayed.leave(thread));

@@ -1,0 +1,176 @@
+//! Publishes the events of the ledger in batches, without gaps and in the order of their records.
+//!
+//! Each message names the sequence number that it must follow. If one is lost or refused, the server refuses the rest of its batch.
+//! So the last message of the stream always tells where to continue. Erasing relies on this order too.
+
+use super::{HEADERS_BYTES, failed, open, settings};
+use crate::nats::NatsServer;
+use crate::server::{RECORD_HEADER, ServerError};
+use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
+use async_nats::jetstream::message::PublishMessage;
+use async_nats::jetstream::stream::{Config, DiscardPolicy, LastRawMessageErrorKind, Stream};
+use std::sync::Arc;
+
+/// Size of the stream with the published events. The oldest ones are deleted first. The ledger keeps
+/// them.
+const PUBLISHED_BYTES_MAX: i64 = 1 << 30;
+const BATCH_EVENTS: usize = 256;
+/// The blocks of the ledger use the same connection, and must not wait long behind a batch.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// Publishes the events of the ledger for other programs. After an error, open it again.
+#[derive(Debug)]
+pub struct OutgoingEvents {
+    server: Arc<NatsServer>,
+    prefix: String,
+    /// The last sequence number of the stream before the batch.
+    last: u64,
+    /// The record of each sent event, and the server's answer.
+    batch: Vec<(u64, PublishAckFuture)>,
+    bytes: usize,
+    /// True if the server has stored the last message. Otherwise a batch has only one, because `last` may be out of date, and because
+    /// plain subscribers also get the messages that the stream refuses.
+    is_in_step: bool,
+}
+
+impl OutgoingEvents {
+    /// Returns the publisher, and the number of the record from which it must continue.
+    pub(crate) async fn open(server: Arc<NatsServer>) -> Result<(Self, u64), ServerError> {
+        let prefix = server.subject("out.");
+        let config = Config {
+            discard: DiscardPolicy::Old,
+            max_bytes: PUBLISHED_BYTES_MAX,
+            ..settings(&server, "out", &prefix)
+        };
+        let stream = open(&server, config).await?;
+        let next = first_unpublished(&stream, &prefix).await?;
+        let outgoing = Self {
+            server,
+            prefix,
+            last: stream.cached_info().state.last_sequence,
+            batch: Vec::new(),
+            bytes: 0,
+            is_in_step: false,
+        };
+        Ok((outgoing, next))
+    }
+
+    /// True if the batch must be [finished](Self::finish_batch) before the next event.
+    #[must_use]
+    pub const fn is_batch_full(&self) -> bool {
+        let events = if self.is_in_step { BATCH_EVENTS } else { 1 };
+        self.batch.len() >= events || self.bytes >= BATCH_BYTES
+    }
+
+    /// Sends the event in the record with this number, and does not wait for the server. An event that is too large for a message is skipped.
+    ///
+    /// # Errors
+    /// The client did not take the message.
+    pub async fn send(
+        &mut self,
+        record: u64,
+        id: &str,
+        topic: &str,
+        event: Vec<u8>,
+    ) -> Result<(), ServerError> {
+        if event.len() + HEADERS_BYTES > self.server.client().max_payload() {
+            tracing::warn!(
+                record,
+                topic,
+                "the event is too large for a message on this server"
+            );
+            return Ok(());
+        }
+        self.bytes += event.len();
+        let message = PublishMessage::build()
+            .payload(event.into())
+            .message_id(id)
+            .header("Content-Type", "application/cloudevents+json")
+            .header(RECORD_HEADER, record.to_string().as_str())
+            .expected_last_sequence(self.last + self.batch.len() as u64);
+        let subject = format!("{}{topic}", self.prefix);
+        let sent = self.server.context().send_publish(subject, message).await;
+        self.batch
+            .push((record, sent.map_err(|error| failed(&error))?));
+        Ok(())
+    }
+
+    /// Waits until the server has stored the sent events. If it returns a record, the events from there on must be sent again.
+    ///
+    /// # Errors
+    /// The server did not store a message.
+    pub async fn finish_batch(&mut self) -> Result<Option<u64>, ServerError> {
+        self.bytes = 0;
+        let mut batch = std::mem::take(&mut self.batch).into_iter();
+        while let Some((record, answer)) = batch.next() {
+            match answer.await {
+                // The server remembers an id for a while, also if its message is deleted. It refuses the rest of the batch.
+                Ok(stored) if stored.duplicate => {
+                    self.last = self.last.max(stored.sequence);
+                    self.is_in_step = false;
+                    return Ok(Some(record + 1));
+                }
+                Ok(stored) => (self.last, self.is_in_step) = (stored.sequence, true),
+                Err(error) => {
+                    if error.kind() == PublishErrorKind::WrongLastSequence {
+                        self.report_displaced(record, batch).await;
+                    }
+                    return Err(failed(&error));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// A foreign message in the middle of a batch takes the number of the event in the record `refused`, so later events fit again.
+    async fn report_displaced(
+        &self,
+        refused: u64,
+        rest: impl Iterator<Item = (u64, PublishAckFuture)>,
+    ) {
+        let mut records = vec![refused];
+        for (record, answer) in rest {
+            match answer.await {
+                Ok(_) if records.is_empty() => {}
+                Ok(_) => {
+                    tracing::error!(
+                        "another program has published on {}>, so its stream may lack the events of the records {records:?}; \
+                         allow only hosts to publish there",
+                        self.prefix
+                    );
+                    records.clear();
+                }
+                Err(error) if error.kind() == PublishErrorKind::WrongLastSequence => {
+                    records.push(record)
+                }
+                Err(_) => return,
+            }
+        }
+    }
+}
+
+/// The record after the last event in the stream.
+async fn first_unpublished(stream: &Stream, prefix: &str) -> Result<u64, ServerError> {
+    // The message with the last sequence number may be erased.
+    let subjects = format!("{prefix}>");
+    let mut found = stream.get_last_raw_message_by_subject(&subjects).await;
+    let mut sequence = found.as_ref().map_or(0, |last| last.sequence);
+    loop {
+        match found {
+            Ok(message) => {
+                let record = message.headers.get(RECORD_HEADER);
+                if let Some(record) = record.and_then(|record| record.as_str().parse::<u64>().ok())
+                {
+                    return Ok(record.saturating_add(1));
+                }
+            }
+            Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {}
+            Err(error) => return Err(failed(&error)),
+        }
+        if sequence <= stream.cached_info().state.first_sequence.max(1) {
+            return Ok(0);
+        }
+        sequence -= 1;
+        found = stream.get_raw_message(sequence).await;
+    }
+}
