@@ -9,6 +9,7 @@ mod capacity;
 mod conformance;
 mod credentials;
 mod erasing;
+mod events;
 mod faults;
 mod hosts;
 mod peers;
