@@ -11,7 +11,8 @@ use manes_cluster::{
 };
 use manes_format::ids::PublicKey;
 use manes_ledger::records::Records;
-use manes_ledger::{EmbeddedLedger, LedgerCopy};
+use manes_ledger::{DatabaseEraser, EmbeddedLedger, LedgerCopy};
+use manes_memory::StandbyMemory;
 use manes_runtime::router::RouterSnapshot;
 use manes_runtime::workers::Worker;
 use manes_server::Gateway;
@@ -150,6 +151,7 @@ struct StandbyNotes {
     stored: u64,
     /// The earliest time for the next snapshot.
     next_snapshot: Option<Instant>,
+    memory: StandbyMemory,
 }
 
 impl StandbyNotes {
@@ -283,6 +285,10 @@ impl StandbyObserver for StandbyNotes {
         !is_leaving || self.worker.as_ref().is_some_and(|worker| !worker.is_idle())
     }
 
+    fn eraser(&self) -> Option<DatabaseEraser> {
+        Some(StandbyMemory::erase)
+    }
+
     fn has_grown(&mut self, copy: &LedgerCopy) {
         self.history.note_use_of_copy();
         self.is_waiting = false;
@@ -290,6 +296,9 @@ impl StandbyObserver for StandbyNotes {
             print_note!("this host's copy of the ledger is complete");
         }
         self.read_deployments(copy);
+        if self.worker.is_some() {
+            self.memory.follow(copy);
+        }
         if copy.records() < self.stored + SNAPSHOT_RECORDS
             || Some(Instant::now()) < self.next_snapshot
         {

@@ -10,7 +10,7 @@ use crate::log::LeaderLog;
 use crate::server::{HostInfo, LeaderState, LedgerServer, Presence};
 use manes_format::ids::PublicKey;
 use manes_ledger::{
-    EmbeddedLedger, Ledger as _, LedgerCopy, LedgerError, OpenError, SharedLogError,
+    DatabaseEraser, EmbeddedLedger, Ledger as _, LedgerCopy, LedgerError, OpenError, SharedLogError,
 };
 use manes_system::System;
 use std::sync::Arc;
@@ -60,6 +60,10 @@ pub trait StandbyObserver {
     fn is_cut_off(&mut self, error: &ClusterError);
     /// The copy has new records.
     fn has_grown(&mut self, copy: &LedgerCopy);
+    /// What erases content from the databases that this observer derives from the copy.
+    fn eraser(&self) -> Option<DatabaseEraser> {
+        None
+    }
     /// The copy shows another leader or other enrolled keys.
     fn has_term(&mut self, _term: &Term) {}
     /// True if this host has a use for [`StandbyObserver::joins`].
@@ -275,9 +279,10 @@ impl Follower {
             true => self.join(host, observer, watch)?,
             false => self.synchronize()?,
         }
+        self.copy.set_eraser(observer.eraser());
+        watch.has_grown(&self, observer)?;
         let system = self.place.system.clone();
         let mut vacancy = Vacancy::new(&system);
-        watch.has_grown(&self, observer)?;
         if watch.presence.is_none() {
             watch.presence = Some(self.server.announce(host, false, watch.known.clone())?);
         }

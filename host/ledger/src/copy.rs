@@ -15,6 +15,7 @@ use crate::error::{LedgerError, OpenError};
 use crate::keystore::KeystoreError;
 use crate::opening;
 use crate::options::LedgerOptions;
+use crate::ranges::RecordRanges;
 use crate::records::Records;
 use crate::shared_log::{CommittedLog, NextBlock, SharedLog};
 use crate::stored_blocks::StoredBlocks;
@@ -39,7 +40,12 @@ pub struct LedgerCopy {
     writes_in_task: bool,
     /// The position from which on the copy may have erasures that it has not applied.
     unapplied: Option<u64>,
+    eraser: Option<DatabaseEraser>,
 }
+
+/// Removes the content of records from the derived databases, while the copy still has their bodies. If it returns false, the
+/// databases are deleted instead.
+pub type DatabaseEraser = fn(&LedgerCopy, &RecordRanges) -> bool;
 
 impl LedgerCopy {
     /// Opens the copy in `folder`, or begins one with `first_block`, the first block of the log. If
@@ -59,6 +65,7 @@ impl LedgerCopy {
         writer.chain.forget_past();
         Ok(Self {
             unapplied: Some(writer.store.applied_erasures()),
+            eraser: None,
             writer,
             writes_in_task: options.writes_in_task,
         })
@@ -177,10 +184,25 @@ impl LedgerCopy {
     /// The copy is damaged, or the disk has failed or is full. The next call finishes the work, also after a restart.
     pub fn apply_erasures(&mut self) -> Result<(), LedgerError> {
         if let Some(from) = self.unapplied {
-            self.writer.apply_erasures(from)?;
+            let erased = self.blocks().erased_since(from)?;
+            if !erased.is_empty() {
+                let keeps_databases = self.eraser.is_some_and(|erase| erase(self, &erased));
+                self.writer.apply_erasures(&erased, keeps_databases)?;
+            }
             self.unapplied = None;
         }
         Ok(())
+    }
+
+    /// True until [`LedgerCopy::apply_erasures`] has dealt with all erasures in the copy.
+    #[must_use]
+    pub const fn has_unapplied_erasures(&self) -> bool {
+        self.unapplied.is_some()
+    }
+
+    /// Lets the derived databases outlast later erasures. The earlier ones must have been applied, because they may be half done.
+    pub fn set_eraser(&mut self, eraser: Option<DatabaseEraser>) {
+        self.eraser = eraser.filter(|_| !self.has_unapplied_erasures());
     }
 
     /// The blocks of this copy, for a log that has lost them.

@@ -14,7 +14,7 @@ use crate::error::LedgerError;
 use crate::files::LedgerFiles;
 use crate::index::{BlockLocation, LocatedBlock};
 use crate::packing::Packer;
-use crate::ranges::erase_in;
+use crate::ranges::{RecordRanges, erase_in};
 use crate::scan::sealed;
 use crate::shared_log::{NextBlock, PendingCut};
 use crate::store::BlockStore;
@@ -83,12 +83,12 @@ impl LedgerWriter {
         self.tail.sync().map_err(|error| self.failed(error))
     }
 
-    /// Applies the erasures at position `from` or later to a copy, whose segments differ from those of the leader.
-    pub(super) fn apply_erasures(&mut self, from: u64) -> Result<(), LedgerError> {
-        let erased = StoredBlocks(&self.store).erased_since(from)?;
-        if erased.is_empty() {
-            return Ok(());
-        }
+    /// Applies erasures to a copy, whose segments differ from those of the leader.
+    pub(super) fn apply_erasures(
+        &mut self,
+        erased: &RecordRanges,
+        keeps_databases: bool,
+    ) -> Result<(), LedgerError> {
         self.tail.sync().map_err(|error| self.failed(error))?;
         for (segment, records) in (0..).zip(self.store.segments()) {
             if erased.overlaps(records)
@@ -105,9 +105,11 @@ impl LedgerWriter {
         }
         // These files may be older than this copy, which then does not use them.
         let derived = self.derived_files();
-        derived
-            .remove_databases()
-            .map_err(LedgerError::read(&derived.path("")))?;
+        if !keeps_databases {
+            derived
+                .remove_databases()
+                .map_err(LedgerError::read(&derived.path("")))?;
+        }
         self.store.erase_excerpts(&derived, erased.as_slice())?;
         self.store.note_applied_erasures();
         // The last block of the stored snapshot may have moved.

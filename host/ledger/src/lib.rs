@@ -74,7 +74,7 @@ pub use api::{
     KeyChange, Ledger, READ_BYTES_MAX, RecordQuery, RecordSink,
 };
 pub use backup::{Backup, backup, is_backup};
-pub use copy::LedgerCopy;
+pub use copy::{DatabaseEraser, LedgerCopy};
 pub use derived::DerivedFiles;
 pub use embedded::EmbeddedLedger;
 pub use erasing::remove_unnamed_blobs;

@@ -13,6 +13,7 @@ mod erase;
 mod keys;
 mod memory;
 mod search;
+mod standby;
 mod text;
 mod threads;
 mod user;
@@ -24,6 +25,7 @@ pub use entries::{Entries, MemoryEntry, MemoryError};
 pub use erase::{current_records, forget_flows};
 pub use keys::{BASELINES, NOTIFIED, ONCE, SCHEDULES, SCORES, TOKENS};
 pub use memory::{Memory, PreparedChanges};
+pub use standby::StandbyMemory;
 pub use threads::{StoredThread, ThreadPrefix};
 pub use user::User;
 

@@ -5,6 +5,7 @@ use super::{manes, manifest, run, two_machines};
 use crate::cli::cmd::{Cmd, until};
 use crate::cli::desk::{Desk, Up, component, repository};
 use serde_json::json;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 /// The files in these folders that have the canary.
@@ -22,6 +23,14 @@ fn canary_leaves(folders: &[PathBuf]) {
             with_canary(folder).is_empty().then_some(())
         });
     }
+}
+
+fn remembering() -> String {
+    format!(
+        "[agent.b]\ncomponent = {:?}\nsubscribe = [\"do\"]\npublish = [\"memory.*\"]\nmemory = [\"*\"]\n\
+         capabilities = [\"manes:schedule/schedules\"]\n",
+        component("remember")
+    )
 }
 
 /// The text of a page between `begin` and the end of its block of code.
@@ -49,12 +58,7 @@ fn three_of_the_oldest_servers_forget_a_user_and_keep_the_others() {
 fn forget_on_three_servers(version: NatsVersion) {
     let cluster = NatsCluster::of_version(version);
     let ledger = cluster.ledger("orders");
-    let remembering = format!(
-        "[agent.b]\ncomponent = {:?}\nsubscribe = [\"do\"]\npublish = [\"memory.*\"]\nmemory = [\"*\"]\n\
-         capabilities = [\"manes:schedule/schedules\"]\n",
-        component("remember")
-    );
-    let (first, leader, second) = two_machines(&ledger, &remembering);
+    let (first, leader, second) = two_machines(&ledger, &remembering());
     let command = |desk: &Desk, words: &str| manes(desk, &ledger).args(words.split(' '));
     let published = || {
         let info = cluster.nodes[0]
@@ -116,6 +120,66 @@ fn forget_on_three_servers(version: NatsVersion) {
     command(&first, "verify").ok();
     command(&first, "emit a.do []").ok();
     until("the next event", || (published() == Some(5)).then_some(()));
+}
+
+#[test]
+fn a_standby_keeps_its_memory_up_to_date_through_erasures() {
+    let server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let (first, leader, second) = two_machines(&ledger, &remembering());
+    let mut standby = manes(&second, &ledger).args(["up", "--json"]).start();
+    let command = |words: &str| manes(&first, &ledger).args(words.split(' '));
+    let text = manifest(&remembering()).replacen("results = [", "results = [\"memory.*\", ", 1);
+    first.write_manifest(&text);
+    command("apply").ok();
+    let put = |user: &str, key: &str, value: &str| {
+        let steps = json!([["put", key, value]]);
+        command(&format!("run do {steps} --user {user} --thread t")).ok();
+    };
+    // A standby applies changes in steps of many records.
+    let reaches_standby = || {
+        let reads = json!(vec![["get", "user/x"]; 500]);
+        until("the canary in the standby's memory", || {
+            command(&format!("run do {reads} --user bob")).ok();
+            let files = with_canary(&[second.home()]);
+            files
+                .lines()
+                .find(|file| file.ends_with("memory.sqlite"))
+                .map(PathBuf::from)
+        })
+    };
+    put("bob", "user/x", "replaced");
+    put("bob", "user/x", "kept");
+    for (user, key, erase) in [
+        ("canary42", "user/x", "forget canary42 --yes"),
+        ("bob", "flow/x", "compact --older-than 0s"),
+    ] {
+        put(user, key, "canary42");
+        let file = std::fs::File::open(reaches_standby()).unwrap();
+        command(erase).ok();
+        canary_leaves(&[second.home()]);
+        assert_eq!(
+            file.metadata().unwrap().nlink(),
+            1,
+            "{erase} needs no new file"
+        );
+    }
+
+    // The standby gets the removal of this entry only without its body.
+    put("eve", "thread/x", "canary42");
+    reaches_standby();
+    standby.signal("STOP");
+    first.write_manifest(&format!("retain_threads = \"1s\"\n{text}"));
+    command("apply").ok();
+    canary_leaves(&[first.home(), server.store()]);
+    standby.signal("CONT");
+    canary_leaves(&[second.home()]);
+
+    let entries = command("memory").json();
+    assert_eq!(entries[0]["value"], "\"kept\"");
+    leader.kill();
+    standby.line();
+    assert_eq!(manes(&second, &ledger).arg("memory").json(), entries);
 }
 
 #[test]
