@@ -2,13 +2,13 @@
 
 use manes_engine::content::event::{Event, EventContent, EventData};
 use manes_engine::content::turn::TurnMark;
-use manes_format::ids::Digest;
-use manes_ledger::{Ledger, LedgerError, RecordQuery};
-use manes_runtime::host::{HostError, SubmissionReceipt};
+use manes_format::ids::{Digest, UserId};
+use manes_ledger::{Ledger, LedgerError, RecordQuery, Tag};
+use manes_runtime::host::{Host, HostError, SubmissionReceipt};
 use serde_json::json;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::{OnceCell, SetOnce};
 use tokio::task::spawn_blocking;
@@ -17,6 +17,8 @@ use tokio::task::spawn_blocking;
 const REMEMBERED: Duration = Duration::from_secs(3600);
 /// The most requests that are remembered.
 const REQUESTS_MAX: usize = 50_000;
+/// The most requests of one user that are read for a single retry.
+const OF_USER_MAX: usize = 200;
 
 /// The recent requests that a retry could belong to.
 #[derive(Debug, Default)]
@@ -24,6 +26,8 @@ pub(crate) struct Requests {
     recent: Mutex<Recent>,
     /// Set when those of earlier hosts have been read.
     loaded: OnceCell<()>,
+    /// The length of the ledger at the first retry. `recent` has all later first tries.
+    known_from: OnceLock<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -85,19 +89,56 @@ impl Requests {
     pub(crate) async fn newest(
         &self,
         content: Digest,
-        ledger: &Arc<dyn Ledger>,
-        now_ns: u64,
+        user: Option<&str>,
+        host: &Host,
     ) -> Result<Option<FirstTry>, HostError> {
-        self.loaded
-            .get_or_try_init(|| self.load(ledger.clone(), now_ns))
-            .await?;
+        let (ledger, now_ns) = (host.ledger().clone(), host.now_ns());
+        let before = *self.known_from.get_or_init(|| *ledger.durable().borrow());
+        // Many clients retry after a takeover, and should not wait until the requests of all others are read.
+        let of_user = match user.filter(|_| !self.loaded.initialized()) {
+            Some(name) => {
+                let user = host
+                    .memory()
+                    .entries()
+                    .await?
+                    .user(name)?
+                    .map(|user| user.id());
+                let ledger = ledger.clone();
+                let found = spawn_blocking(move || recorded_of(&*ledger, user, before, now_ns));
+                found.await.map_err(|_| HostError::Stopped)??
+            }
+            None => None,
+        };
+        match of_user {
+            Some(found) => self.add_earlier(found),
+            None => {
+                *self
+                    .loaded
+                    .get_or_try_init(|| self.load(ledger, before, now_ns))
+                    .await?
+            }
+        }
         let found = self.recent().newest.get(&content).cloned();
         Ok(found.filter(|first| age(first.at_ns, now_ns) <= REMEMBERED))
     }
 
-    async fn load(&self, ledger: Arc<dyn Ledger>, now_ns: u64) -> Result<(), HostError> {
-        let found = spawn_blocking(move || recorded(&*ledger, now_ns)).await;
-        let found = found.map_err(|_| HostError::Stopped)??;
+    async fn load(
+        &self,
+        ledger: Arc<dyn Ledger>,
+        before: u64,
+        now_ns: u64,
+    ) -> Result<(), HostError> {
+        let roots = RecordQuery::Roots {
+            last: REQUESTS_MAX,
+            before,
+        };
+        let found =
+            spawn_blocking(move || recorded(&*ledger, ledger.positions(&roots)?, now_ns)).await;
+        self.add_earlier(found.map_err(|_| HostError::Stopped)??);
+        Ok(())
+    }
+
+    fn add_earlier(&self, found: Vec<RecordedRequest>) {
         let mut recent = self.recent();
         for (at_ns, content, receipt) in found {
             if let Entry::Vacant(unknown) = recent.newest.entry(content) {
@@ -106,19 +147,39 @@ impl Requests {
                 recent.order.push_front((at_ns, content));
             }
         }
-        Ok(())
     }
 }
 
-/// The time, the content and the receipt of the recent root events, the newest first.
+/// The time, the content and the receipt of a root event.
+type RecordedRequest = (u64, Digest, SubmissionReceipt);
+
+/// The recent root events of a user. `None` if they are too many.
+fn recorded_of(
+    ledger: &dyn Ledger,
+    user: Option<UserId>,
+    before: u64,
+    now_ns: u64,
+) -> Result<Option<Vec<RecordedRequest>>, LedgerError> {
+    let mut positions = match user {
+        Some(user) => ledger.positions(&RecordQuery::Tagged(Tag::Flows(user)))?,
+        None => Vec::new(),
+    };
+    positions.retain(|position| *position < before);
+    if let Some(&beyond) = positions.iter().nth_back(OF_USER_MAX)
+        && let Some(root) = ledger.read(beyond, 1)?.pop()
+        && age(root.envelope.time_ns, now_ns) <= REMEMBERED
+    {
+        return Ok(None);
+    }
+    recorded(ledger, positions, now_ns).map(Some)
+}
+
+/// The recent ones among these root events, the newest first.
 fn recorded(
     ledger: &dyn Ledger,
+    mut positions: Vec<u64>,
     now_ns: u64,
-) -> Result<Vec<(u64, Digest, SubmissionReceipt)>, LedgerError> {
-    let mut positions = ledger.positions(&RecordQuery::Roots {
-        last: REQUESTS_MAX,
-        before: u64::MAX,
-    })?;
+) -> Result<Vec<RecordedRequest>, LedgerError> {
     positions.sort_unstable();
     let mut found = Vec::new();
     for index in positions.into_iter().rev() {

@@ -9,6 +9,7 @@ use crate::events::{Checked, Submitted};
 use crate::recent_requests::{FirstTry, Outcome, age, digest};
 use crate::state::HostState;
 use http::HeaderMap;
+use manes_engine::content::event::USER;
 use manes_format::ids::Digest;
 use manes_ledger::RecordQuery;
 use manes_runtime::host::{HostError, SubmissionReceipt};
@@ -74,8 +75,9 @@ pub(super) async fn record(
 ) -> Result<Submitted, RouteError> {
     let sent = &event.submission;
     let content = digest(&sent.submitter, &sent.topic, &sent.content);
+    let user = sent.content.extensions.get(USER).map(String::as_str);
     if this.is_retry
-        && let Some(first) = flow_of(state, content, this).await?
+        && let Some(first) = flow_of(state, content, user, this).await?
     {
         let receipt = SubmissionReceipt {
             new: false,
@@ -110,11 +112,10 @@ pub(super) async fn record(
 async fn flow_of(
     state: &HostState,
     content: Digest,
+    user: Option<&str>,
     this: Try,
 ) -> Result<Option<SubmissionReceipt>, RouteError> {
-    let newest = state
-        .requests
-        .newest(content, state.host.ledger(), state.host.now_ns());
+    let newest = state.requests.newest(content, user, &state.host);
     let Some(first) = newest.await? else {
         return Ok(None);
     };
