@@ -10,7 +10,7 @@ use manes_api::{
     AgentWithComponent, ApplyReply, DeploymentsView, DriftReply, ErrorCode, LoadReply, LoadRequest,
     UnloadQuery, UnloadReply,
 };
-use manes_build::sources;
+use manes_build::{builder, sources};
 use manes_runtime::host::{ApplyOutcome, Host, HostError, LoadOutcome, ManifestDrift};
 use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
@@ -153,6 +153,9 @@ pub(crate) async fn apply(
     State(HostState { host, .. }): State<HostState>,
 ) -> Result<Json<ApplyReply>, RouteError> {
     let manifest = current_manifest(&host)?;
+    // The project may have its first role or workflow now.
+    builder::write_own_components(&manifest)
+        .map_err(|error| RouteError::new(ErrorCode::Unusable, format!("{error:#}")))?;
     let with_line = |error: HostError| match error::with_manifest_line(&manifest, &error) {
         Some(text) => RouteError::new(ErrorCode::Unusable, text),
         None => error.into(),
