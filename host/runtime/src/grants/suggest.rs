@@ -15,7 +15,7 @@ use manes_ledger::records::Records;
 use manes_policy::classifier::DEFAULT_MODEL;
 use manes_policy::grants::{Decision, Grants, MinimalGrants, Restriction, Rule};
 use manes_policy::topic::Pattern;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 /// An agent of the flow.
@@ -51,7 +51,9 @@ pub fn suggest(
     let manifest = manifest.map(Manifest::undivided);
     let mut agents: BTreeMap<String, AgentNeeds> = BTreeMap::new();
     let mut of_capabilities = BTreeSet::new();
+    let mut last_start = 0;
     for ReplayedAttempt { attempt, calls } in replayed.attempts {
+        last_start = attempt.start.index.max(last_start);
         let inner = attempt
             .calls
             .iter()
@@ -98,7 +100,10 @@ pub fn suggest(
                 .for_each(|name| agent.least.add_variable(name));
         }
     }
-    let capabilities = capabilities(records, &agents)?;
+    let recorded = query::deployments(records)?;
+    let capabilities = capabilities(&recorded, &agents);
+    let earlier = recorded.values().filter(|(index, _)| *index < last_start);
+    let latest = earlier.max_by_key(|(index, _)| index).map(|(_, body)| body);
     let complete = replayed.missing.is_empty();
     let warning = if complete {
         ""
@@ -106,7 +111,7 @@ pub fn suggest(
         "\n# Some calls could not be replayed, so grants may be missing."
     };
     let about = format!("# Minimal grants for {subject}.{warning}\n");
-    let mut text = manifest_text(&about, &agents, &capabilities, manifest);
+    let mut text = manifest_text(&about, &agents, &capabilities, latest, manifest);
     let denied = agents.iter().filter(|(_, agent)| !agent.denied.is_empty());
     let denied: BTreeMap<_, _> = denied
         .map(|(name, agent)| (name.clone(), agent.denied_lines()))
@@ -150,9 +155,9 @@ fn tool_servers(agents: &BTreeMap<String, AgentNeeds>) -> BTreeSet<String> {
 
 /// The capabilities that the agents called, also as tools, and the capabilities that those depend on.
 fn capabilities(
-    records: &impl Records,
+    recorded: &HashMap<Digest, (u64, DeploymentBody)>,
     agents: &BTreeMap<String, AgentNeeds>,
-) -> Result<Vec<DeploymentBody>, LedgerError> {
+) -> Vec<DeploymentBody> {
     let mut pending: Vec<Digest> = Vec::new();
     for AgentNeeds { least, body, .. } in agents.values() {
         let grants = least.grants();
@@ -163,7 +168,6 @@ fn capabilities(
                 .map(|(_, leaf)| *leaf),
         );
     }
-    let recorded = query::deployments(records)?;
     for server in tool_servers(agents) {
         let is_server = |body: &DeploymentBody| {
             body.role == "capability"
@@ -186,20 +190,22 @@ fn capabilities(
             *deployment = (*index, body);
         }
     }
-    Ok(latest.into_values().map(|(_, body)| body.clone()).collect())
+    latest.into_values().map(|(_, body)| body.clone()).collect()
 }
 
-/// The manifest as text.
+/// The manifest as text. `latest` is the deployment that has all results topics.
 fn manifest_text(
     about: &str,
     agents: &BTreeMap<String, AgentNeeds>,
     capabilities: &[DeploymentBody],
+    latest: Option<&DeploymentBody>,
     manifest: Option<&Manifest>,
 ) -> String {
     let mut text = about.to_owned();
     let results: BTreeSet<&Pattern> = agents
         .values()
         .filter_map(|agent| agent.body.as_ref())
+        .chain(latest)
         .flat_map(|body| &body.results)
         .collect();
     if let Some(ledger) = manifest.and_then(|manifest| manifest.ledger.as_ref()) {

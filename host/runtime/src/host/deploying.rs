@@ -3,7 +3,8 @@
 
 use super::dependencies::{DependencyGraph, GrantedComponent, resolve};
 use super::folder_grants;
-use super::registry::{DeploymentSettings, RecordedDeployment, Registry, body};
+use super::registry::{DeploymentSettings, RecordedDeployment, Registry, body, fingerprint};
+use super::results::ResultTopics;
 use super::{ApplyOutcome, Host, HostError};
 use crate::assembly::{self, Parts};
 use crate::manifest::{Manifest, RuleProblem};
@@ -19,6 +20,7 @@ use manes_engine::providers::{ComponentCapability, ToolCapability, check_toolbox
 use manes_engine::sandbox::component::CompiledComponent;
 use manes_format::ids::Digest;
 use manes_format::record::Record;
+use manes_ledger::Entry;
 use manes_native::Purpose;
 use manes_own::{Agent, Machine};
 use manes_policy::classifier::TOOLS;
@@ -56,6 +58,7 @@ pub(super) struct DeploymentPlan {
     pub(super) agents: Vec<Deployment>,
     /// The versions that begin or end to be active.
     pub(super) versions: Vec<(Version, bool)>,
+    results: ResultTopics,
     changes: Vec<DeploymentChange>,
 }
 
@@ -64,6 +67,7 @@ struct DeploymentChange {
     name: String,
     recorded: RecordedDeployment,
     record: Record,
+    ends_append: bool,
 }
 
 impl Host {
@@ -142,8 +146,11 @@ impl Host {
             .map(|(name, section)| (name.clone(), manifest.agent_grants(section)))
             .collect();
         let mut native = self.context.providers.capabilities.clone();
-        let agents = components.agents.values();
-        let imports = agents.flat_map(|component| component.foreign_imports());
+        let mut agents = Vec::from_iter(components.agents.values());
+        agents.dedup_by_key(|component| component.digest);
+        let imports = agents
+            .into_iter()
+            .flat_map(|component| component.foreign_imports());
         let of_capabilities = components
             .capabilities
             .values()
@@ -182,6 +189,7 @@ impl Host {
                 .cloned(),
         );
         let mut plan = DeploymentPlan {
+            results: ResultTopics::new(&manifest.results),
             manifest,
             components,
             dependencies,
@@ -214,6 +222,7 @@ impl Host {
         }
         Box::pin(self.review_rules(&mut plan)).await?;
         self.plan_removals(registry, &mut plan)?;
+        self.plan_appends(registry, &mut plan)?;
         Ok(plan)
     }
 
@@ -265,7 +274,7 @@ impl Host {
         );
         let status = plan.status(name);
         let body = registry.keep_engine(body, status);
-        let leaf = self.change(registry, plan, body.clone(), status);
+        let leaf = self.change(registry, plan, &body, status);
         if status == ACTIVE {
             let parts = Parts {
                 component: loaded,
@@ -329,7 +338,8 @@ impl Host {
                 .and_then(|()| assembly::native_host(agent, Some(machine), purpose))
                 .map_err(|why| HostError::Native(format!("[agent.{name}]: {why}")))?;
         let limits = section.limits_for(loaded.bytes);
-        let settings = DeploymentSettings::of_agent(section, limits, &manifest);
+        let results = plan.results.published_with(grants);
+        let settings = DeploymentSettings::of_agent(section, limits, results, &manifest);
         let body = body(
             AGENT,
             name,
@@ -340,7 +350,7 @@ impl Host {
             settings,
         );
         let status = plan.status(name);
-        let leaf = self.change(registry, plan, body.clone(), status);
+        let leaf = self.change(registry, plan, &body, status);
         let (providers, capabilities) = match &self.script {
             Some(script) => {
                 let missing: Vec<String> = loaded.foreign_imports().map(Interface::id).collect();
@@ -399,12 +409,68 @@ impl Host {
         let removed = deployed.filter(|(name, recorded)| !is_kept(name, recorded));
         let mut positions: Vec<u64> = removed.map(|(_, recorded)| recorded.index).collect();
         positions.sort_unstable();
-        for record in self.context.ledger.read_each(&positions)? {
-            if let Some(body) = DeploymentBody::of(&record) {
-                self.change(registry, plan, body, REMOVED);
+        let others = std::mem::take(&mut plan.changes);
+        for record in self.context.ledger.read_each(&positions)?.iter().rev() {
+            if let Some(body) = plan.body_of(record) {
+                self.change(registry, plan, &body, REMOVED);
+            }
+        }
+        // Removals come first: the same name may be deployed again in the other role.
+        plan.changes.extend(others);
+        Ok(())
+    }
+
+    /// Divides the changes into appends, and gives the last record of each all [results topics](super::results).
+    fn plan_appends(
+        &self,
+        registry: &Registry,
+        plan: &mut DeploymentPlan,
+    ) -> Result<(), HostError> {
+        // A topic that no agent can publish needs a record too.
+        if plan.changes.is_empty()
+            && registry.results != plan.manifest.results
+            && let Some(last) = plan
+                .agents
+                .last()
+                .and_then(|agent| registry.recorded.get(&agent.name))
+            && let Some(record) = self.context.ledger.read_each(&[last.index])?.pop()
+            && let Some(body) = plan.body_of(&record)
+        {
+            let leaf = self.add_change(plan, body, last.status, last.body);
+            if let Some(agent) = plan.agents.last_mut() {
+                agent.leaf = leaf;
+            }
+        }
+        let (count, mut bytes) = (plan.changes.len(), 0);
+        for (number, change) in (1..).zip(&mut plan.changes) {
+            let body = change
+                .record
+                .body
+                .as_ref()
+                .map(|(_, body)| &body[..])
+                .unwrap_or_default();
+            bytes += change.record.envelope.len() + body.len();
+            if bytes < TOGETHER_BYTES && number < count {
+                continue;
+            }
+            (change.ends_append, bytes) = (true, 0);
+            if let Some(mut body) = DeploymentBody::decode(body)
+                && body.results != plan.manifest.results
+            {
+                body.results.clone_from(&plan.manifest.results);
+                change.record = self.record_of(&body, change.recorded.status);
+                let planned = std::mem::replace(&mut change.recorded.leaf, change.record.leaf());
+                for agent in plan.agents.iter_mut().filter(|agent| agent.leaf == planned) {
+                    agent.leaf = change.recorded.leaf;
+                }
             }
         }
         Ok(())
+    }
+
+    fn record_of(&self, body: &DeploymentBody, status: u64) -> Record {
+        let system = &self.context.system;
+        body.record(status, system.clock.now_ns(), system.salt())
     }
 
     /// Returns the leaf hash of a deployment. If the ledger does not have this deployment as the
@@ -413,20 +479,29 @@ impl Host {
         &self,
         registry: &Registry,
         plan: &mut DeploymentPlan,
-        body: DeploymentBody,
+        body: &DeploymentBody,
         status: u64,
     ) -> Digest {
-        let digest = Digest::of(&body.encode());
-        if let Some(leaf) = registry.known(&body.name, status, &digest) {
-            return leaf;
-        }
-        let record = body.record(
-            status,
-            self.context.system.clock.now_ns(),
-            self.context.system.salt(),
-        );
-        let leaf = record.leaf();
+        let digest = fingerprint(body);
+        registry
+            .known(&body.name, status, &digest)
+            .unwrap_or_else(|| self.add_change(plan, body.clone(), status, digest))
+    }
+
+    fn add_change(
+        &self,
+        plan: &mut DeploymentPlan,
+        mut body: DeploymentBody,
+        status: u64,
+        digest: Digest,
+    ) -> Digest {
         let is_agent = body.role == AGENT;
+        if !is_agent {
+            // Others pin this record, so it cannot get the topics later.
+            body.results.clone_from(&plan.manifest.results);
+        }
+        let record = self.record_of(&body, status);
+        let leaf = record.leaf();
         let recorded = RecordedDeployment {
             status,
             is_agent,
@@ -435,16 +510,12 @@ impl Host {
             leaf,
             index: 0,
         };
-        let change = DeploymentChange {
+        plan.changes.push(DeploymentChange {
             name: body.name,
             recorded,
             record,
-        };
-        // Removals come first: the same name may be deployed again in the other role.
-        match status {
-            REMOVED => plan.changes.insert(0, change),
-            _ => plan.changes.push(change),
-        }
+            ends_append: false,
+        });
         leaf
     }
 
@@ -491,17 +562,12 @@ impl Host {
         while changes.peek().is_some() || versions.peek().is_some() {
             let mut records = Vec::new();
             let mut recorded = Vec::new();
-            let mut bytes = 0;
-            while let Some(change) = changes.next_if(|_| bytes < TOGETHER_BYTES) {
-                let DeploymentChange {
-                    name,
-                    recorded: deployment,
-                    record,
-                } = change;
-                bytes +=
-                    record.envelope.len() + record.body.as_ref().map_or(0, |(_, body)| body.len());
-                records.push(record);
-                recorded.push((name, deployment));
+            for change in changes.by_ref() {
+                records.push(change.record);
+                recorded.push((change.name, change.recorded));
+                if change.ends_append {
+                    break;
+                }
             }
             if changes.peek().is_none() {
                 records.extend(
@@ -528,6 +594,9 @@ impl Host {
                 }
             };
             is_first = false;
+            if !recorded.is_empty() {
+                registry.results.clone_from(&plan.manifest.results);
+            }
             let placed = (first..)
                 .zip(recorded)
                 .map(|(index, (name, recorded))| (name, RecordedDeployment { index, ..recorded }));
@@ -554,6 +623,13 @@ impl Host {
 }
 
 impl DeploymentPlan {
+    /// The body of an earlier record, with the results topics of this plan.
+    fn body_of(&self, record: &Entry) -> Option<DeploymentBody> {
+        let mut body = DeploymentBody::of(record)?;
+        body.results = self.results.published_with(&body.grants);
+        Some(body)
+    }
+
     /// Names, other than `name`, whose status changes from `from` to `to`.
     pub(super) fn changed(
         &self,
@@ -594,9 +670,10 @@ impl DeploymentPlan {
         };
         let kept = of(|status| status != REMOVED);
         // A name that is deployed again in the other role does not count as removed.
+        let again: BTreeSet<&String> = kept.iter().collect();
         let removed = of(|status| status == REMOVED)
             .into_iter()
-            .filter(|name| !kept.contains(name))
+            .filter(|name| !again.contains(name))
             .collect();
         ApplyOutcome {
             removed,

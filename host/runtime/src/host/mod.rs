@@ -19,6 +19,7 @@ mod operator;
 mod prepared;
 mod quality;
 mod registry;
+mod results;
 mod resumed;
 mod retry;
 mod rollback;

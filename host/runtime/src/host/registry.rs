@@ -2,6 +2,7 @@
 
 use super::HostError;
 use super::deploying::LoadedComponents;
+use super::results::ResultTopics;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest, Project};
 use crate::versions::Versions;
 use manes_engine::deploy::{self, ACTIVE, AGENT, AgentHosts, DeploymentBody};
@@ -12,7 +13,8 @@ use manes_engine::sandbox::component::CompiledComponent;
 use manes_engine::sandbox::engine::WasmEngine;
 use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
-use manes_ledger::{Ledger, RecordQuery};
+use manes_ledger::RecordQuery;
+use manes_ledger::records::Records;
 use manes_policy::grants::{Catalog, EffectClaims, Functions, Grants};
 use manes_policy::topic::Pattern;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -36,6 +38,8 @@ pub(super) struct Registry {
     pub(super) catalog: Catalog,
     /// The last deployment record of each name.
     pub(super) recorded: BTreeMap<String, RecordedDeployment>,
+    /// The results topics in the latest of these records.
+    pub(super) results: Vec<Pattern>,
     pub(super) versions: Versions,
     /// The files as they were when a host without a version read them.
     pub(super) project: Option<Project>,
@@ -47,6 +51,7 @@ pub(super) struct Registry {
 pub(super) struct RecordedDeployment {
     pub(super) status: u64,
     pub(super) is_agent: bool,
+    /// The [`fingerprint`] of the body, with only those results topics that its agent can publish.
     pub(super) body: Digest,
     /// The engine in the body, if the record is about a capability.
     pub(super) capability_engine: Option<Digest>,
@@ -56,25 +61,40 @@ pub(super) struct RecordedDeployment {
 
 impl Registry {
     /// Reads the recorded deployments from the ledger.
-    pub(super) fn read(ledger: &dyn Ledger) -> Result<Self, HostError> {
+    pub(super) fn read(ledger: &impl Records) -> Result<Self, HostError> {
         let mut registry = Self::default();
-        for entry in ledger.read_each(&ledger.positions(&RecordQuery::Deployments)?)? {
+        let mut last = HashMap::new();
+        ledger.each_at(&ledger.positions(&RecordQuery::Deployments)?, |entry| {
             registry.versions.learn(&entry);
             if let (RecordKind::Deployment, Some(name)) =
                 (entry.envelope.kind(), entry.envelope.agent.clone())
             {
-                let is_agent = entry.envelope.principal.as_deref() == Some(AGENT);
-                let capability = (!is_agent).then(|| DeploymentBody::of(&entry)).flatten();
-                let recorded = RecordedDeployment {
-                    status: entry.envelope.status.unwrap_or(ACTIVE),
-                    is_agent,
-                    capability_engine: capability.map(|body| body.engine),
-                    body: Digest::of(entry.body.as_deref().unwrap_or_default()),
-                    leaf: entry.leaf,
-                    index: entry.index,
-                };
-                registry.recorded.insert(name, recorded);
+                last.insert(name, entry);
             }
+        })?;
+        let mut last = Vec::from_iter(last);
+        last.sort_unstable_by_key(|(_, entry)| entry.index);
+        let mut topics = ResultTopics::default();
+        for (name, entry) in last {
+            let mut recorded = RecordedDeployment {
+                status: entry.envelope.status.unwrap_or(ACTIVE),
+                is_agent: entry.envelope.principal.as_deref() == Some(AGENT),
+                capability_engine: None,
+                body: Digest::default(),
+                leaf: entry.leaf,
+                index: entry.index,
+            };
+            if let Some(mut body) = DeploymentBody::of(&entry) {
+                recorded.capability_engine = (!recorded.is_agent).then_some(body.engine);
+                // Up to version 0.4.0, all records have the same long list.
+                if registry.results != body.results {
+                    topics = ResultTopics::new(&body.results);
+                }
+                registry.results =
+                    std::mem::replace(&mut body.results, topics.published_with(&body.grants));
+                recorded.body = fingerprint(&body);
+            }
+            registry.recorded.insert(name, recorded);
         }
         Ok(registry)
     }
@@ -99,11 +119,16 @@ impl Registry {
             engine,
             ..body.clone()
         };
-        match self.known(&kept.name, status, &Digest::of(&kept.encode())) {
+        match self.known(&kept.name, status, &fingerprint(&kept)) {
             Some(_) => kept,
             None => body,
         }
     }
+}
+
+/// Tells bodies apart. Each change needs this for all agents, and the canonical encoding takes much longer.
+pub(super) fn fingerprint(body: &DeploymentBody) -> Digest {
+    Digest::of(&serde_json::to_vec(body).unwrap_or_else(|_| body.encode()))
 }
 
 /// The parts of a manifest section that the body of a deployment record repeats.
@@ -125,6 +150,7 @@ impl DeploymentSettings {
     pub(super) fn of_agent(
         section: &AgentSection,
         limits: manes_engine::limits::Limits,
+        results: Vec<Pattern>,
         manifest: &Manifest,
     ) -> Self {
         Self {
@@ -137,7 +163,7 @@ impl DeploymentSettings {
             repeats: Vec::new(),
             retry_for_s: manifest.retry_for.map(|time| time.as_secs()),
             renewed: section.renewed,
-            results: manifest.results.clone(),
+            results,
             cloudevents: manifest.cloudevents.clone(),
         }
     }
@@ -153,7 +179,7 @@ impl DeploymentSettings {
             renewed: Renewed::default(),
             hosts: None,
             repeats: section.repeats.clone(),
-            results: manifest.results.clone(),
+            results: Vec::new(),
             cloudevents: manifest.cloudevents.clone(),
         }
     }

@@ -363,7 +363,7 @@ impl Host {
             providers,
             threads,
         };
-        let registry = Registry::read(&*context.ledger)?;
+        let registry = Registry::read(&context.ledger)?;
         let router::RouterHandle {
             commands,
             workers,

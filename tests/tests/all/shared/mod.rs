@@ -15,6 +15,7 @@ mod hosts;
 mod peers;
 mod requests;
 mod restore;
+mod results;
 pub(crate) mod server;
 mod versions;
 
