@@ -253,7 +253,7 @@ pub struct DeploymentBody {
     /// Tools of a capability that perform a call with the same key only once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<String>,
-    /// Topics whose events are results, for all agents of the manifest.
+    /// Topics whose events are results: at least those on which this agent can publish. The latest record of a ledger has all.
     #[serde(default)]
     pub results: Vec<Pattern>,
     /// The manifest's `cloudevents`, for a host that takes over.
@@ -327,17 +327,14 @@ impl DeploymentBody {
 /// Returns the interfaces and providers of a component, as a deployment record contains them.
 #[must_use]
 pub fn contracts(loaded: &CompiledComponent, capabilities: &Capabilities) -> Contracts {
+    let digests = || {
+        [&loaded.imports, &*loaded.exports]
+            .map(|all| all.iter().map(|(id, i)| (id.clone(), i.digest())).collect())
+    };
+    let [imports, exports] = loaded.contracts.get_or_init(digests).clone();
     Contracts {
-        imports: loaded
-            .imports
-            .iter()
-            .map(|(id, i)| (id.clone(), i.digest()))
-            .collect(),
-        exports: loaded
-            .exports
-            .iter()
-            .map(|(id, i)| (id.clone(), i.digest()))
-            .collect(),
+        imports,
+        exports,
         providers: capabilities
             .iter()
             .map(|(id, provider)| (id.clone(), provider.identity().version))

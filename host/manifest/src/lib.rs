@@ -88,10 +88,11 @@ use manes_policy::topic::Pattern;
 use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
+use toml::de::DeTable;
 
 /// The attempts of an agent without `concurrency` that run at the same time. Attempts that wait do not count.
 pub const CONCURRENCY_DEFAULT: u32 = 4;
@@ -572,8 +573,12 @@ impl AgentSection {
 
 /// Makes the answers to events on `topic` results.
 fn add_result(results: &mut Vec<Pattern>, topic: &str) {
-    let answer = format!("{topic}.done").parse();
-    results.extend(answer.ok().filter(|answer| !results.contains(answer)));
+    results.extend(format!("{topic}.done").parse::<Pattern>());
+}
+
+fn remove_repeated(results: &mut Vec<Pattern>) {
+    let mut seen = HashSet::new();
+    results.retain(|pattern| seen.insert(pattern.clone()));
 }
 
 const fn attempts_default() -> u64 {
@@ -682,9 +687,10 @@ impl Manifest {
         text.clone_into(&mut manifest.text);
         let listed = |(path, message): ([String; 3], String)| (Vec::from(path), message);
         let written: Option<toml::Value> = toml::from_str(text).ok();
+        let in_order = DeTable::parse_recoverable(text).0.into_inner();
         let added = manifest
-            .add_programs(written.as_ref())
-            .and_then(|()| manifest.add_roles(text))
+            .add_programs(written.as_ref(), &in_order)
+            .and_then(|()| manifest.add_roles(&in_order))
             .map_err(listed)
             .and_then(|()| manifest.add_workflows())
             .and_then(|()| manifest.add_toolboxes().map_err(listed))
@@ -693,7 +699,8 @@ impl Manifest {
             let path: Vec<&str> = path.iter().map(String::as_str).collect();
             place::at(text, &path, &message)
         })?;
-        manifest.order_extra_bodies();
+        remove_repeated(&mut manifest.results);
+        manifest.order_extra_bodies(&in_order);
         manifest.add_component_paths();
         manifest.add_renewals(written.as_ref());
         manifest.add_user_secrets();
@@ -921,6 +928,7 @@ impl Manifest {
         {
             add_result(&mut self.results, topic.as_str());
         }
+        remove_repeated(&mut self.results);
         self.capability.extend(
             other
                 .capability_of(name)

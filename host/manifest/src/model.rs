@@ -168,12 +168,11 @@ fn sorted(fields: &Map<String, Json>) -> Json {
 }
 
 impl Manifest {
-    pub(super) fn order_extra_bodies(&mut self) {
-        let (written, _errors) = DeTable::parse_recoverable(&self.text);
+    pub(super) fn order_extra_bodies(&mut self, written: &DeTable<'_>) {
         for (name, section) in &mut self.model {
             order::restore(
                 &mut section.extra_body,
-                written.get_ref(),
+                written,
                 &["model", name, "extra_body"],
             );
         }

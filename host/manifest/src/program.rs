@@ -205,9 +205,9 @@ impl Manifest {
     pub(super) fn add_programs(
         &mut self,
         written: Option<&toml::Value>,
+        in_order: &DeTable<'_>,
     ) -> Result<(), ([String; 3], String)> {
         let is_taken = self.has_server(own::SERVER);
-        let (in_order, _errors) = DeTable::parse_recoverable(&self.text);
         for (name, agent) in &mut self.agent {
             let key = |key: &str| written?.get("agent")?.get(name)?.get(key);
             let memory = key("limits").and_then(|limits| limits.get("memory_mib"));
@@ -256,7 +256,7 @@ impl Manifest {
             let config_fields = config.as_mut().and_then(serde_json::Value::as_object_mut);
             for (key, fields) in [("input", agent.input.as_mut()), ("config", config_fields)] {
                 if let Some(fields) = fields {
-                    crate::order::restore(fields, in_order.get_ref(), &["agent", name, key]);
+                    crate::order::restore(fields, in_order, &["agent", name, key]);
                 }
             }
             let setting =

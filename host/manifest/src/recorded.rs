@@ -12,6 +12,7 @@ use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
 use manes_policy::grants::DirectoryGrant;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,10 +43,9 @@ impl Manifest {
             capability: BTreeMap::new(),
             ..self.clone()
         };
-        let last = deployed
-            .values()
-            .filter_map(|record| Some((record.index, DeploymentBody::of(record)?)));
-        if let Some((_, last)) = last.max_by_key(|(index, _)| *index) {
+        let mut newest_first: Vec<_> = deployed.values().collect();
+        newest_first.sort_unstable_by_key(|record| Reverse(record.index));
+        if let Some(last) = newest_first.into_iter().find_map(DeploymentBody::of) {
             manifest.results = last.results;
             manifest.cloudevents = last.cloudevents;
         }
@@ -53,6 +53,16 @@ impl Manifest {
             .values()
             .filter(|record| record.envelope.status != Some(REMOVED))
             .filter_map(DeploymentBody::of);
+        // Thousands of roles have the same file.
+        let mut digests = BTreeMap::new();
+        let mut is_file = |path: &Path, component: &Digest| {
+            let read = || {
+                std::fs::read(path)
+                    .ok()
+                    .map(|bytes| component_digest(&bytes))
+            };
+            *digests.entry(path.to_owned()).or_insert_with(read) == Some(*component)
+        };
         for mut body in in_force {
             self.use_own_folders(&mut body);
             let file = artifact(&body.component);
@@ -138,11 +148,6 @@ fn is_here(project: &Path, name: &str, grant: &DirectoryGrant) -> bool {
         );
     }
     exists
-}
-
-/// True if the file has the component with this digest.
-fn is_file(path: &Path, component: &Digest) -> bool {
-    std::fs::read(path).is_ok_and(|bytes| component_digest(&bytes) == *component)
 }
 
 fn agent(body: DeploymentBody, component: PathBuf) -> AgentSection {

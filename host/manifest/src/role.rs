@@ -199,19 +199,18 @@ fn order_as_written(shape: &mut AnswerShape, written: &DeValue<'_>) {
 }
 
 impl Manifest {
-    /// Adds the agents of the roles. Their answers are results, unless other agents subscribe to them. `text` is the
-    /// manifest as it was written.
+    /// Adds the agents of the roles. Their answers are results, unless other agents subscribe to them.
     ///
     /// # Errors
     /// The name of an invalid role, the key, and the reason.
-    pub(super) fn add_roles(&mut self, text: &str) -> Result<(), ([String; 3], String)> {
-        let written = DeTable::parse(text).map(|table| DeValue::Table(table.into_inner()));
+    pub(super) fn add_roles(&mut self, written: &DeTable<'_>) -> Result<(), ([String; 3], String)> {
         for (name, section) in &mut self.role {
-            let path = ["role", name, "answer"];
-            let written = written.as_ref().ok();
-            let written = written.and_then(|all| {
-                path.iter()
-                    .try_fold(all, |table, key| Some(table.get(*key)?.get_ref()))
+            let written = written.get("role").and_then(|roles| {
+                [name.as_str(), "answer"]
+                    .iter()
+                    .try_fold(roles.get_ref(), |table, key| {
+                        Some(table.get(*key)?.get_ref())
+                    })
             });
             if let (Some(shape), Some(written)) = (&mut section.answer, written) {
                 order_as_written(shape, written);

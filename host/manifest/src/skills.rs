@@ -34,7 +34,8 @@ impl Manifest {
     #[must_use]
     pub fn role_of_skills(&self, server: &str) -> Option<&str> {
         let role = server.strip_suffix(SERVER_ENDING)?;
-        self.roles_with_skills().find(|name| *name == role)
+        let (name, agent) = self.agent.get_key_value(role)?;
+        agent.config.contains_key(SETTING).then_some(name.as_str())
     }
 
     /// The entries in the `skills` of a role, as absolute paths.

@@ -70,10 +70,9 @@ pub(crate) struct Checked {
 impl Checked {
     pub(crate) async fn record(self, host: &Arc<Host>) -> Result<Submitted, RouteError> {
         let receipt = submit_turn(host, self.submission).await?;
-        let known = receipt.new.then(|| Subscriptions {
-            results: host.manifest().results.clone(),
-            routes: self.routes,
-        });
+        let known = receipt
+            .new
+            .then(|| Subscriptions::new(host.manifest(), self.routes));
         Ok(Submitted { receipt, known })
     }
 }

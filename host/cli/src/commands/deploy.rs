@@ -51,7 +51,7 @@ async fn finish(
 
 async fn send(host: &HostClient, manifest: &Manifest) -> anyhow::Result<VersionReply> {
     let _deploying = Progress::begin("deploying");
-    let mut components = BTreeMap::new();
+    let (mut components, mut uploaded) = (BTreeMap::new(), BTreeMap::new());
     for files in manifest.components() {
         if manifest
             .capability
@@ -60,12 +60,18 @@ async fn send(host: &HostClient, manifest: &Manifest) -> anyhow::Result<VersionR
         {
             continue;
         }
+        if let Some(&digest) = uploaded.get(files.component) {
+            components.insert(files.name.to_owned(), digest);
+            continue;
+        }
         let path = manifest.resolve(files.component);
         let bytes =
             std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
         // A program comes after its interpreter, and its digest names both.
         for artifact in program::artifacts(&bytes) {
-            components.insert(files.name.to_owned(), upload(host, &artifact).await?);
+            let digest = upload(host, &artifact).await?;
+            components.insert(files.name.to_owned(), digest);
+            uploaded.insert(files.component, digest);
         }
     }
     let project = manifest.project(components).map_err(usage)?;

@@ -18,7 +18,7 @@ use manes_format::program::ProgramParts;
 use manes_policy::function::{FunctionId, compatible};
 use manes_policy::host_package::HostPackage;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{Component, InstancePre, Linker};
 
@@ -46,6 +46,8 @@ pub struct CompiledComponent {
     pub imports: BTreeMap<String, Interface>,
     /// Exports by compatible name.
     pub exports: Arc<BTreeMap<String, Interface>>,
+    /// The digests of the imports and of the exports, once a deployment has needed them.
+    pub(crate) contracts: OnceLock<[BTreeMap<String, Digest>; 2]>,
     /// The exports as tools.
     pub functions: ExportedFunctions,
     /// The code, linked to the call path.
@@ -144,6 +146,7 @@ impl CompiledComponent {
             bytes: bytes.len(),
             imports,
             exports: Arc::new(exports),
+            contracts: OnceLock::new(),
             pre,
             agent,
             pool_share: engine::pool_share(&component),

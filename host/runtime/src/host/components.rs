@@ -84,6 +84,8 @@ impl Host {
             .components()
             .filter(|files| files.is_agent || wanted(files.name))
             .collect();
+        // Thousands of roles have the same file.
+        let mut read: HashMap<_, Arc<CompiledComponent>> = HashMap::new();
         for files in all {
             let (name, path) = (files.name, manifest.resolve(files.component));
             let role = if files.is_agent {
@@ -96,16 +98,23 @@ impl Host {
                 .stored
                 .as_ref()
                 .and_then(|project| project.components.get(name));
-            let loaded = self
-                .component(
-                    ComponentSource {
+            let key = (files.component, stored, files.is_agent);
+            let given = self
+                .cache
+                .with(|contents| contents.given.get(name).cloned());
+            let loaded = match given.or_else(|| read.get(&key).cloned()) {
+                Some(loaded) => loaded,
+                None => {
+                    let source = ComponentSource {
                         role,
                         name,
                         path: &path,
-                    },
-                    stored,
-                )
-                .await?;
+                    };
+                    let loaded = self.component(source, stored).await?;
+                    read.insert(key, loaded.clone());
+                    loaded
+                }
+            };
             components.put(role, name, loaded, folders);
         }
         Ok(components)
@@ -117,12 +126,6 @@ impl Host {
         source: ComponentSource<'_>,
         stored: Option<&Digest>,
     ) -> Result<Arc<CompiledComponent>, HostError> {
-        if let Some(given) = self
-            .cache
-            .with(|contents| contents.given.get(source.name).cloned())
-        {
-            return Ok(given);
-        }
         let missing = || {
             HostError::Native(format!(
                 "the ledger does not contain the component of {}",

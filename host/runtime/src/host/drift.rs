@@ -2,10 +2,11 @@
 //! only when a command asks for the differences.
 
 use super::Host;
+use super::loading::section;
 use crate::manifest::{AgentSection, CapabilitySection, Manifest, ManifestError};
 use manes_format::ids::Digest;
 use manes_format::program::component_digest;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
@@ -106,14 +107,6 @@ fn compare(
     digests: &FileDigests,
 ) -> Result<ManifestDrift, ManifestError> {
     let theirs = Manifest::read(file)?;
-    let names = |manifest: &Manifest| -> Vec<String> {
-        manifest
-            .agent
-            .keys()
-            .chain(manifest.capability.keys())
-            .cloned()
-            .collect()
-    };
     // A missing file is ignored: it is probably being built, and the next start reports it
     // otherwise.
     let is_older = |name: &str| {
@@ -125,8 +118,6 @@ fn compare(
             .zip(digest)
             .is_some_and(|(ours, theirs)| ours != theirs)
     };
-    let before = names(ours);
-    let now = names(&theirs);
     let is_edited = |path: &Path| {
         ours.stored_file(path)
             .is_some_and(|stored| theirs.read_file(path).is_ok_and(|text| text != stored))
@@ -169,11 +160,11 @@ fn compare(
     };
     behind.removed = loaded
         .keys()
-        .filter(|name| !now.contains(name))
+        .filter(|name| component(&theirs, name).is_none())
         .cloned()
         .collect();
-    for name in now {
-        if !before.contains(&name) {
+    for name in theirs.components().map(|files| files.name.to_owned()) {
+        if component(ours, &name).is_none() {
             behind.added.push(name);
         } else if !loaded.contains_key(&name) {
             // It was unloaded by a command. A later load uses the section as it is written then.
@@ -185,9 +176,7 @@ fn compare(
 }
 
 fn component(manifest: &Manifest, name: &str) -> Option<PathBuf> {
-    let mut files = manifest.components();
-    let files = files.find(|files| files.name == name);
-    files.map(|files| manifest.resolve(files.component))
+    section(manifest, name).map(|(_, file)| manifest.resolve(file))
 }
 
 /// True if two manifests differ in the section `name`. How the component is built does not count.
@@ -207,6 +196,6 @@ fn differ(ours: &Manifest, theirs: &Manifest, name: &str) -> bool {
     agent(ours) != agent(theirs) || capability(ours) != capability(theirs)
 }
 
-fn have_same_items<T: PartialEq>(one: &[T], other: &[T]) -> bool {
-    one.iter().all(|item| other.contains(item)) && other.iter().all(|item| one.contains(item))
+fn have_same_items<T: Ord>(one: &[T], other: &[T]) -> bool {
+    BTreeSet::from_iter(one) == BTreeSet::from_iter(other)
 }

@@ -9,7 +9,7 @@ use super::HostError;
 use crate::manifest::Manifest;
 use manes_engine::provider::{FolderLocation, GrantedFolder, GrantedFolders};
 use manes_policy::grants::{DirectoryAccess, DirectoryGrant};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -95,8 +95,10 @@ fn protected_paths(manifest: &Manifest, own: &ProtectedFolders) -> Vec<Protected
         .file
         .iter()
         .map(|path| ProtectedPath::new(path.clone(), "the manifest", true));
+    let mut seen = HashSet::new();
     let components = manifest
         .components()
+        .filter(|files| seen.insert(files.component))
         .map(|files| ProtectedPath::new(manifest.resolve(files.component), "a component", true));
     let mut all = manifest.components();
     let has_builds = all.any(|files| files.build.is_some() || files.source.is_some());

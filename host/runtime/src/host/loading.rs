@@ -237,7 +237,7 @@ impl LoadedComponents {
 }
 
 /// Returns the role and the component's path that the manifest declares for a name.
-fn section<'a>(manifest: &'a Manifest, name: &str) -> Option<(Role, &'a Path)> {
+pub(super) fn section<'a>(manifest: &'a Manifest, name: &str) -> Option<(Role, &'a Path)> {
     let agent = manifest
         .agent
         .get(name)

@@ -288,12 +288,7 @@ impl PreparedManifest {
                 name,
                 path: &path,
             };
-            let bytes = source.read()?;
-            let digest = component_digest(&bytes);
-            let loaded = match prepared.compiled.get(&digest) {
-                Some(compiled) => compiled.loaded.clone(),
-                None => source.compile(wasm, &bytes)?,
-            };
+            let loaded = prepared.load(wasm, source)?;
             source.fits(&loaded)?;
             let grants = manifest.grants(name).unwrap_or_default();
             check_imported(&GrantedComponent {
@@ -301,11 +296,37 @@ impl PreparedManifest {
                 loaded: &loaded,
                 grants: &grants,
             })?;
-            prepared.at.insert(path, digest);
-            prepared
-                .compiled
-                .insert(digest, ComponentWithBytes { loaded, bytes });
         }
         Ok(prepared)
+    }
+
+    /// Reads each file once, and compiles each content once.
+    fn load(
+        &mut self,
+        wasm: &WasmEngine,
+        source: ComponentSource<'_>,
+    ) -> Result<Arc<CompiledComponent>, HostError> {
+        if let Some(known) = self
+            .at
+            .get(source.path)
+            .and_then(|digest| self.compiled.get(digest))
+        {
+            return Ok(known.loaded.clone());
+        }
+        let bytes = source.read()?;
+        let digest = component_digest(&bytes);
+        let loaded = match self.compiled.get(&digest) {
+            Some(compiled) => compiled.loaded.clone(),
+            None => source.compile(wasm, &bytes)?,
+        };
+        self.at.insert(source.path.to_owned(), digest);
+        self.compiled.insert(
+            digest,
+            ComponentWithBytes {
+                loaded: loaded.clone(),
+                bytes,
+            },
+        );
+        Ok(loaded)
     }
 }

@@ -9,6 +9,7 @@ use manes_engine::providers::introspection::{self, Introspection};
 use manes_policy::budget::Budget;
 use manes_policy::grants::{Functions, Grants};
 use serde_json::Value as Json;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Host {
@@ -21,8 +22,8 @@ impl Host {
     /// Keeps the problems of a manifest that has become active, and logs the new ones.
     pub(super) fn report(&self, problems: &[RuleProblem]) {
         let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
-        let known = self.rule_problems.send_replace(problems.clone());
-        for problem in problems.iter().filter(|problem| !known.contains(problem)) {
+        let known = BTreeSet::from_iter(self.rule_problems.send_replace(problems.clone()));
+        for problem in problems.iter().filter(|problem| !known.contains(*problem)) {
             tracing::warn!(target: "manes::manifest", "{problem}");
         }
     }

@@ -7,15 +7,32 @@ use manes_format::record::Envelope;
 use manes_policy::topic::{Pattern, Topic};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
-/// Subscriptions of all agents, by name, at one position of the ledger.
+type Subscribed = BTreeMap<String, Vec<Pattern>>;
+
+/// Subscriptions of all agents, by name, at one position of the ledger. Clones share them, because each request takes one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(from = "Subscribed", into = "Subscribed")]
 pub struct Routes {
-    agents: BTreeMap<String, Vec<Pattern>>,
+    agents: Arc<Subscribed>,
     /// Created on demand after each change.
-    #[serde(skip)]
-    index: OnceLock<TopicIndex>,
+    index: Arc<OnceLock<TopicIndex>>,
+}
+
+impl From<Subscribed> for Routes {
+    fn from(agents: Subscribed) -> Self {
+        Self {
+            agents: Arc::new(agents),
+            index: Arc::default(),
+        }
+    }
+}
+
+impl From<Routes> for Subscribed {
+    fn from(routes: Routes) -> Self {
+        Arc::unwrap_or_clone(routes.agents)
+    }
 }
 
 /// Agents by topic. With this index, the cost of routing an event depends only on the number of its
@@ -29,7 +46,7 @@ struct TopicIndex {
 }
 
 impl TopicIndex {
-    fn new(agents: &BTreeMap<String, Vec<Pattern>>) -> Self {
+    fn new(agents: &Subscribed) -> Self {
         let mut index = Self::default();
         for (name, pattern) in agents
             .iter()
@@ -71,11 +88,12 @@ impl Routes {
     /// events, but events in its queue stay with its name.
     pub fn learn<'a>(&mut self, envelope: &'a Envelope, body: &DeploymentBody) -> Option<&'a str> {
         let name = envelope.agent.as_deref().filter(|_| body.role == "agent")?;
-        self.index.take();
+        self.index = Arc::default();
+        let agents = Arc::make_mut(&mut self.agents);
         if envelope.status == Some(REMOVED) {
-            self.agents.remove(name);
+            agents.remove(name);
         } else {
-            self.agents.insert(name.to_owned(), body.subscribe.clone());
+            agents.insert(name.to_owned(), body.subscribe.clone());
         }
         Some(name)
     }

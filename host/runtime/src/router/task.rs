@@ -46,6 +46,8 @@ struct Router {
     context: HostContext,
     state: RouterState,
     prepared: HashMap<Digest, Arc<Deployment>>,
+    /// The keys of `prepared`, by agent.
+    prepared_of: HashMap<String, Vec<Digest>>,
     /// Callers that wait for the end of a flow.
     waiters: HashMap<FlowId, Vec<FlowWaiter>>,
     ends: ActivationEnds,
@@ -190,6 +192,7 @@ pub async fn start(
         context,
         state,
         prepared: HashMap::new(),
+        prepared_of: HashMap::new(),
         waiters: HashMap::new(),
         ends: ActivationEnds::default(),
         open,
@@ -491,18 +494,25 @@ impl Router {
     /// Registers the code of a deployment. Drops older deployments of the same agent, except the
     /// active one, once no attempt can start or continue under them.
     fn prepare(&mut self, deployment: Arc<Deployment>) {
+        let leaves = self.prepared_of.entry(deployment.name.clone()).or_default();
         if self.begun {
             let current = self
                 .state
                 .agents
                 .get(&deployment.name)
                 .map(|agent| agent.deployment);
-            self.prepared.retain(|leaf, other| {
-                other.name != deployment.name
-                    || current == Some(*leaf)
+            leaves.retain(|leaf| {
+                let is_needed = current == Some(*leaf)
                     || self.workers.use_deployment(leaf)
-                    || self.state.works.iter().any(|work| work.deployment == *leaf)
+                    || self.state.works.iter().any(|work| work.deployment == *leaf);
+                if !is_needed {
+                    self.prepared.remove(leaf);
+                }
+                is_needed
             });
+        }
+        if !leaves.contains(&deployment.leaf) {
+            leaves.push(deployment.leaf);
         }
         self.workers.prepare(&deployment);
         let name = deployment.name.clone();

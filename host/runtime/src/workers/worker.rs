@@ -127,6 +127,7 @@ impl Worker {
                 providers,
                 recorded: RecordedDeployments::default(),
                 manifest_file: None,
+                last_manifest: Default::default(),
                 services: vec![Arc::new(PeopleFactory)],
             },
             threads: AgentThreads::new()?,

@@ -10,10 +10,17 @@ use crate::grants::target::Target;
 use crate::wildcard::matches_text;
 use serde_json::{Value as Json, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// The most names that a correction lists.
 const LISTED_MAX: usize = 12;
+
+static REQUEST: LazyLock<Json> = LazyLock::new(
+    || json!({ "properties": { "url": {}, "host": {}, "path": {}, "segment": {}, "query": {}, "body": {} } }),
+);
+static ENTRY: LazyLock<Json> = LazyLock::new(
+    || json!({ "properties": { "access": { "enum": ["read", "write"] }, "segment": {}, "value": {} } }),
+);
 
 /// The JSON schemas of the arguments, by the name of the tool or function.
 pub type Functions = BTreeMap<String, Json>;
@@ -134,11 +141,9 @@ fn check_rule(
         correction: "write values as in `in a, b`, `= user` and `> 1000`, and put an unusual text in straight quotes".to_owned(),
     });
     }
-    let request = json!({ "properties": { "url": {}, "host": {}, "path": {}, "segment": {}, "query": {}, "body": {} } });
-    let entry = json!({ "properties": { "access": { "enum": ["read", "write"] }, "segment": {}, "value": {} } });
     let schemas = match target {
-        Target::Request(_) => vec![&request],
-        Target::Memory(_) => vec![&entry],
+        Target::Request(_) => vec![&*REQUEST],
+        Target::Memory(_) => vec![&*ENTRY],
         _ => schemas(target, catalog)?,
     };
     for source in conditions.source_tools() {

@@ -6,7 +6,7 @@
 use super::recorded::RecordedDeployments;
 use super::remote::RemoteCapability;
 use crate::assembly::{self, Parts};
-use crate::manifest::{Manifest, NativeCapabilities, NativeSection, OutsideSection};
+use crate::manifest::{Manifest, NativeCapabilities, NativeSection, OutsideSection, text_file};
 use crate::workers::message::{PrepareMessage, ToolServer};
 use futures_util::future::BoxFuture;
 use manes_engine::content::{own, snippet};
@@ -25,7 +25,7 @@ use manes_policy::grants::{Grants, HttpGrant};
 use manes_system::System;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The advice for an agent that uses something on the leader's machine.
 const IF_EVERYWHERE: &str =
@@ -56,10 +56,45 @@ pub(super) struct DeploymentFactory {
     pub(super) providers: Arc<HostProviders>,
     pub(super) recorded: RecordedDeployments,
     pub(super) manifest_file: Option<PathBuf>,
+    /// A manifest with thousands of agents must not be parsed for each of them.
+    pub(super) last_manifest: Mutex<Option<Arc<Manifest>>>,
     pub(super) services: Vec<Arc<dyn NativeCapabilities>>,
 }
 
 impl DeploymentFactory {
+    /// The manifest of the active version, or else this host's file as it is now.
+    fn manifest(&self) -> Result<Arc<Manifest>, String> {
+        let file = self
+            .manifest_file
+            .as_ref()
+            .ok_or("this host has no manifest")?;
+        let project = self.recorded.project()?;
+        let mut last = self
+            .last_manifest
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let is_current = |last: &Arc<Manifest>| {
+            last.stored == project
+                && last.folder == Manifest::at_place_of(file).folder
+                && last.agent.values().all(|agent| agent.env_file.is_none())
+                && (project.is_some()
+                    || text_file::read(file).is_ok_and(|text| text == last.text()))
+        };
+        if let Some(last) = last.clone().filter(is_current) {
+            return Ok(last);
+        }
+        // The whole error quotes the file, and other machines see this text.
+        let read = match project {
+            Some(project) => Manifest::at_place_of(file)
+                .with_project(project)
+                .and_then(Manifest::for_worker)
+                .map_err(|_| "the deployed manifest is invalid on this machine".to_owned()),
+            None => Manifest::read_with_addresses(file)
+                .map_err(|_| format!("{} is missing or invalid", file.display())),
+        };
+        Ok(last.insert(Arc::new(read?)).clone())
+    }
+
     /// Creates the deployment of an agent, or returns why this host cannot run it.
     pub(super) async fn create(
         &self,
@@ -98,7 +133,7 @@ struct Plan<'a> {
     factory: &'a DeploymentFactory,
     agent: &'a DeploymentBody,
     message: &'a PrepareMessage,
-    manifest: Option<Manifest>,
+    manifest: Option<Arc<Manifest>>,
     /// The credentials that the agent and its capabilities may send.
     secrets: BTreeSet<String>,
     /// The reason why the agent stays on the leader. The plan still goes on, to find what this host would lack after a takeover.
@@ -106,28 +141,12 @@ struct Plan<'a> {
 }
 
 impl Plan<'_> {
-    /// The manifest of the active version, or else this host's file as it is now.
     fn manifest(&mut self) -> Result<&Manifest, String> {
-        Ok(match &mut self.manifest {
+        let manifest = match &mut self.manifest {
             Some(manifest) => manifest,
-            none => {
-                let file = self
-                    .factory
-                    .manifest_file
-                    .as_ref()
-                    .ok_or("this host has no manifest")?;
-                // The whole error quotes the file, and other machines see this text.
-                let read = match self.factory.recorded.project()? {
-                    Some(project) => Manifest::at_place_of(file)
-                        .with_project(project)
-                        .and_then(Manifest::for_worker)
-                        .map_err(|_| "the deployed manifest is invalid on this machine".to_owned()),
-                    None => Manifest::read_with_addresses(file)
-                        .map_err(|_| format!("{} is missing or invalid", file.display())),
-                };
-                none.insert(read?)
-            }
-        })
+            none => none.insert(self.factory.manifest()?),
+        };
+        Ok(&**manifest)
     }
 
     /// Adds the program's own tools, and returns what runs it if it is native.
