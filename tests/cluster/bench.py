@@ -9,6 +9,7 @@ import argparse
 import asyncio
 import base64
 import itertools
+import json
 import os
 import random
 import shutil
@@ -17,6 +18,7 @@ import statistics
 import sys
 import time
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 from cluster import HERE, PATIENCE_S, Cluster, Failed, Host, run, until
@@ -115,6 +117,15 @@ class Bench(Cluster):
         parts = request(self.hosts[-1].port, "/v1/chat/completions", body, authorization=self.authorization)
         if '"finish_reason":"stop"' not in (answer := await joined(parts)):
             raise Failed(f"an incomplete answer to {user}: {answer[-300:]}")
+
+    async def scripted(self, role: str, door: Host, **audience: str) -> float:
+        """The seconds for a flow of a role whose model is a script."""
+        began, number = time.monotonic(), next(self.numbers)
+        event = {"id": str(number), "topic": role, "data": f"Where is order {number}?", "wait_ms": 1000 * PATIENCE_S}
+        answer = await self.ask("/v1/events", event | audience, PATIENCE_S, door)
+        if answer["outcome"]["flow"]["status"] != "done":
+            raise Failed(f"a flow of {role} has not ended well: {answer}")
+        return time.monotonic() - began
 
     async def load(self, topic: str, events: int, clients: int | None = None) -> float:
         """The seconds until all events have their answers. Without `clients`, they arrive at once."""
@@ -309,7 +320,79 @@ async def join(options: argparse.Namespace) -> None:
     row(work, f"{large / small:.2f}× ({large:.1f} s against {small:.1f} s)", "at most 1.5×", large <= 1.5 * small)
 
 
+async def takeover(options: argparse.Namespace) -> None:
+    times = []
+    with Bench(options) as bench:
+        await bench.start(hosts=2, agents=ROLES + BALLAST)
+        leader, standby = bench.hosts
+
+        async def fill(numbers: Iterator[int], users: range) -> None:
+            for number in numbers:
+                await bench.scripted("ballast", leader, user=f"user{users[number % len(users)]}", thread="t")
+
+        async def has_caught_up() -> bool:
+            return (await leader.manes("hosts")).count("up to date") == 2
+
+        async def once() -> tuple[float, float]:
+            await until("the copy of the standby", has_caught_up)
+            before, began = standby.processor_seconds(), time.monotonic()
+            await leader.stop(signal.SIGKILL)
+            await bench.scripted("ballast", standby, user="user0", thread="t")
+            return time.monotonic() - began, standby.processor_seconds() - before
+
+        sizes = [bench.scaled(1000), bench.scaled(100_000)]
+        for first, turns in itertools.pairwise([0, *sizes]):
+            numbers, users = iter(range(first, turns)), range(first // 5, turns // 5 + 1)
+            await asyncio.gather(*(fill(numbers, users) for _ in range(64)))
+            times.append(await once())
+            leader.start()
+            await leader.ready()
+            leader, standby = standby, leader
+    (short, short_work), (long, long_work) = times
+    work = f"from kill -9 of the leader to the next answer: after {sizes[1]:,} turns against {sizes[0]:,}"
+    figure = f"{long / short:.2f}× ({long:.2f} s against {short:.2f} s)"
+    figure += f"; the new leader works {long_work:.2f} s against {short_work:.2f} s"
+    row(work, figure, "at most 2×", long <= 2 * short)
+
+
+def scripted_role(number: int) -> str:
+    return f'[role.role{number}]\nprompt = "You are number {number}."\nmodel = "scripted"\n'
+
+
+async def agents(options: argparse.Namespace) -> None:
+    # The first host compiles the role, and the second one shows the memory that a host needs anyway.
+    for count in [1, 1, *(max(2, round(count * options.scale)) for count in [10, 100, 1000, 5000])]:
+        with Bench(options) as bench:
+            await bench.start(hosts=0, agents=BALLAST + "".join(map(scripted_role, range(1, count))), is_shared=False)
+            began = time.monotonic()
+            host = await bench.add_host()
+            await bench.scripted("ballast", host)
+            start = time.monotonic() - began
+            # The allocator returns free memory after a while.
+            await asyncio.sleep(10)
+            if count == 1:
+                empty_kib = host.memory_kib()
+                continue
+            kib = host.memory_kib()
+            asked = random.choices(range(1, count), k=bench.scaled(200))
+            latencies = [await bench.scripted(f"role{number}", host) for number in asked]
+            with (host.folder / "manes.toml").open("a") as manifest:
+                manifest.write(scripted_role(count))
+            before = host.processor_seconds()
+            changed = json.loads(await host.manes("apply", "--json"))["changed"]
+            await bench.scripted(f"role{count}", host)
+            adding = host.processor_seconds() - before
+        figure = f"start in {start:.2f} s; {kib / 1024:.0f} MiB"
+        # Two equal hosts differ by more than a few roles need.
+        if count >= 100:
+            figure += f", {(kib - empty_kib) / (count - 1):.0f} KiB for each role"
+        row(f"a host with {count:,} roles", f"{figure}; an event takes {1000 * statistics.median(latencies):.1f} ms")
+        figure = f"the host works {adding:.2f} s; new records: {len(changed)}"
+        row(f"adding a role to {count:,}", figure, "under 1 s, one record", adding < 1 and len(changed) == 1)
+
+
 PARTS = {part.__name__: part for part in [share, python, conversations, ceiling, served, kill, sigterm, join]}
+PARTS |= {part.__name__: part for part in [takeover, agents]}
 
 
 def main() -> None:

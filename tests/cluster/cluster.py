@@ -80,6 +80,10 @@ class Node:
         fields = Path(f"/proc/{self.running().pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
+    def memory_kib(self) -> int:
+        """The resident memory that no file backs."""
+        return int(Path(f"/proc/{self.running().pid}/status").read_text().partition("RssAnon:")[2].split()[0])
+
 
 class Server(Node):
     async def ready(self) -> None:
