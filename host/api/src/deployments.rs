@@ -49,7 +49,7 @@ pub struct BudgetView {
     pub shared: bool,
     /// The used amount, such as `$0.50`. It contains the amounts that are reserved for running calls.
     pub used: String,
-    /// The used part in percent.
+    /// The used part in percent. With partitions, it describes the one that has used the most of its share.
     pub percent: u64,
 }
 

@@ -307,6 +307,7 @@ pub struct FlowsQuery {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
     /// Only flows that began before the record with this number. `record` of the oldest flow continues a list.
+    /// A list of several partitions needs the value of its header `Manes-Before` instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<u64>,
     /// True for only flows with denied calls, false for only flows without them.
@@ -324,11 +325,20 @@ pub struct FlowsQuery {
     pub version: Option<u64>,
 }
 
+impl FlowsQuery {
+    /// The most flows that the answer contains.
+    #[must_use]
+    pub fn most(&self) -> usize {
+        self.last.unwrap_or(100).min(1000)
+    }
+}
+
 /// Where a stream of flows begins.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct FlowStreamQuery {
     /// Begin with the flows that changed in the record of this number. The next new record if absent.
+    /// A stream of several partitions accepts only 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<u64>,
 }

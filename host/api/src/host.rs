@@ -17,6 +17,16 @@ pub struct HostView {
     pub records: u64,
     /// File of its manifest.
     pub manifest: Option<PathBuf>,
+    /// The partition that it leads, from 0.
+    #[serde(default)]
+    pub partition: u32,
+    /// The number of partitions in its service.
+    #[serde(default = "undivided")]
+    pub partitions: u32,
+}
+
+const fn undivided() -> u32 {
+    1
 }
 
 /// The active manifest of a host.

@@ -18,6 +18,17 @@ pub struct MemoryQuery {
     pub limit: Option<usize>,
 }
 
+impl MemoryQuery {
+    /// An answer ends with the entry at which its keys and values reach this size.
+    pub const BYTES_MAX: usize = 4 << 20;
+
+    /// The most entries that the answer contains.
+    #[must_use]
+    pub fn most(&self) -> usize {
+        self.limit.unwrap_or(100).min(1000)
+    }
+}
+
 /// An entry of the memory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemoryEntryView {

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
 
 /// A period, and its steps.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -14,6 +15,16 @@ pub struct UsageQuery {
     pub until_ns: Option<u64>,
     /// The length of one step in minutes, a multiple of 5; 60 if absent. A period has at most 400 steps.
     pub step_min: Option<u64>,
+}
+
+impl UsageQuery {
+    /// The period at this time, before its beginning is rounded.
+    #[must_use]
+    pub fn period(&self, now_ns: u64) -> std::ops::Range<u64> {
+        const DAY_NS: u64 = 24 * 3_600_000_000_000;
+        let until_ns = self.until_ns.unwrap_or(now_ns).min(now_ns + DAY_NS);
+        self.since_ns.unwrap_or(until_ns.saturating_sub(DAY_NS))..until_ns
+    }
 }
 
 /// What happened in one step.
@@ -35,6 +46,14 @@ pub struct Usage {
     pub answers: u64,
     /// The time that these questions had waited, together, in milliseconds.
     pub asked_ms: u64,
+}
+
+impl Usage {
+    /// The key by which agents and users are sorted, so that the largest comes first.
+    #[must_use]
+    pub const fn rank(&self) -> Reverse<(u64, u64, u64)> {
+        Reverse((self.cost, self.flows, self.failures))
+    }
 }
 
 impl std::ops::AddAssign for Usage {
@@ -69,7 +88,7 @@ pub struct UsageView {
     /// False if the host has not read all records of the period yet. The same request continues this work.
     pub complete: bool,
     /// False if the figures of some agents or users are too low, because more than 100 were active in the same five
-    /// minutes. `total` is always exact.
+    /// minutes, or because an agent is not among the first ten of each partition. `total` is always exact.
     pub exact: bool,
     /// The usage of all agents in each step.
     pub total: Vec<Usage>,
@@ -77,6 +96,11 @@ pub struct UsageView {
     pub agents: Vec<UsageSeries>,
     /// The ten users with the highest cost, and then the most flows.
     pub users: Vec<UsageSeries>,
+}
+
+impl UsageView {
+    /// The most entries in `agents` and in `users`.
+    pub const SERIES_MAX: usize = 10;
 }
 
 /// Selects threads.
@@ -89,6 +113,11 @@ pub struct ThreadsQuery {
     pub since_ns: Option<u64>,
     /// Only flows that began earlier count, in nanoseconds since 1970.
     pub until_ns: Option<u64>,
+}
+
+impl ThreadsQuery {
+    /// The most threads that the answer contains.
+    pub const MOST: usize = 1000;
 }
 
 /// A thread.

@@ -13,10 +13,6 @@ use manes_memory::User;
 use manes_runtime::host::check_name;
 use manes_runtime::query::{self, FlowSearch, FlowSelection};
 
-/// Number of flows in a list, if the request does not say it.
-const LAST: usize = 100;
-/// Largest number of flows in a list.
-const LAST_MAX: usize = 1000;
 /// Number of the newest flows that a search looks at.
 const SEARCHED_MAX: usize = 10_000;
 
@@ -25,7 +21,7 @@ pub(crate) async fn list(
     client: Principal,
     Query(query): Query<FlowsQuery>,
 ) -> Result<Json<Vec<FlowSummary>>, RouteError> {
-    let last = query.last.unwrap_or(LAST).min(LAST_MAX);
+    let last = query.most();
     let search =
         FlowSearch::new(&query).map_err(|why| RouteError::new(ErrorCode::Malformed, why))?;
     client.check("filter by score", |scopes| {
@@ -106,7 +102,7 @@ pub(crate) async fn threads(
 ) -> Result<Json<Vec<ThreadView>>, RouteError> {
     let selection = FlowSelection {
         since_ns: query.since_ns,
-        last: Some(LAST_MAX),
+        last: Some(ThreadsQuery::MOST),
         ..selection(&state, &client, query.user, None, query.until_ns).await?
     };
     let mut threads = state

@@ -5,6 +5,7 @@ use crate::principal::Principal;
 use crate::state::HostState;
 use axum::extract::State;
 use manes_api::{HostView, ManifestView, Scopes};
+use manes_runtime::manifest::Partition;
 
 /// The text of the active manifest.
 pub(crate) async fn manifest(State(state): State<HostState>) -> Json<ManifestView> {
@@ -17,7 +18,10 @@ pub(crate) async fn manifest(State(state): State<HostState>) -> Json<ManifestVie
 
 pub(crate) async fn show(State(state): State<HostState>, client: Principal) -> Json<HostView> {
     let ledger = state.host.ledger();
+    let own = state.host.manifest().partition.unwrap_or(Partition::ONLY);
     Json(HostView {
+        partition: own.number,
+        partitions: own.count,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         ledger: ledger.id(),
         records: *ledger.durable().borrow(),

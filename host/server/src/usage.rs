@@ -27,9 +27,9 @@ pub(crate) async fn show(
 ) -> Result<Json<UsageView>, RouteError> {
     let now = state.host.now_ns();
     let oldest = now.saturating_sub(DAYS_MAX * DAY_NS);
-    let until_ns = query.until_ns.unwrap_or(now).min(now + DAY_NS);
-    let since_ns = query.since_ns.unwrap_or(until_ns.saturating_sub(DAY_NS));
-    let since_ns = since_ns - since_ns % (SLOT_MIN * MINUTE_NS);
+    let period = query.period(now);
+    let until_ns = period.end;
+    let since_ns = period.start - period.start % (SLOT_MIN * MINUTE_NS);
     let step_min = query.step_min.unwrap_or(60);
     let step_ns = step_min.min(DAYS_MAX * 24 * 60) * MINUTE_NS;
     if since_ns < oldest || since_ns >= until_ns {

@@ -1,11 +1,10 @@
 //! Sums of cost, flows, failures and waiting times for each five minutes, by agent and by user.
 
-use manes_api::Usage;
+use manes_api::{Usage, UsageView};
 use manes_format::ids::{ActivationId, Digest, UserId};
 use manes_format::next_step::ActivationState;
 use manes_format::record::{AnswerStatus, EndStatus, Envelope, RecordKind};
 use manes_ledger::Entry;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 
@@ -14,8 +13,6 @@ pub const SLOT_MIN: u64 = 5;
 const SLOT_NS: u64 = SLOT_MIN * 60_000_000_000;
 /// The most agents and users that a past slot keeps, so that the sums do not grow with the number of users.
 const KEPT_MAX: usize = 100;
-/// The number of agents and users in a result.
-const SHOWN_MAX: usize = 10;
 /// The number of recent events whose waiting time can still be counted. No record says that an event has no further subscriber.
 const EVENTS_MAX: usize = 200_000;
 
@@ -66,8 +63,7 @@ pub struct UsageSums {
 /// The largest entries, the largest first.
 fn largest<K: Ord>(all: impl IntoIterator<Item = (K, Usage)>, count: usize) -> Vec<(K, Usage)> {
     let mut all: Vec<_> = all.into_iter().collect();
-    let size = |usage: &Usage| Reverse((usage.cost, usage.flows, usage.failures));
-    all.sort_unstable_by(|(one, a), (other, b)| (size(a), one).cmp(&(size(b), other)));
+    all.sort_unstable_by(|(one, a), (other, b)| (a.rank(), one).cmp(&(b.rank(), other)));
     all.truncate(count);
     all
 }
@@ -228,7 +224,7 @@ impl<'a> Period<'a> {
         for (key, usage) in self.slots.iter().flat_map(|(_, slot)| of(slot)) {
             *sums.entry(key).or_default() += *usage;
         }
-        let shown = largest(sums, SHOWN_MAX).into_iter();
+        let shown = largest(sums, UsageView::SERIES_MAX).into_iter();
         shown
             .map(|(key, _)| (key.clone(), self.series(|slot| of(slot).get(key))))
             .collect()
