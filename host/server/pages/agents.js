@@ -1,6 +1,6 @@
 // Agents and capabilities: their grants, their work, and their failed events.
 import { LitElement, html } from './vendor/lit.js';
-import { get } from './api.js';
+import { get, isDivided } from './api.js';
 import './letters.js';
 import { inert } from './value.js';
 import { short } from './words.js';
@@ -49,8 +49,10 @@ class Agents extends LitElement {
     if (!this.deployed) return html`<main class="page">${this.error ? this.error.message : ''}</main>`;
     const { agents, capabilities, rule_problems: problems } = this.deployed;
     return html`<main class="page"><h1>Agents</h1>
-      <p class="lead">Load, swap and unload them with <code>manes load NAME</code>, <code>manes swap NAME</code> and <code>manes unload NAME</code>.</p>
-      ${problems ? html`<section class="asks problems" aria-label="Problems of rules"><p><b>These rules do not do what they say</b></p>${problems.map((problem) => this.problem(problem))}</section>` : ''}
+      <p class="lead">${isDivided()
+        ? html`The numbers are sums over the partitions. Change the agents with <code>manes deploy</code>.`
+        : html`Load, swap and unload them with <code>manes load NAME</code>, <code>manes swap NAME</code> and <code>manes unload NAME</code>.`}</p>
+      ${problems.length ? html`<section class="asks problems" aria-label="Problems of rules"><p><b>These rules do not do what they say</b></p>${problems.map((problem) => this.problem(problem))}</section>` : ''}
       <div class="wide" role="region" aria-label="Agents" tabindex="0"><table>
         <thead><tr><th>Agent</th><th>Subscribes to</th><th>May use</th><th class="r">Queued</th><th class="r">Running</th><th class="r">Waiting</th><th>Component</th></tr></thead>
         <tbody>${agents.map((agent) => this.agent(agent))}</tbody></table></div>
@@ -76,7 +78,7 @@ class Agents extends LitElement {
 
   agent({ asking, budgets, component, grants, held_back: heldBack, name, parked, queued, running, state, subscribe, waits }) {
     const wait = ({ count, endpoint, reason }) => html`<span class="budget">${count} ${WAITS[reason]} <code>${endpoint ? `[${endpoint}]` : ''}</code></span>`;
-    const budget = ({ budget: text, percent, shared, used }) => html`<span class="budget"><code>${text}</code> ${used} used${shared ? ' by all agents' : ''} <meter min="0" max="100" high="80" value=${percent} aria-label="Used part of the budget ${text}"></meter></span>`;
+    const budget = ({ budget: text, percent, shared, used }) => html`<span class="budget"><code>${text}</code> ${used} used${shared ? ' by all agents' : ''}${isDivided() ? `; the fullest partition is at ${percent}% of its share` : ''} <meter min="0" max="100" high="80" value=${percent} aria-label="Used part of the budget ${text}"></meter></span>`;
     return html`<tr><td><b>${name}</b>${this.state(state)}</td><td data-label="Subscribes to"><code class="lines">${subscribe.join('\n')}</code></td>
       <td data-label="May use">${this.grants(grants)}${budgets.map(budget)}</td><td data-label="Queued" class="r">${queued}${heldBack ? html`<span class="budget">${heldBack}</span>` : ''}</td>
       <td data-label="Running" class="r">${running}</td><td data-label="Waiting" class="r">${parked}${asking ? html`<a class="budget link" href="/approvals">${asking === parked ? 'all' : asking} for people</a>` : ''}${waits.map(wait)}</td>

@@ -11,6 +11,8 @@ const PAGE = 100;
 const FLOWS_MAX = 1000;
 const RETRY_MS = 1000;
 const SEARCH_AGAIN_MS = 2000;
+/** Time between two questions whether missing partitions have returned. */
+const MISSING_AGAIN_MS = 3000;
 /** Time that another tab has to answer. */
 const TAB_MS = 300;
 /** Time in which the browser leaves a page. */
@@ -31,10 +33,12 @@ export const store = {
   flows: [],
   /** True if the host may have more flows than the loaded ones. */
   hasOlder: false,
-  /** The number of records in the ledger. */
+  /** The number of records in the ledger, or in those of all partitions. */
   records: 0,
-  /** The first record whose changes this page may not have seen. */
-  next: 0,
+  /** The id after which the stream of changes continues. */
+  seen: null,
+  /** The numbers of the partitions that do not answer. */
+  missing: new Set(),
   /** False while the host does not answer. */
   connected: true,
   /** The number of changes that were seen of each flow. */
@@ -78,6 +82,9 @@ export const readsAll = () => !store.token || store.token.scopes.read || store.t
 
 /** True if the pages show one exported flow, without a host. */
 export const isExported = () => store.host.exported === true;
+
+/** True if the service has several partitions. */
+export const isDivided = () => store.host.partitions > 1;
 
 async function signIn() {
   if (HAS_OWN_TOKEN) {
@@ -128,6 +135,17 @@ function lostConnection() {
   if (!isLeaving) sessionStorage.removeItem(TOKEN);
 }
 
+/** Shows the new state of the store. */
+let changed = () => {};
+
+const missingIn = (answer) => answer.headers.get('Manes-Missing-Partitions')?.split(',').map(Number) ?? [];
+
+function addMissing(numbers) {
+  if (numbers.every((number) => store.missing.has(number))) return;
+  store.missing = new Set([...store.missing, ...numbers]);
+  changed();
+}
+
 export async function request(path, options = {}) {
   if (!isProven) await checkHost();
   const headers = { Authorization: `Bearer ${token}`, ...options.headers };
@@ -139,14 +157,15 @@ export async function request(path, options = {}) {
     lostConnection();
     throw new Error('The host does not answer.', { cause: error });
   }
+  addMissing(missingIn(answer));
   if (answer.ok) return answer;
   // A proxy answers with a page of its own.
   const { message } = await answer.json().catch(() => ({ message: `The host answers with the status ${answer.status}.` }));
   throw answer.status === 401 ? new LinkNeeded(message) : Object.assign(new Error(message), { status: answer.status });
 }
 
-export const getText = async (path) => (await request(path)).text();
-export const get = async (path) => (await request(path)).json();
+export const getText = async (path, options) => (await request(path, options)).text();
+export const get = async (path, options) => (await request(path, options)).json();
 
 export const send = (path, body) => request(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
 export const post = async (path, body) => (await send(path, body)).json();
@@ -195,14 +214,19 @@ let lastRequest = 0;
 let missed = null;
 /** True if a flow has changed that a new search may find. */
 let mayFindMore = false;
+/** The place at which a list of several partitions continues. */
+let older = null;
 
 async function flowsOf(filter, more) {
   lastRequest += 1;
   missed = [];
   const own = lastRequest;
   try {
-    const flows = (await get(flowsQuery(filter, more))).reverse();
-    return own === lastRequest ? flows : null;
+    const answer = await request(flowsQuery(filter, more));
+    const flows = await answer.json();
+    if (own !== lastRequest) return null;
+    older = answer.headers.get('Manes-Before');
+    return flows.reverse();
   } catch (error) {
     if (own === lastRequest) missed = null;
     throw error;
@@ -224,10 +248,30 @@ export async function loadFlows(filter) {
 }
 
 export async function loadOlderFlows(filter) {
-  const flows = await flowsOf(filter, { before: store.flows.at(-1)?.record ?? 0 });
+  const flows = await flowsOf(filter, { before: older ?? store.flows.at(-1)?.record ?? 0 });
   if (!flows) return;
-  store.flows.push(...flows);
+  const known = new Set(store.flows.map(({ flow }) => flow));
+  const unknown = flows.filter(({ flow }) => !known.has(flow));
+  store.flows.push(...unknown);
   added(flows, filter);
+  if (older && store.hasOlder && !unknown.length) await loadOlderFlows(filter);
+}
+
+/** Reads everything again, because this page may have missed changes. */
+async function reload(filter) {
+  store.epoch += 1;
+  await loadFlows(filter);
+}
+
+/** Adds the partitions that answer again. */
+async function lookForMissing(filter) {
+  if (!store.missing.size || document.hidden) return;
+  const still = missingIn(await request('flows?last=0'));
+  if (still.length === store.missing.size) return;
+  const before = [...store.missing];
+  store.missing = new Set(still);
+  await reload(filter()).catch(() => addMissing(before));
+  changed();
 }
 
 /** The flows in the order of the page: newest first, and each fork below its original flow. */
@@ -244,16 +288,16 @@ function place(flow, { show, text, only: { user, thread, score, version, since_n
   const isSelected = (!(user || thread) || flow.user === (user ?? null)) && (!thread || flow.thread === thread) && began >= since && began < until;
   const hasScore = !score || SCORES[score]?.matches(flow.score);
   const matches = isSelected && hasScore && (!version || flow.version === Number(version)) && FILTERS[show].matches(flow);
-  const at = store.flows.findIndex((known) => known.record <= flow.record);
-  const isKnown = store.flows[at]?.flow === flow.flow;
-  if (isKnown) store.flows.splice(at, 1, ...(matches ? [flow] : []));
+  const own = store.flows.findIndex((known) => known.flow === flow.flow);
+  const at = store.flows.findIndex((known) => (older ? known.time <= flow.time : known.record <= flow.record));
+  if (own >= 0) store.flows.splice(own, 1, ...(matches ? [flow] : []));
   else if (text) mayFindMore ||= matches;
   else if (matches && at >= 0) store.flows.splice(at, 0, flow);
   else if (matches && !store.hasOlder) store.flows.push(flow);
 }
 
 /** Adds the flows that have got the text since the last search. */
-async function searchAgain(filter, changed) {
+async function searchAgain(filter) {
   if (!mayFindMore || missed) return;
   mayFindMore = false;
   const flows = await flowsOf(filter);
@@ -274,44 +318,48 @@ function update(flow, filter) {
   if (store.flows.length > FLOWS_MAX) {
     store.flows.length = FLOWS_MAX;
     store.hasOlder = true;
+    // The list now ends before that place, so it has to be read from its beginning.
+    older &&= older.replace(/\d/g, '');
   }
 }
 
 /**
  * Follows the changes of all flows while the page is visible. After a lost connection, the host sends everything after
- * the last record that this page has seen. `filter` returns the current filter, and `changed` shows the new state.
+ * the last record that this page has seen. `filter` returns the current filter, and `show` shows the new state.
  */
-export async function follow(filter, changed) {
-  setInterval(() => searchAgain(filter(), changed).catch(() => {}), SEARCH_AGAIN_MS);
+export async function follow(filter, show) {
+  changed = show;
+  setInterval(() => searchAgain(filter()).catch(() => {}), SEARCH_AGAIN_MS);
+  setInterval(() => lookForMissing(filter).catch(() => {}), MISSING_AGAIN_MS);
   for (;;) {
     await visible();
     const stop = new AbortController();
     const hidden = () => { if (document.hidden) stop.abort(); };
     document.addEventListener('visibilitychange', hidden);
     try {
-      const answer = await request(`flows/stream?from=${store.next}`, { signal: stop.signal });
-      if (!store.connected) {
-        store.epoch += 1;
-        await loadFlows(filter());
-      }
+      const answer = await request('flows/stream', { signal: stop.signal, headers: store.seen && { 'Last-Event-ID': store.seen } });
+      if (!store.connected || !store.seen) await reload(filter());
       store.connected = true;
       changed();
       for await (const event of serverEvents(answer.body)) {
         if (event.type === 'reset') {
-          store.epoch += 1;
-          await loadFlows(filter());
+          await reload(filter());
+        } else if (event.type === 'missing') {
+          addMissing(JSON.parse(event.data).partitions);
         } else if (event.data) {
           update(JSON.parse(event.data), filter());
         }
         if (event.id) {
-          store.next = Number(event.id) + 1;
-          store.records = Math.max(store.records, store.next);
+          store.seen = event.id;
+          const records = event.id.split(',').reduce((sum, last) => sum + (last ? Number(last) + 1 : 0), 0);
+          store.records = isDivided() ? records : Math.max(store.records, records);
           changed();
         }
       }
     } catch (error) {
       if (error instanceof LinkNeeded) throw error;
     }
+    stop.abort();
     document.removeEventListener('visibilitychange', hidden);
     // Without the stream, the page does not notice when the host stops.
     isProven = HAS_OWN_TOKEN;
@@ -348,15 +396,18 @@ export async function* serverEvents(body) {
 async function start() {
   await signIn();
   const filter = currentFilter();
+  let next;
   if (isUnfiltered(filter)) {
     await Promise.all([loadHost(), loadFlows(filter)]);
     // The list has all changes that came before its newest flow.
-    store.next = (readsAll() ? store.flows[0]?.record : store.records) ?? 0;
+    next = (readsAll() ? store.flows[0]?.record : store.records) ?? 0;
   } else {
     await loadHost();
-    store.next = store.records;
+    next = store.records;
     await loadFlows(filter);
   }
+  // Only the stream itself knows the records of all partitions.
+  if (!isDivided()) store.seen = String(Math.max(next - 1, 0));
 }
 
 /** Ends when the list of flows has arrived. */

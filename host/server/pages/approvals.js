@@ -5,6 +5,7 @@ import { here } from './address.js';
 import { askedInput, inputFields, inputValues } from './input.js';
 import { Page } from './page.js';
 import { exactJson, inert, json, object, singleValues } from './value.js';
+import { linked } from './partitions.js';
 import { clock, headline, many, short } from './words.js';
 
 /**
@@ -89,7 +90,8 @@ class Approvals extends Page {
     const { id } = here();
     const letters = this.data?.filter((letter) => letter.id.startsWith(id) && !this.decided.has(letter.id));
     const decided = [...this.decided].filter(([question]) => question.startsWith(id));
-    const none = id ? 'This question is no longer open, or your token is not for its group.' : 'No question is open.';
+    let none = id ? 'This question is no longer open, or your token is not for its group.' : 'No question is open.';
+    if (store.missing.size) none = `The partitions that answer ${id ? 'do not have this' : 'have no open'} question.`;
     return html`<main class="page"><div class="narrow"><h1>${id ? 'Approval' : 'Approvals'}</h1>${this.problem()}
       <div role="status">${decided.map(([, text]) => html`<p class="decided">${text}</p>`)}</div>
       ${repeat(letters?.slice(0, SHOWN_MAX) ?? [], (/** @type {Letter} */ letter) => letter.id, (/** @type {Letter} */ letter) => this.letter(letter))}
@@ -102,9 +104,9 @@ class Approvals extends Page {
   letter(letter) {
     const { agent, conversation, flow, id, message, question, request, source, time, user } = letter;
     const head = html`<p class="dim">${user === null ? 'Asked' : html`<b>${inert(user)}</b> asked`} through ${source}, ${clock(time)}
-        ${readsAll() ? html` <a class="link" href="/flows/${short(flow)}">Flow</a>` : ''}</p>
+        ${readsAll() ? html` <a class="link" href="/flows/${linked(flow)}">Flow</a>` : ''}</p>
       ${conversation?.map(said)}
-      ${request && !conversation ? html`<blockquote>${inert(request.startsWith('{') ? request : headline(request))}</blockquote>` : ''}`;
+      ${request && !conversation?.length ? html`<blockquote>${inert(request.startsWith('{') ? request : headline(request))}</blockquote>` : ''}`;
     if (!question) {
       return html`<section class="question">${head}<h2>${agent} needs a decision</h2><p>${inert(message)}</p><p><code>manes answer ${short(id)}</code></p></section>`;
     }

@@ -5,6 +5,7 @@ import { go, here } from './address.js';
 import { difference } from './difference.js';
 import { VERDICTS, findings, isErased } from './findings.js';
 import { Page } from './page.js';
+import { chosenPartition, ofChosenPartition, partitionField } from './partitions.js';
 import { exactJson, inert } from './value.js';
 import { clock, count, duration, many, money } from './words.js';
 
@@ -22,18 +23,22 @@ const MAIN_SUBJECTS = 3;
 
 /** @extends {Page<(Head & Record<string, number>)[]>} */
 class Comparisons extends Page {
+  /** The partition to which `data` belongs. */
+  partition = chosenPartition();
+
   read() {
+    if (this.partition !== chosenPartition()) Object.assign(this, { partition: chosenPartition(), data: undefined, error: '' });
     // A new comparison adds no record to the ledger.
-    return get('comparisons').finally(() => { if (this.isConnected) this.loadSoon(); });
+    return get('comparisons', ofChosenPartition()).finally(() => { if (this.isConnected) this.loadSoon(); });
   }
 
   render() {
     const verdicts = Object.entries(VERDICTS);
-    const rows = this.data?.map((run) => html`<tr><td><a class="link lines" href="/comparisons/${run.id}">${inert(run.about)}</a></td>
+    const rows = this.data?.map((run) => html`<tr><td><a class="link lines" href="/comparisons/${run.id}${this.partition ? `?partition=${this.partition}` : ''}">${inert(run.about)}</a></td>
       ${verdicts.map(([name, text]) => html`<td data-label=${text} class="r ${name === 'acted' && run.acted ? 'bad' : ''}">${count(run[name])}</td>`)}
       <td data-label="spent" class="r">${money(run.spent)}</td><td data-label="time" class="r">${clock(run.time)}</td></tr>`);
-    return html`<main class="page"><h1>Comparisons</h1>${this.problem()}
-      <p class="lead">${rows?.length === 0 ? 'There is no comparison yet. ' : ''}To try your current files on recorded turns, run <code>manes eval --since 7d</code>.</p>
+    return html`<main class="page"><h1>Comparisons</h1>${partitionField()}${this.problem()}
+      <p class="lead">${rows?.length === 0 ? 'There is no comparison yet. ' : ''}To try your current files on recorded turns, run <code>manes eval --since 7d${this.partition ? ` --partition ${this.partition}` : ''}</code>.</p>
       ${rows?.length ? html`<div class="wide" role="region" aria-label="Comparisons" tabindex="0"><table>
         <thead><tr><th>what was compared</th>${verdicts.map(([, text]) => html`<th class="r">${text}</th>`)}<th class="r">spent</th><th class="r">time</th></tr></thead>
         <tbody>${rows}</tbody></table></div>` : ''}</main>`;
@@ -61,7 +66,7 @@ class Comparison extends Page {
 
   async read() {
     /** @type {Head & {untried: string[], turns: Compared[]}} */
-    const view = exactJson(await getText(`comparisons/${here().id}`));
+    const view = exactJson(await getText(`comparisons/${here().id}`, ofChosenPartition()));
     const turns = Object.keys(VERDICTS).flatMap((name) => view.turns.filter(({ verdict }) => verdict === name));
     return { ...view, turns, subjects: findings(turns) };
   }

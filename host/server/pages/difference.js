@@ -2,6 +2,7 @@
 import { html } from './vendor/lit.js';
 import { VERDICTS, isErased } from './findings.js';
 import { inert, longText, singleValues } from './value.js';
+import { linked } from './partitions.js';
 import { duration, many, money, short } from './words.js';
 
 /** @import {Action, Compared, Outcome} from './findings.js' */
@@ -59,7 +60,7 @@ function actionOf({ after, approval, before, change, fields, reworded, target })
 /** @param {Compared} turn */
 export function difference(turn) {
   const { actions, after, again, before, flow, judged, message, reason, stopped, verdict } = turn;
-  const title = html`<h3><a class="link" href="/flows/${short(flow)}">flow ${short(flow)}</a> ${VERDICTS[verdict]}</h3>`;
+  const title = html`<h3><a class="link" href="/flows/${linked(flow)}">flow ${short(flow)}</a> ${VERDICTS[verdict]}</h3>`;
   if (isErased(turn)) return html`<article class="difference ${verdict}">${title}<p class="lead">The content of this turn was erased.</p></article>`;
   const sides = [before, after];
   const texts = sides.map(({ answer }) => answer);

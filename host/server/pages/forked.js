@@ -3,7 +3,7 @@ import { LitElement, classMap, html } from './vendor/lit.js';
 import { callKind, callName, callSummary } from './calls.js';
 import { brief, inert } from './value.js';
 import { loadFlow } from './view.js';
-import { short } from './words.js';
+import { linked } from './partitions.js';
 
 /** The agent's own calls in one activation, by their numbers. */
 const ownCalls = (view, activation) => new Map(view.calls
@@ -49,7 +49,7 @@ class Forked extends LitElement {
     };
     const ends = (view) => html`<td>${brief(result(view) ?? view.status, 200)}</td>`;
     return html`<table class="forked"><thead><tr><th></th>
-      <th><a class="link" href="/flows/${short(fork.flow)}">Original flow</a></th><th>This fork, from call ${fork.call}</th></tr></thead>
+      <th><a class="link" href="/flows/${linked(fork.flow)}">Original flow</a></th><th>This fork, from call ${fork.call}</th></tr></thead>
       <tbody>${numbers.map(row)}<tr><th>End</th>${ends(this.original)}${ends(this.flow)}</tr></tbody></table>`;
   }
 }

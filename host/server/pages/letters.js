@@ -3,6 +3,7 @@ import { html } from './vendor/lit.js';
 import { post, store } from './api.js';
 import { Base } from './page.js';
 import { inert } from './value.js';
+import { linked } from './partitions.js';
 import { many, short } from './words.js';
 
 /**
@@ -21,7 +22,7 @@ function table(title, about, letters, action) {
   const row = (/** @type {Letter} */ letter) => html`<tr><td><b>${letter.agent}</b></td>
     <td data-label="Reason">${letter.status}: ${inert(letter.message)}</td>
     <td data-label="Writes">${letter.writes.map(({ target, certain }) => html`<div><code>${inert(target)}</code>${certain ? '' : ' (unknown)'}</div>`)}</td>
-    <td data-label="Flow"><a class="link" href="/flows/${short(letter.flow)}">${short(letter.flow)}</a></td>
+    <td data-label="Flow"><a class="link" href="/flows/${linked(letter.flow)}">${short(letter.flow)}</a></td>
     <td data-label="Next step">${action(letter)}</td></tr>`;
   return html`<h2>${title}</h2><p class="lead">${many(letters.length, 'event')}. ${about}</p>
     <div class="wide" role="region" aria-label=${title} tabindex="0"><table>

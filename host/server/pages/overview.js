@@ -1,6 +1,6 @@
 // The first page: cost, flows, failures and waiting times over time, by agent or by user.
 import { html } from './vendor/lit.js';
-import { get } from './api.js';
+import { get, isDivided } from './api.js';
 import { days, go, here } from './address.js';
 import { chart } from './chart.js';
 import { Page } from './page.js';
@@ -109,7 +109,7 @@ class Overview extends Page {
     return html`${view.complete ? '' : html`<p class="dim" role="status">The host is still counting.</p>`}
       <div class="charts">${MEASURES.map(chartOf)}</div>
       ${all.length ? this.table(all, by) : html`<p class="lead">No ${by} was active in this period. <a class="link" href="/chat">Chat</a> with an agent to start a flow.</p>`}
-      ${view.exact ? '' : html`<p class="dim">Some of these rows are too low, because more than 100 users or agents were active at once. The totals are exact.</p>`}`;
+      ${view.exact ? '' : html`<p class="dim">Some of these rows ${isDivided() ? 'may be' : 'are'} too low, because more than 100 users or agents were active at once${isDivided() ? ', or because each partition reports only ten agents' : ''}. The totals are exact.</p>`}`;
   }
 
   /** @param {Series[]} all @param {'agent' | 'user'} by */

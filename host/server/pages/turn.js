@@ -3,6 +3,7 @@ import { html, repeat } from './vendor/lit.js';
 import { scoreLine } from './scores.js';
 import { brief, inert, longText, value } from './value.js';
 import { waitText } from './waits.js';
+import { linked } from './partitions.js';
 import { clock, money, short } from './words.js';
 
 /**
@@ -80,7 +81,7 @@ export function turnOf(turn, streamed, mayRate) {
   const facts = [clock(time), cost && `${money(cost)}${isOpen(turn) ? ' used or reserved' : ''}`, version && `version ${version}`, isOpen(turn) && !waits.length && 'working…'];
   const lines = [...linesOf(turn, streamed)];
   const items = html`${repeat(lines, (/** @type {[string, Line]} */ [key]) => key, (/** @type {[string, Line]} */ [, line]) => lineOf(line))}
-    <li class="about"><span><a class="link" href="/flows/${short(flow)}">flow ${short(flow)}</a> · ${facts.filter(Boolean).join(' · ')}</span>
+    <li class="about"><span><a class="link" href="/flows/${linked(flow)}">flow ${short(flow)}</a> · ${facts.filter(Boolean).join(' · ')}</span>
       ${mayRate && message !== null && !isOpen(turn) ? html`<manes-rating .flow=${flow} .scores=${scores}></manes-rating>` : ''}${scores.map(scoreLine)}</li>`;
   if (!replaced) return items;
   const hasCalls = turn.events.some(({ type }) => type === 'tool');

@@ -1,11 +1,13 @@
 // Prepares a flow for the page: the calls in their order, and the rows of the graph.
-import { get, getText } from './api.js';
+import { get, request } from './api.js';
 import { isLog } from './calls.js';
 import { exactJson } from './value.js';
 import { headline } from './words.js';
 
 export async function loadFlow(id, hasLocal = true) {
-  const view = exactJson(await getText(`flows/${id}`));
+  const answer = await request(`flows/${id}`);
+  const view = exactJson(await answer.text());
+  view.partition = answer.headers.get('Manes-Partition');
   view.waits = view.status === 'open' ? await get(`flows/${id}/waits`) : [];
   return arrange(view, hasLocal);
 }

@@ -2,6 +2,7 @@
 import { LitElement, html } from './vendor/lit.js';
 import { get, post } from './api.js';
 import { inert } from './value.js';
+import { linked } from './partitions.js';
 import { many, short } from './words.js';
 
 const FLOWS_MAX = 100;
@@ -107,7 +108,7 @@ class WhatIf extends LitElement {
     const isCall = (step) => step.call === call && step.parent === null
       && step.activation.activation === activation && step.activation.attempt === attempt;
     const step = this.flow.flow === flow && this.flow.steps.find(isCall);
-    const address = `/flows/${short(flow)}${step ? `?at=${step.record}` : ''}`;
+    const address = `/flows/${linked(flow)}${step ? `?at=${step.record}` : ''}`;
     return html`<li><a class="link" href=${address}>${short(flow)}</a> <b>${agent}</b>${call ? ` call ${call}` : ''} ${inert(text)}</li>`;
   }
 }

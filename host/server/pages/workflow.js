@@ -2,7 +2,8 @@
 import { LitElement, html, nothing } from './vendor/lit.js';
 import { go } from './address.js';
 import { inert } from './value.js';
-import { many, short } from './words.js';
+import { linked } from './partitions.js';
+import { many } from './words.js';
 
 /** The state of a call as a part of a step. */
 const callPart = (call) => ({ status: call.denied || call.outcome?.err ? 'failed' : call.status === 'open' ? 'open' : 'done', record: call.record, begun: call.record });
@@ -91,7 +92,7 @@ class Workflow extends LitElement {
     const state = this.state(step, parts);
     const first = parts[0]?.record;
     const by = step.targets.join(', ');
-    return html`<li><button class="step ${state.replace(' ', '-')}" ?disabled=${first === undefined} @click=${() => go('flows', short(this.flow.flow), { at: first }, true)}>
+    return html`<li><button class="step ${state.replace(' ', '-')}" ?disabled=${first === undefined} @click=${() => go('flows', linked(this.flow.flow), { at: first }, true)}>
       <b>${inert(step.name)}</b> <em>${state}${parts.length > 1 ? `, ${many(parts.length, 'part')}` : ''}</em>
       ${by === step.name ? '' : html`<span>by ${inert(by)}</span>`}
       ${step.rules.map((rule) => html`<span>${inert(rule)}</span>`)}</button></li>`;
