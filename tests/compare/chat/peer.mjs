@@ -23,7 +23,8 @@ async function* askRoute(text, thread) {
   threads.set(thread, [...messages, { role: "assistant", parts: [{ type: "text", text: whole }] }]);
 }
 
-createServer(async (request, response) => {
+// Under load, Node would close a connection on which the next request is already waiting.
+createServer({ keepAliveTimeout: 0 }, async (request, response) => {
   const { user, messages } = await json(request);
   response.writeHead(200, { "content-type": "text/event-stream" });
   for await (const content of answer(messages.at(-1).content, user)) {
