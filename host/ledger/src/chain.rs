@@ -34,7 +34,7 @@ pub(super) struct Genesis {
 impl Genesis {
     /// Creates the keys, the genesis record, and the record that enrols the host's key. `is_shared` is true for a ledger that
     /// begins on a server.
-    pub(super) fn new(system: &System, is_shared: bool) -> Self {
+    pub(super) fn new(system: &System, is_shared: bool, label: Option<String>) -> Self {
         let root = new_key(system);
         let host = new_key(system);
         let now = system.clock.now_ns();
@@ -43,6 +43,7 @@ impl Genesis {
             nonce: Some(system.salt()),
             principal: is_shared.then(|| SHARED.to_owned()),
             rule: Some(PACKED.to_owned()),
+            provider: label,
             ..Envelope::new(RecordKind::Genesis, now)
         };
         let genesis = Record::new(envelope, None, false);

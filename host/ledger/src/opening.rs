@@ -196,6 +196,7 @@ struct LedgerOpener {
     system: System,
     segment_bytes: u64,
     packs: Option<bool>,
+    label: Option<String>,
     accept: RollbackPolicy,
     derives: bool,
     /// True if the blocks are also in a log that other hosts share.
@@ -242,6 +243,7 @@ impl LedgerOpener {
             system,
             segment_bytes: options.segment_bytes.min(SEGMENT_BYTES_MAX),
             packs: options.packs,
+            label: options.label.clone(),
             accept: options.accept,
             derives: options.stores_derived_files,
             is_copy,
@@ -257,7 +259,7 @@ impl LedgerOpener {
         log: Option<Arc<dyn SharedLog>>,
     ) -> Result<LedgerWriter, OpenError> {
         self.check_never_written(found)?;
-        let genesis = Genesis::new(&self.system, log.is_some());
+        let genesis = Genesis::new(&self.system, log.is_some(), self.label.clone());
         let id = genesis.id;
         let keystore = self.keystore.clone();
         // Store the keys first: a ledger without keys cannot be continued, keys without a ledger do

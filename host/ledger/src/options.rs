@@ -37,6 +37,8 @@ pub struct LedgerOptions {
     pub writes_in_task: bool,
     /// Whether new blocks of conversations are packed. By default, the genesis record decides.
     pub packs: Option<bool>,
+    /// A text for the genesis record of a new ledger, which says what the ledger is a part of.
+    pub label: Option<String>,
 }
 
 impl Default for LedgerOptions {
@@ -51,6 +53,7 @@ impl Default for LedgerOptions {
             stores_derived_files: true,
             writes_in_task: false,
             packs: None,
+            label: None,
         }
     }
 }

@@ -227,6 +227,7 @@ pub(super) fn options(disk: &SimDisk) -> LedgerOptions {
         stores_derived_files: true,
         writes_in_task: true,
         packs: None,
+        label: None,
     }
 }
 
