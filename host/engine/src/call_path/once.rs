@@ -7,20 +7,33 @@ use super::call::CallPath;
 use super::refuse::Refusal;
 use crate::abort::AbortReason;
 use crate::journal::Journal;
+use crate::scheduling::slots::{Wait, WaitEnd};
 use crate::shared::arbiter::{OnceClaim, OnceError, OnceStep};
 use manes_format::ids::Digest;
 use manes_policy::classifier::CallFacts;
+use std::time::Duration;
+
+/// Time between two questions to a ledger that is away.
+const ASK_EVERY: Duration = Duration::from_millis(500);
+
+/// The result of a step that has not refused its call.
+pub(super) enum Stepped {
+    /// It contains `None` if no rule with `once` covers the call.
+    Done(Option<OnceClaim>),
+    /// The ledger that decides is away, for this reason.
+    Away(OnceClaim, String),
+}
 
 impl CallPath {
-    /// Takes a step for the values of a call. Returns `None` if no rule with `once` covers the call.
+    /// Takes a step for the values of a call.
     pub(super) async fn once(
         &mut self,
         step: OnceStep,
         facts: &CallFacts,
         key: Option<Digest>,
-    ) -> Result<Option<OnceClaim>, Refusal> {
+    ) -> Result<Stepped, Refusal> {
         let (Some(call), false) = (key, self.journal.is_replaying()) else {
-            return Ok(None);
+            return Ok(Stepped::Done(None));
         };
         let denied = |why: String| AbortReason::Denied(format!("{facts} is allowed only {why}"));
         let values = self
@@ -28,7 +41,7 @@ impl CallPath {
             .used_once(facts)
             .map_err(|why| Refusal::Deny(denied(why)))?;
         if values.is_empty() {
-            return Ok(None);
+            return Ok(Stepped::Done(None));
         }
         if step == OnceStep::Take {
             // After a crash, the attempt must arrive at the same call, or its own claim would deny it.
@@ -36,7 +49,8 @@ impl CallPath {
         }
         let claim = OnceClaim { call, values };
         match take_step(&self.journal, step, claim.clone()).await {
-            Ok(()) => Ok(Some(claim)),
+            Ok(()) => Ok(Stepped::Done(Some(claim))),
+            Err(OnceError::Away(why)) => Ok(Stepped::Away(claim, why)),
             Err(OnceError::Used { why, key }) => Err(Refusal::DenyWithAdvice(
                 denied(why),
                 format!("An operator can allow one more call with `manes memory remove {key}`"),
@@ -46,11 +60,42 @@ impl CallPath {
             )))),
         }
     }
+
+    /// Waits without a slot until the ledger that decides is back.
+    pub(super) async fn await_arbiter(
+        &mut self,
+        claim: OnceClaim,
+        why: String,
+    ) -> Result<(), Refusal> {
+        let (journal, may_leave) = (&self.journal, self.may_drop_instance(0));
+        let attempt = journal.subject();
+        let slot = &attempt.shared.slot;
+        tracing::warn!(
+            "a rule with `once` holds up flow {}: {why}",
+            attempt.flow.short()
+        );
+        let _shown = slot.note(Wait::Answer("once".into()));
+        let waiting = async {
+            loop {
+                tokio::select! {
+                    () = tokio::time::sleep(ASK_EVERY) => {}
+                    _ = slot.closed(), if may_leave && !slot.is_pinned() => return Err(Refusal::End(AbortReason::Dropped)),
+                }
+                let checked = take_step(journal, OnceStep::Check, claim.clone()).await;
+                if !matches!(checked, Err(OnceError::Away(_))) {
+                    return Ok(());
+                }
+            }
+        };
+        self.absence.wait(journal, WaitEnd::Endpoint, waiting).await
+    }
 }
 
 /// Frees the values of a call that has changed nothing. If that fails, they stay used.
 pub(super) async fn give_back(journal: &Journal, claim: OnceClaim) {
-    if let Err(OnceError::Failed(why)) = take_step(journal, OnceStep::GiveBack, claim).await {
+    if let Err(OnceError::Failed(why) | OnceError::Away(why)) =
+        take_step(journal, OnceStep::GiveBack, claim).await
+    {
         tracing::warn!("the values of a failed call stay used: {why}");
     }
 }

@@ -3,6 +3,7 @@
 use super::approval::CallApproval;
 use super::boxed::boxed;
 use super::call::{CallPath, blame};
+use super::once::Stepped;
 use super::refuse::Refusal;
 use super::run::{AnnouncedCall, ReadyCall, Request};
 use crate::abort::AbortReason;
@@ -108,44 +109,52 @@ impl CallPath {
             .providers
             .gate(&call.provider, &args)
             .filter(|_| !has_place);
-        let admitted = match (target, gate) {
-            (None, None) if self.helping_model(&call).is_none() => {
-                Ok((Reservation::default(), None))
+        let (mut reservation, pass, claim) = loop {
+            let admitted = match (target, gate.clone()) {
+                (None, None) if self.helping_model(&call).is_none() => {
+                    Ok((Reservation::default(), None))
+                }
+                (target, gate) => boxed(|| self.admit(&mut call, target, gate, &args)).await,
+            };
+            let (reservation, pass) = match admitted {
+                Ok(admitted) => admitted,
+                Err(refusal) => {
+                    let refused = (&call, &classification.facts, &args[..]);
+                    let refusal =
+                        boxed(|| self.keep_approval(refused, approval.is_some(), refusal)).await;
+                    return self.refuse(function, call, refusal).map(Begun::Answered);
+                }
+            };
+            if is_write(classification) && !self.journal.is_replaying() {
+                let checked = self.providers.check().await;
+                checked.map_err(|failure| blame(failure, &call.provider))?;
             }
-            (target, gate) => boxed(|| self.admit(&mut call, target, gate, &args)).await,
-        };
-        let (mut reservation, pass) = match admitted {
-            Ok(admitted) => admitted,
-            Err(refusal) => {
-                let refused = (&call, &classification.facts, &args[..]);
-                let refusal =
-                    boxed(|| self.keep_approval(refused, approval.is_some(), refusal)).await;
-                return self.refuse(function, call, refusal).map(Begun::Answered);
+            if key.is_none()
+                || !matches!(
+                    classification.facts,
+                    CallFacts::Tool { .. } | CallFacts::Capability { .. } | CallFacts::Http { .. }
+                )
+            {
+                break (reservation, pass, None);
             }
-        };
-        if is_write(classification) && !self.journal.is_replaying() {
-            let checked = self.providers.check().await;
-            checked.map_err(|failure| blame(failure, &call.provider))?;
-        }
-        let mut claim = None;
-        if key.is_some()
-            && matches!(
-                classification.facts,
-                CallFacts::Tool { .. } | CallFacts::Capability { .. } | CallFacts::Http { .. }
-            )
-        {
             // A person may have changed the arguments, and newer rules may need more of them.
             let approved = (approval.is_some() || self.newer_grants.is_some())
                 .then(|| self.classify(function, &args));
             let facts = &approved.as_ref().unwrap_or(classification).facts;
-            match boxed(|| self.once(OnceStep::Take, facts, key)).await {
-                Ok(taken) => claim = taken,
-                Err(refusal) => {
-                    call.charge = None;
-                    return self.refuse(function, call, refusal).map(Begun::Answered);
+            let again = match boxed(|| self.once(OnceStep::Take, facts, key)).await {
+                Ok(Stepped::Done(claim)) => break (reservation, pass, claim),
+                Ok(Stepped::Away(claim, why)) => {
+                    // Calls without such a rule need the budget and the place meanwhile.
+                    drop((reservation, pass));
+                    boxed(|| self.await_arbiter(claim, why)).await
                 }
+                Err(refusal) => Err(refusal),
+            };
+            call.charge = None;
+            if let Err(refusal) = again {
+                return self.refuse(function, call, refusal).map(Begun::Answered);
             }
-        }
+        };
         // A started call always has an intent, which keeps its place among the calls.
         let intent = match is_write(classification) || call.started.is_some() {
             true => Some(self.journal.intent(&call)?),

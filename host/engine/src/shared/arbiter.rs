@@ -41,6 +41,8 @@ pub enum OnceError {
         /// The entry of the memory that marks the value as used.
         key: String,
     },
+    /// Another ledger decides, and does not answer at the moment.
+    Away(String),
     /// The host cannot tell.
     Failed(String),
 }
