@@ -14,3 +14,5 @@ pub const NOTIFIED: &str = "notified/";
 
 /// The beginning of the keys of the values that rules with `once` have used. A hash follows.
 pub const ONCE: &str = "once/";
+/// The beginning of the keys that name the ledgers of other partitions. The number of the partition follows.
+pub const PARTITIONS: &str = "partitions/";

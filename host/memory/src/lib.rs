@@ -23,7 +23,7 @@ mod vectors;
 pub use capability::{capability, check_change};
 pub use entries::{Entries, MemoryEntry, MemoryError};
 pub use erase::{current_records, forget_flows};
-pub use keys::{BASELINES, NOTIFIED, ONCE, SCHEDULES, SCORES, TOKENS};
+pub use keys::{BASELINES, NOTIFIED, ONCE, PARTITIONS, SCHEDULES, SCORES, TOKENS};
 pub use memory::{Memory, PreparedChanges};
 pub use standby::StandbyMemory;
 pub use threads::{StoredThread, ThreadPrefix};

@@ -57,6 +57,7 @@ pub struct HostContext {
     /// The memory of the agents.
     pub memory: Arc<Memory>,
     pub active_grants: ActiveGrants,
+    pub service: Arc<std::sync::OnceLock<Arc<dyn crate::service::Service>>>,
 }
 
 /// An attempt as the router hands it out. Its records are read later, so that they do not delay the router.

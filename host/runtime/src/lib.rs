@@ -38,6 +38,7 @@ pub mod rerun;
 pub mod retention;
 pub mod router;
 pub mod schedules;
+pub mod service;
 mod task_calls;
 pub mod trial;
 pub mod turns;

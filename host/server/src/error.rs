@@ -96,7 +96,7 @@ const fn code(error: &HostError) -> ErrorCode {
         | HostError::UnknownTool { .. }
         | HostError::Claims { .. } => ErrorCode::Unusable,
         HostError::Busy { .. } => ErrorCode::Busy,
-        HostError::Stopped => ErrorCode::Stopping,
+        HostError::Stopped | HostError::Unavailable(_) => ErrorCode::Stopping,
         HostError::Engine(_)
         | HostError::Contract(_)
         | HostError::Ledger(_)

@@ -239,6 +239,9 @@ pub enum HostError {
         activation: ActivationId,
         why: String,
     },
+    /// The service does not let this host take the work.
+    #[error("{0}")]
+    Unavailable(String),
     #[error("the host has stopped")]
     Stopped,
 }
@@ -357,6 +360,7 @@ impl Host {
         let file = file.and_then(|derived| derived.foreign_file(manes_memory::FILE));
         let context = HostContext {
             active_grants: ActiveGrants::default(),
+            service: Arc::default(),
             memory: Arc::new(Memory::new(ledger.clone(), file)),
             ledger,
             system,
@@ -633,6 +637,7 @@ impl Host {
     }
 
     pub(super) async fn check(&self, submission: &Submission) -> Result<(), HostError> {
+        self.check_service(submission)?;
         let topic: Topic =
             submission
                 .topic

@@ -45,11 +45,12 @@ impl Token {
 }
 
 /// The value of a token's entry.
-#[derive(Serialize, Deserialize)]
-struct StoredToken {
-    hash: Digest,
+#[derive(Debug, Serialize, Deserialize)]
+pub struct StoredToken {
+    /// The hash of the secret.
+    pub hash: Digest,
     #[serde(flatten)]
-    view: TokenView,
+    pub view: TokenView,
 }
 
 /// The tokens by the hashes of their secrets. A request must not wait for the memory, which is locked during changes.
@@ -184,18 +185,40 @@ impl Host {
             expires_ns,
         };
         let hash = Digest::of(token.as_bytes());
-        let value = serde_json::json!(StoredToken {
-            hash,
-            view: view.clone()
-        })
-        .to_string();
-        self.write_memory(key(&view), Some(value), None, principal)
+        self.store_token(
+            StoredToken {
+                hash,
+                view: view.clone(),
+            },
+            principal,
+        )
+        .await?;
+        Ok(TokenReply { token, view })
+    }
+
+    /// Stores a token whose name is free. Returns when it is durable.
+    ///
+    /// # Errors
+    /// The memory or the ledger failed.
+    pub async fn store_token(&self, token: StoredToken, principal: &str) -> Result<(), HostError> {
+        let value = serde_json::json!(token).to_string();
+        let table = self.token_table().await?;
+        self.write_memory(key(&token.view), Some(value), None, principal)
             .await?;
         table
             .write()
             .unwrap_or_else(PoisonError::into_inner)
-            .insert(hash, Token::new(view.clone()));
-        Ok(TokenReply { token, view })
+            .insert(token.hash, Token::new(token.view));
+        Ok(())
+    }
+
+    /// All tokens, by the hashes of their secrets.
+    ///
+    /// # Errors
+    /// The memory cannot be read.
+    pub async fn tokens(&self) -> Result<HashMap<Digest, Arc<Token>>, HostError> {
+        let table = self.token_table().await?;
+        Ok(table.read().unwrap_or_else(PoisonError::into_inner).clone())
     }
 
     fn check_scopes(&self, scopes: &Scopes) -> Result<(), String> {

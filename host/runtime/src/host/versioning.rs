@@ -14,7 +14,26 @@ use tokio::sync::oneshot;
 impl Host {
     /// The number of the version that the host runs. `None` if it runs its own files.
     pub async fn version(&self) -> Option<u64> {
-        Some(self.registry.lock().await.versions.active?.number)
+        Some(self.active_version().await?.number)
+    }
+
+    /// The version that the host runs.
+    pub async fn active_version(&self) -> Option<Version> {
+        self.registry.lock().await.versions.active
+    }
+
+    /// Compiles an uploaded project, and checks that this machine could run it.
+    ///
+    /// # Errors
+    /// Why it could not.
+    pub async fn try_project(&self, project: &Digest) -> Result<(), HostError> {
+        let (manifest, components) = self.load_project(project).await?;
+        manifest
+            .sendable_secrets(false)
+            .map_err(HostError::Native)?;
+        self.plan(&*self.registry.lock().await, manifest, components)
+            .await
+            .map(drop)
     }
 
     /// Activates an uploaded project as a new version.
@@ -63,6 +82,14 @@ impl Host {
     /// There is no such version, or it cannot run any more. Nothing has changed.
     pub async fn roll_back(&self, to: Option<u64>) -> Result<VersionReply, HostError> {
         let _one = self.upload.lock().await;
+        self.run_version(self.earlier_version(to).await?).await
+    }
+
+    /// The version to which [`Host::roll_back`] would return.
+    ///
+    /// # Errors
+    /// There is no such version.
+    pub async fn earlier_version(&self, to: Option<u64>) -> Result<Version, HostError> {
         let versions = self.registry.lock().await.versions.clone();
         let before = versions
             .active
@@ -78,11 +105,19 @@ impl Host {
                 }
             }));
         };
+        Ok(version)
+    }
+
+    /// Activates a version under its number, which another ledger may have given it. Its project must be stored.
+    ///
+    /// # Errors
+    /// It cannot run. Nothing has changed.
+    pub async fn run_version(&self, version: Version) -> Result<VersionReply, HostError> {
         let (manifest, components) = self.load_project(&version.project).await?;
         let mut registry = self.registry.lock().await;
         let plan = self.plan(&registry, manifest, components).await?;
-        self.activate(&mut registry, plan, version, versions.last)
-            .await
+        let before = registry.versions.last;
+        self.activate(&mut registry, plan, version, before).await
     }
 
     fn project(&self, digest: &Digest) -> Result<Arc<Project>, HostError> {

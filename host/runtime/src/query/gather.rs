@@ -56,9 +56,31 @@ pub fn resolve(
             "{prefix:?} is not an id; give at least four hex digits, as `manes flows` prints them"
         )));
     }
+    if IdPrefix::new(&prefix).is_none() {
+        return Ok(Err(format!("{prefix:?} is not an id")));
+    }
+    let found = ids_with(records, &prefix)?;
+    Ok(match found.as_slice() {
+        [one] => Ok(*one),
+        [] => Err(format!(
+            "no flow or activation begins with {prefix}; `manes flows` lists them"
+        )),
+        many => Err(format!(
+            "{prefix} is the beginning of {} ids; give more digits",
+            many.len()
+        )),
+    })
+}
+
+/// All flows and activations whose ids begin with `prefix`.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub fn ids_with(records: &impl Records, prefix: &str) -> Result<Vec<NamedId>, LedgerError> {
+    let prefix = prefix.to_ascii_lowercase();
     let mut found = Vec::new();
     let Some(beginning) = IdPrefix::new(&prefix) else {
-        return Ok(Err(format!("{prefix:?} is not an id")));
+        return Ok(found);
     };
     records.each_at(&records.positions(&RecordQuery::Id(beginning))?, |entry| {
         let envelope = &entry.envelope;
@@ -72,16 +94,7 @@ pub fn resolve(
             _ => {}
         }
     })?;
-    Ok(match found.as_slice() {
-        [one] => Ok(*one),
-        [] => Err(format!(
-            "no flow or activation begins with {prefix}; `manes flows` lists them"
-        )),
-        many => Err(format!(
-            "{prefix} is the beginning of {} ids; give more digits",
-            many.len()
-        )),
-    })
+    Ok(found)
 }
 
 fn push(found: &mut Vec<NamedId>, named: NamedId) {

@@ -27,7 +27,7 @@ pub use dead_letters::{
 pub use end::end;
 pub use gather::{
     FlowRecord, NamedId, gather, gather_activation, gather_around, gather_from,
-    gather_without_bodies, resolve,
+    gather_without_bodies, ids_with, resolve,
 };
 pub use manes_api::{
     ActivationView, AgentWithComponent, CallView, CapabilityWithComponent, DeadLetter,

@@ -26,6 +26,10 @@ impl Arbiter for HostArbiter {
     }
 
     fn once(&self, step: OnceStep, claim: OnceClaim) -> BoxFuture<'_, Result<(), OnceError>> {
+        let service = self.context.service.get();
+        if let Some(elsewhere) = service.and_then(|service| service.once(self.flow, step, &claim)) {
+            return elsewhere;
+        }
         // A cancellation must not separate the record from its effect.
         let stepping = tokio::spawn(once::take_step(
             self.context.clone(),
