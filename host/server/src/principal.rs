@@ -9,13 +9,14 @@ use axum::extract::{FromRequestParts, Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 use http::request::Parts;
-use manes_api::{DeadLetter, ErrorCode, Scopes};
+use manes_api::{DeadLetter, ErrorCode, Scopes, TokenView};
 use manes_engine::content::event::Event;
 use manes_format::ids::FlowId;
 use manes_ledger::records::Records;
 use manes_ledger::{Entry, RecordQuery};
 use manes_runtime::host::Token;
 use manes_runtime::manifest::Manifest;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -31,16 +32,41 @@ pub struct Principal {
     user: Option<String>,
     rights: Rights,
     pub(crate) sight: Sight,
+    /// The turns in which the streams of its token read.
+    pub(crate) stream_turns: Option<Arc<Semaphore>>,
 }
 
 #[derive(Debug, Clone)]
 enum Rights {
     /// The user of the host.
     All,
-    /// A token, and the turns in which its streams read.
-    Token(Arc<Token>, Arc<Semaphore>),
+    Token(Arc<Token>),
     /// A client without a token.
     Stranger,
+}
+
+/// A client, as one host describes it to another.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PassedClient {
+    name: String,
+    user: Option<String>,
+    token: Option<TokenView>,
+    is_user_of_host: bool,
+}
+
+impl PassedClient {
+    pub(crate) fn principal(self, manifest: Arc<Manifest>) -> Principal {
+        let client = match self.token {
+            Some(view) => Principal::of_token(Token::new(view), manifest),
+            None if self.is_user_of_host => authenticated_as(&self.name).0,
+            None => Principal::stranger(),
+        };
+        Principal {
+            name: self.name.into(),
+            user: self.user,
+            ..client
+        }
+    }
 }
 
 /// The clients that a route admits. The user of the host can use every route.
@@ -94,6 +120,7 @@ pub fn authenticated_as(principal: &str) -> Extension<Principal> {
         name: principal.into(),
         user: None,
         rights: Rights::All,
+        stream_turns: None,
         sight: Sight::All,
     })
 }
@@ -107,7 +134,7 @@ pub(crate) async fn admit(
 ) -> Result<Response, RouteError> {
     match &principal.rights {
         Rights::Stranger if access != Access::Public => Err(unauthenticated()),
-        Rights::Token(token, _) if !access.admits(&token.view.scopes) => {
+        Rights::Token(token) if !access.admits(&token.view.scopes) => {
             Err(principal.forbidden(&format!("use this route, which needs {}", access.needs())))
         }
         _ => Ok(next.run(request).await),
@@ -139,11 +166,7 @@ impl<S: Sync> FromRequestParts<S> for Principal {
 }
 
 impl Principal {
-    pub(crate) fn of_token(
-        token: Arc<Token>,
-        turns: Arc<Semaphore>,
-        manifest: Arc<Manifest>,
-    ) -> Self {
+    pub(crate) fn of_token(token: Arc<Token>, manifest: Arc<Manifest>) -> Self {
         Self {
             sight: match &token.view.scopes {
                 scopes if scopes.chat => Sight::Customer(manifest),
@@ -152,7 +175,8 @@ impl Principal {
             },
             name: format!("token/{}", token.view.name).into(),
             user: None,
-            rights: Rights::Token(token, turns),
+            rights: Rights::Token(token),
+            stream_turns: None,
         }
     }
 
@@ -170,31 +194,53 @@ impl Principal {
             name: "stranger".into(),
             user: None,
             rights: Rights::Stranger,
+            stream_turns: None,
             // No route shows a flow to a stranger.
             sight: Sight::All,
         }
     }
 
+    pub(crate) fn passed(&self) -> PassedClient {
+        PassedClient {
+            name: self.name.to_string(),
+            user: self.user.clone(),
+            token: self.token().map(|token| token.view.clone()),
+            is_user_of_host: self.is_user_of_host(),
+        }
+    }
+
+    /// True for commands and for the local dashboard.
+    #[must_use]
+    pub const fn is_user_of_host(&self) -> bool {
+        matches!(self.rights, Rights::All)
+    }
+
+    /// The error for a flow that does not exist for this client.
+    #[must_use]
+    pub fn no_flow(&self, id: &str) -> RouteError {
+        RouteError::new(
+            ErrorCode::NotFound,
+            format!("{} has no flow {id:?}", self.name),
+        )
+    }
+
     pub(crate) const fn token(&self) -> Option<&Arc<Token>> {
         match &self.rights {
-            Rights::Token(token, _) => Some(token),
+            Rights::Token(token) => Some(token),
             Rights::All | Rights::Stranger => None,
         }
     }
 
     /// Waits until a stream of this client may queue for the ledger. So the many streams of one token cannot fill that queue.
     pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
-        match &self.rights {
-            Rights::Token(_, turns) => turns.clone().acquire_owned().await.ok(),
-            Rights::All | Rights::Stranger => None,
-        }
+        self.stream_turns.clone()?.acquire_owned().await.ok()
     }
 
     /// True for the user of the host, and for a token whose scopes pass the test.
-    pub(crate) fn may(&self, test: impl FnOnce(&Scopes) -> bool) -> bool {
+    pub fn may(&self, test: impl FnOnce(&Scopes) -> bool) -> bool {
         match &self.rights {
             Rights::All => true,
-            Rights::Token(token, _) => test(&token.view.scopes),
+            Rights::Token(token) => test(&token.view.scopes),
             Rights::Stranger => false,
         }
     }
@@ -218,7 +264,8 @@ impl Principal {
     }
 
     /// The user of a request: from its header, from its body (`named`), or the only user of its token.
-    pub(crate) fn user_for(&self, named: Option<String>) -> Option<String> {
+    #[must_use]
+    pub fn user_for(&self, named: Option<String>) -> Option<String> {
         let only = || Some(self.token()?.view.scopes.only_user()?.to_owned());
         self.user.clone().or(named).or_else(only)
     }
@@ -277,12 +324,7 @@ impl Principal {
         records: &impl Records,
         id: &str,
     ) -> Result<(FlowId, Entry), RouteError> {
-        let missing = || {
-            RouteError::new(
-                ErrorCode::NotFound,
-                format!("{} has no flow {id:?}", self.name),
-            )
-        };
+        let missing = || self.no_flow(id);
         let sees_all = self.may(Scopes::reads_all);
         let flow = match ids::find_flow(records, id) {
             Err(error) if !sees_all && error.code == ErrorCode::NotFound => return Err(missing()),

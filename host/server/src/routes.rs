@@ -7,6 +7,7 @@ use crate::openapi::{self, Document, RouteInfo};
 use crate::principal::Access::{self, Decide, Operate, Public, Read, Socket, Token, Topics};
 use crate::runs::{self, Dialect, ag_ui, langgraph, mcp, openai, responses, use_chat};
 use crate::state::{HostState, LedgerFolders, LedgerState};
+use crate::turns::{self, Turns};
 use crate::versions;
 use crate::{
     dashboard, deployments, events, flow_stream, flows, host, keys, ledger, letters, memory,
@@ -200,7 +201,8 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
         get("/v1/flows/stream", Token, flow_stream::follow).headers(&[LAST])
             .about("The new summaries of flows that change. An event with only an `id` follows them; \
                     it is the last record that they cover. The event `reset` says that the \
-                    client has missed more than 20,000 records, and has to read the list again."),
+                    client has missed more than 20,000 records, and has to read the list again. In a stream of several partitions, \
+                    the `id` contains a number for each, and the event `missing` lists those that do not answer whenever that list changes."),
         get("/v1/flows/{flow}", Token, flows::show).about("One flow. A very large flow takes time and memory, because it is read whole. \
                     A token without `--read` gets no calls and logs, and only the data of the first event and of the results."),
         get("/v1/flows/{flow}/patch", Read, crate::workspaces::patch).about("The changes in a workspace of a flow, or those of one call. \
@@ -222,7 +224,8 @@ fn ledger_routes() -> Vec<Route<LedgerState>> {
         post("/v1/verify", Operate, ledger::verify)
             .about("Verifies the ledger, and answers like `manes verify --json`. The ledger must extend the last checkpoint of this \
                     machine, and each one in `checkpoints`. The status is 200 even if `verified` is false, \
-                    and `finding` then has the reason."),
+                    and `finding` then has the reason. With partitions, the answer describes the first one with a finding, or else partition 0, \
+                    and `partitions` contains all reports. The request fails if one does not answer."),
         post("/v1/compact", Socket, ledger::compact)
             .about("Erases the content of old flows in one segment. `manes compact` repeats this request until `next` is null."),
         get("/v1/keys", Socket, keys::list).about("The keys that may sign the ledger."),
@@ -402,7 +405,9 @@ pub fn host_api(host: Arc<Host>, folders: LedgerFolders) -> Router {
     };
     let ledger_router = router(ledger_routes(), ledger.clone());
     let state = HostState::new(host, ledger);
-    finished(ledger_router.merge(router(host_routes(), state.clone()))).merge(served::router(state))
+    finished(ledger_router.merge(router(host_routes(), state.clone())))
+        .layer(from_fn_with_state(Turns::default(), turns::take))
+        .merge(served::router(state))
 }
 
 /// The part of the API that needs only a ledger, for work on a ledger without a host.

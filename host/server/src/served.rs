@@ -3,7 +3,9 @@
 mod request;
 mod response;
 
-pub(crate) use request::remove_credentials;
+pub(crate) use request::{
+    CREDENTIALS, TokenFollowsRedirects, remove_credentials, remove_headers_with,
+};
 
 use crate::error::RouteError;
 use crate::events::{self, Submitted};

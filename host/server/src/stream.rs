@@ -85,12 +85,10 @@ pub(crate) fn first_record(
 }
 
 /// An answer with server-sent events, whose data is a `T`.
-pub(crate) struct Events<T>(Body, PhantomData<fn() -> T>);
+pub struct Events<T>(Body, PhantomData<fn() -> T>);
 
 impl<T> Events<T> {
-    pub(crate) fn new(
-        parts: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static,
-    ) -> Self {
+    pub fn new(parts: impl Stream<Item = Result<Bytes, Infallible>> + Send + 'static) -> Self {
         Self(Body::from_stream(parts), PhantomData)
     }
 }

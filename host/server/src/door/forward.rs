@@ -5,14 +5,10 @@ use super::limits::read_body;
 use super::places::Place;
 use super::request::{finish, is_for_strangers};
 use crate::error::RouteError;
-use crate::events::random_id;
-use crate::runs::retries::FORWARDED;
-use crate::runs::{openai, responses};
-use crate::{served, webhooks};
+use crate::passing::{self, make_repeatable};
 use axum::body::Body;
 use axum::response::Response;
-use http::request::Parts;
-use http::{HeaderValue, Method, Request, StatusCode, Version, header};
+use http::{Request, StatusCode, Version, header};
 use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use manes_api::ErrorCode;
@@ -26,13 +22,6 @@ const LEADER_MAX: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_secs(1);
 /// Largest body that is kept for another try. Its token is unchecked, so it gets no more memory than a head.
 const KEPT_BYTES_MAX: usize = crate::connection::HEAD_BYTES_MAX;
-/// The routes that record one event for each `Idempotency-Key`.
-const SUBMISSIONS: [&str; 4] = [
-    "/v1/events",
-    "/v1/runs",
-    openai::COMPLETIONS,
-    responses::PATH,
-];
 
 pub(super) async fn answer(
     gateway: Gateway,
@@ -40,17 +29,9 @@ pub(super) async fn answer(
     place: Arc<Place>,
 ) -> Response {
     let uri = request.uri().clone();
-    let is_unkeyed = [openai::COMPLETIONS, responses::PATH].contains(&uri.path())
-        && !openai::may_retry(request.headers());
+    let advise = passing::advice_on_retries(uri.path(), request.headers());
     let answered = forward(&gateway, request, place).await;
-    let mut response = answered.unwrap_or_else(|error| finish(uri.path(), Err(error)));
-    // The flow may have begun, and a retry that the leader cannot recognise would begin another one.
-    if is_unkeyed && response.status().is_server_error() {
-        response
-            .headers_mut()
-            .insert("x-should-retry", HeaderValue::from_static("false"));
-    }
-    response
+    advise(answered.unwrap_or_else(|error| finish(uri.path(), Err(error))))
 }
 
 async fn forward(
@@ -100,25 +81,6 @@ async fn forward(
         ErrorCode::Stopping,
         "this host cannot reach a leader; `manes hosts` shows the state of all hosts",
     ))
-}
-
-/// True if the request has one effect however often it arrives. An event without an id gets its random one here.
-fn make_repeatable(head: &mut Parts) -> bool {
-    let path = head.uri.path();
-    // A component can write with any method, and can answer with the status 503 itself.
-    if path.starts_with(served::PATH) {
-        return false;
-    }
-    if head.method != Method::POST || !SUBMISSIONS.contains(&path) {
-        return head.method.is_safe() || path.starts_with(webhooks::PATH);
-    }
-    // The leader refuses to resume a run without its key, and must not start a new one instead.
-    if !head.headers.contains_key("last-event-id")
-        && let Ok(id) = HeaderValue::try_from(format!("{FORWARDED}{}", random_id()))
-    {
-        head.headers.entry("idempotency-key").or_insert(id);
-    }
-    head.headers.contains_key("idempotency-key")
 }
 
 /// The result of one try.

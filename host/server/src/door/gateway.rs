@@ -6,20 +6,14 @@
 use super::limits::Limits;
 use super::request::Entrance;
 use super::sign_in::Issuers;
-use crate::connection::HEAD_BYTES_MAX;
+use crate::passing;
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
-use http::{Request, StatusCode};
-use hyper::body::Incoming;
+use http::StatusCode;
 use hyper::client::conn::http2::SendRequest;
-use hyper::service::service_fn;
-use hyper::{client, server};
-use hyper_util::rt::{TokioExecutor, TokioIo};
 use manes_runtime::host::Host;
-use std::convert::Infallible;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::DuplexStream;
@@ -30,12 +24,6 @@ const HEALTH: &str = "/healthz";
 const READINESS: &str = "/readyz";
 /// The time for which a host stays ready without a leader. Otherwise each takeover would empty the load balancer.
 const VACANCY_MAX: Duration = Duration::from_secs(10);
-/// The bytes of one body that are under way between two hosts.
-const STREAM_WINDOW: u32 = 64 << 10;
-/// The same for all bodies. This is the maximum of HTTP/2.
-const CONNECTION_WINDOW: u32 = u32::MAX / 2;
-/// HTTP/2 adds 32 bytes to the size of each header.
-const HEADERS_BYTES_MAX: u32 = 2 * HEAD_BYTES_MAX as u32;
 
 /// Who answers requests.
 #[derive(Clone)]
@@ -85,14 +73,9 @@ impl Gateway {
     /// Lets the leader at the other end of `stream` answer, until the connection ends. If this future is dropped, the open
     /// requests go on. The caller has authenticated the leader.
     pub async fn follow(&self, stream: DuplexStream) {
-        let connected = client::conn::http2::Builder::new(TokioExecutor::new())
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .max_header_list_size(HEADERS_BYTES_MAX)
-            .handshake(TokioIo::new(stream));
-        if let Ok((leader, connection)) = connected.await {
+        if let Some((leader, connection)) = passing::connect(stream).await {
             let _tenure = self.direct(Destination::Leader(leader));
-            let _ended = tokio::spawn(connection).await;
+            let _ended = connection.await;
         }
     }
 
@@ -136,6 +119,9 @@ impl Gateway {
             Destination::Own(own) if own.host.ledger().is_stuck() => {
                 Some("this host cannot write the ledger\n")
             }
+            Destination::Own(own) if own.host.obstacle().is_some() => {
+                Some("this partition has not caught up with partition 0\n")
+            }
             Destination::Nobody(since)
                 if since.is_none_or(|since| since.elapsed() > VACANCY_MAX) =>
             {
@@ -173,28 +159,9 @@ pub struct StandbyDoor {
 impl StandbyDoor {
     /// Answers the requests of one standby, which the caller has authenticated.
     pub async fn serve(self, stream: DuplexStream) {
-        let mut closing = self.closing.subscribe();
         let entrance = self.entrance.clone();
-        let service = service_fn(move |request: Request<Incoming>| {
-            let answer = entrance.clone().answer(request.map(Body::new), None);
-            async { Ok::<_, Infallible>(answer.await) }
-        });
-        let connection = server::conn::http2::Builder::new(TokioExecutor::new())
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
-            .max_header_list_size(HEADERS_BYTES_MAX)
-            // The standby limits its clients, and none of them may end the connection of all.
-            .max_concurrent_streams(None)
-            .max_pending_accept_reset_streams(usize::MAX)
-            .max_local_error_reset_streams(None)
-            .serve_connection(TokioIo::new(stream), service);
-        let mut connection = pin!(connection);
-        tokio::select! {
-            _ended = &mut connection => return,
-            _ = closing.wait_for(|closing| *closing) => {}
-        }
-        connection.as_mut().graceful_shutdown();
-        let _ended = connection.await;
+        let answer = move |request| entrance.clone().answer(request, None);
+        passing::serve(stream, self.closing.subscribe(), answer).await;
     }
 
     /// Makes the standbys keep new requests for the next leader. Returns when the open ones are finished.

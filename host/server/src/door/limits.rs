@@ -12,9 +12,8 @@ use manes_api::{ErrorCode, TokenView};
 use manes_engine::limits::EVENT_BYTES_MAX;
 use manes_engine::scheduling::quota::{Quota, QuotaShare};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -28,10 +27,6 @@ const BODIES_BYTES_MAX: u64 = 512 << 20;
 const STEPS_OF_STRANGERS: u64 = (128 << 20) / STEP_BYTES as u64;
 /// A body takes memory in steps of this size. The first step is free.
 const STEP_BYTES: usize = 16 << 10;
-/// The queries of one token that read the ledger at the same time. Further ones wait.
-const QUERIES_MAX: usize = 2;
-/// The streams of one token that read the ledger, or queue for it, at the same time.
-const STREAM_READS_MAX: usize = 8;
 const DEPTH_MAX: usize = 64;
 /// A parsed value takes many times the size of its text.
 const VALUES_MAX: usize = 100_000;
@@ -41,22 +36,8 @@ pub(super) struct Limits {
     requests: Quota,
     bodies_of_tokens: Quota,
     bodies_of_strangers: Places,
-    clients: Mutex<HashMap<String, Client>>,
-}
-
-#[derive(Debug)]
-struct Client {
-    /// The time at which the client has its whole rate again.
-    rested: Instant,
-    queries: Arc<Semaphore>,
-    stream_reads: Arc<Semaphore>,
-}
-
-/// A request of a token that may go on.
-pub(super) struct Admitted {
-    pub(super) open: QuotaShare,
-    pub(super) queries: Arc<Semaphore>,
-    pub(super) stream_reads: Arc<Semaphore>,
+    /// The time at which each client has its whole rate again.
+    clients: Mutex<HashMap<String, Instant>>,
 }
 
 impl Limits {
@@ -73,37 +54,36 @@ impl Limits {
     }
 
     /// Counts a request. An error has the time after which the next one can pass.
-    pub(super) fn admit(&self, token: &TokenView) -> Result<Admitted, (RouteError, Duration)> {
+    pub(super) fn admit(
+        &self,
+        token: &TokenView,
+        partitions: u32,
+    ) -> Result<QuotaShare, (RouteError, Duration)> {
         let TokenView { name, rate, .. } = token;
         let busy = |message, wait| (RouteError::new(ErrorCode::Busy, message), wait);
         let now = Instant::now();
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         // Each user who signs in is a client.
         if clients.len() == clients.capacity() {
-            clients.retain(|_, client| {
-                client.rested > now || Arc::strong_count(&client.stream_reads) > 1
-            });
+            clients.retain(|_, rested| *rested > now);
         }
-        let client = clients.entry(name.clone()).or_insert_with(|| Client {
-            rested: now,
-            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
-            stream_reads: Arc::new(Semaphore::new(STREAM_READS_MAX)),
-        });
-        let rested = client.rested.max(now) + MINUTE / (*rate).max(1);
+        let client = clients.entry(name.clone()).or_insert(now);
+        let share = (rate / partitions).max(1);
+        let rested = now.max(*client) + MINUTE / share;
         if rested > now + MINUTE {
+            let here = (partitions > 1)
+                .then(|| format!(", and {share} of them to the doors of this partition"));
             return Err(busy(
-                format!("token/{name} may send {rate} requests per minute"),
+                format!(
+                    "token/{name} may send {rate} requests per minute{}",
+                    here.unwrap_or_default()
+                ),
                 rested - (now + MINUTE),
             ));
         }
-        client.rested = rested;
-        let open = self.requests.take(name, 1).map_err(|_| {
+        *client = rested;
+        self.requests.take(name, 1).map_err(|_| {
             busy(format!("token/{name} has too many open requests; `manes up --connections` raises the limit"), Duration::ZERO)
-        })?;
-        Ok(Admitted {
-            open,
-            queries: client.queries.clone(),
-            stream_reads: client.stream_reads.clone(),
         })
     }
 

@@ -1,14 +1,14 @@
 //! One request at the front door. Its token is checked before its body is read, and its answer ends with the token.
 
-use super::limits::{Admitted, CHAT_BYTES_MAX, Limits, check_shape};
+use super::limits::{CHAT_BYTES_MAX, Limits, check_shape};
 use super::places::Place;
 use super::sign_in::{Issuers, SignedIn};
-use crate::connection::{REQUEST_BYTES_MAX, call, failed};
+use crate::connection::{REQUEST_BYTES_MAX, call};
 use crate::dashboard::{self, SignIn};
 use crate::error::RouteError;
 use crate::principal::Principal;
 use crate::runs::{Dialect, openai};
-use crate::{openapi, served, webhooks};
+use crate::{openapi, passing, served, webhooks};
 use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
@@ -24,11 +24,8 @@ use manes_engine::content::time::rfc3339;
 use manes_runtime::host::{Host, Token};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::timeout;
 
-/// The time for which the work of a request goes on after its client has left. Only waiting takes longer.
-const GRACE: Duration = Duration::from_secs(5);
 /// The time for which the rest of a refused body is discarded, so that its client gets to read the refusal.
 const DISCARDING: Duration = Duration::from_secs(2);
 /// The time for which an answer goes on after its JWT has expired. Some providers issue them for one minute.
@@ -44,25 +41,13 @@ pub(super) struct Entrance {
 }
 
 impl Entrance {
-    /// The work begins at once, because hyper drops the result when the client disconnects, also before its first poll.
     /// A request that a standby has passed on has its `place` there.
     pub(super) fn answer(
         self: Arc<Self>,
         request: Request<Body>,
         place: Option<Arc<Place>>,
     ) -> impl Future<Output = Response> + use<> {
-        let has_left = CancellationToken::new();
-        let waits = has_left.clone().drop_guard();
-        let work = tokio::spawn(async move {
-            tokio::select! {
-                response = self.respond(request, place) => response,
-                () = async { has_left.cancelled().await; sleep(GRACE).await } => Response::default(),
-            }
-        });
-        async move {
-            let _waits = waits;
-            work.await.unwrap_or_else(|panic| failed(&panic))
-        }
+        passing::with_grace(async move { self.respond(request, place).await })
     }
 
     async fn respond(&self, request: Request<Body>, place: Option<Arc<Place>>) -> Response {
@@ -70,6 +55,11 @@ impl Entrance {
         let uri = head.uri.clone();
         let has_sent_body = !head.headers.contains_key(header::EXPECT);
         let answered = match is_for_strangers(uri.path()) {
+            // Its tokens may be out of date.
+            _ if self.host.obstacle().is_some() => Err(RouteError::new(
+                ErrorCode::Stopping,
+                "this partition has not caught up with partition 0; the log of its leader says why",
+            )),
             true => self.of_stranger(head, &mut body).await,
             false => self.of_token(head, &mut body, place).await,
         };
@@ -100,12 +90,9 @@ impl Entrance {
         place: Option<Arc<Place>>,
     ) -> Result<Response, RouteError> {
         let dialect = Dialect::of(head.uri.path());
-        let secret = secret(&head.headers)?;
-        let hidden_from_guest = head
-            .uri
-            .path()
-            .starts_with(served::PATH)
-            .then(|| secret.to_owned());
+        let secret = &secret(&head.headers)?.to_owned();
+        let hidden_from_guest = head.uri.path().starts_with(served::PATH).then_some(secret);
+        let partitions = self.host.manifest().partition.map_or(1, |own| own.count);
         // No token of the host has a dot.
         let signed_in = match secret.contains('.') && !self.host.manifest().sign_in.is_empty() {
             true => Some(self.issuers.check(&self.host, secret).await?),
@@ -115,18 +102,14 @@ impl Entrance {
             Some(user) => chat_token(user, self.host.now_ns()),
             None => self.token(secret).await?,
         };
-        let Admitted {
-            open,
-            queries,
-            stream_reads,
-        } = match self.limits.admit(&token.view) {
+        let open = match self.limits.admit(&token.view, partitions) {
             Ok(admitted) => admitted,
             Err((error, wait)) => {
                 return Ok(([(header::RETRY_AFTER, wait.as_secs() + 1)], error).into_response());
             }
         };
         let place = place.map(Place::keep);
-        let client = Principal::of_token(token.clone(), stream_reads, self.host.manifest());
+        let client = Principal::of_token(token.clone(), self.host.manifest());
         let sight = client.sight.clone();
         head.extensions.insert(match signed_in {
             Some(SignedIn { section, user, .. }) => client.signed_in(&section, user),
@@ -142,15 +125,12 @@ impl Entrance {
             match &hidden_from_guest {
                 Some(secret) => served::remove_credentials(&mut head, &body, secret)?,
                 None => {
+                    if partitions > 1 {
+                        served::remove_headers_with(&mut head, secret);
+                    }
                     check_shape(&body).map_err(|why| RouteError::new(ErrorCode::TooLarge, why))?
                 }
             }
-            let _turn = match head.method {
-                Method::GET | Method::HEAD if hidden_from_guest.is_none() => {
-                    queries.acquire().await.ok()
-                }
-                _ => None,
-            };
             Ok::<_, RouteError>((
                 call(&self.api, Request::from_parts(head, body)).await,
                 memory,

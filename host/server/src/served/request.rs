@@ -13,7 +13,7 @@ use manes_engine::limits::HTTP_FIELDS_BYTES_MAX;
 use manes_policy::topic::Topic;
 
 /// The headers in which the front door accepts a token.
-const CREDENTIALS: [&str; 2] = ["authorization", "x-api-key"];
+pub(crate) const CREDENTIALS: [&str; 2] = ["authorization", "x-api-key"];
 /// The beginnings of the headers that proxies and clients change with each try. They would make a repeated request a conflict.
 const OF_ONE_TRY: [&str; 9] = [
     "x-request-id",
@@ -32,7 +32,7 @@ const USER_BYTES: usize = 1024;
 
 /// Marks a request whose token was in `X-Api-Key`. Unlike `Authorization`, clients send that header on after a redirect to another site.
 #[derive(Clone, Copy)]
-pub(super) struct TokenFollowsRedirects;
+pub(crate) struct TokenFollowsRedirects;
 
 /// The address of a request, as its component sees it.
 pub(super) struct Address {
@@ -86,10 +86,15 @@ pub(crate) fn remove_credentials(
         let why = "the address or the body contains the token of this request, which the component would get and the ledger would keep";
         return Err(RouteError::new(ErrorCode::Malformed, why));
     }
+    remove_headers_with(head, token);
+    Ok(())
+}
+
+pub(crate) fn remove_headers_with(head: &mut Parts, token: &str) {
     let names: Vec<HeaderName> = head
         .headers
         .iter()
-        .filter(|(_, value)| has_token(value.as_bytes()))
+        .filter(|(_, value)| String::from_utf8_lossy(value.as_bytes()).contains(token))
         .map(|(name, _)| name.clone())
         .collect();
     for name in names {
@@ -98,7 +103,6 @@ pub(crate) fn remove_credentials(
         }
         head.headers.remove(name);
     }
-    Ok(())
 }
 
 /// The data of the request's event.
