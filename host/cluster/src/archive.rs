@@ -14,7 +14,12 @@ use manes_format::ids::{Digest, LedgerId};
 use manes_format::segment::Frames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::io;
 use std::ops::Range;
+use zstd::zstd_safe::{CParameter, MAGICNUMBER};
+
+/// Compression finds repetitions within 16 MiB, because the turns of a thread lie far apart.
+const WINDOW_LOG: u32 = 24;
 
 /// The message that stands for all earlier messages of the log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -81,6 +86,30 @@ pub(crate) struct BlockRun {
     /// Hash of the last block.
     pub(crate) last: Digest,
     pub(crate) piece: Piece,
+    /// The size of the frames. Version 0.4.0 leaves it out.
+    #[serde(default)]
+    pub(crate) frame_bytes: Option<usize>,
+}
+
+impl BlockRun {
+    /// Reads the frames. `None` if the piece is missing or damaged.
+    pub(crate) fn frames(&self, server: &dyn LedgerServer) -> Result<Option<Vec<u8>>, ServerError> {
+        Ok(match self.piece.get(server)? {
+            // A mark in the index would be lost when an older host writes it again. No frame begins with these bytes.
+            Some(content) if content.starts_with(&MAGICNUMBER.to_le_bytes()) => {
+                zstd::decode_all(content.as_slice()).ok()
+            }
+            content => content,
+        })
+    }
+}
+
+/// Compresses the frames of a run. The server cannot do that, because pieces are encrypted.
+pub(crate) fn compress(frames: &[u8]) -> io::Result<Vec<u8>> {
+    let mut compressor = zstd::bulk::Compressor::new(zstd::DEFAULT_COMPRESSION_LEVEL)?;
+    compressor.set_parameter(CParameter::WindowLog(WINDOW_LOG))?;
+    compressor.set_parameter(CParameter::EnableLongDistanceMatching(true))?;
+    compressor.compress(frames)
 }
 
 /// Reads the archive. It verifies no block.
@@ -112,7 +141,7 @@ impl<'a> ArchiveReader<'a> {
             let Some(run) = runs.get(runs.partition_point(|run| run.records.end <= first)) else {
                 return Ok(None);
             };
-            if let Some(content) = run.piece.get(self.server)? {
+            if let Some(content) = run.frames(self.server)? {
                 return blocks_in(&content, first).map(Some).ok_or_else(damaged);
             }
             // A later erasure may have replaced the piece.

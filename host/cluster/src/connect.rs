@@ -2,8 +2,9 @@
 
 use crate::address::{Credentials, SharedAddress};
 use crate::reply_subject::OWN_INBOXES;
+use crate::settings::{self, REPLICAS, UnfitStream, stream_of};
 use async_nats::jetstream::context::{CreateStreamErrorKind, GetStreamErrorKind, PublishError};
-use async_nats::jetstream::stream::{Config, DiscardPolicy, Info, StorageType, Stream};
+use async_nats::jetstream::stream::{Config, Info, Stream};
 use async_nats::jetstream::{self, Context, ErrorCode};
 use async_nats::{Client, ConnectErrorKind, ConnectOptions, Event, ServerAddr};
 use std::path::PathBuf;
@@ -28,8 +29,6 @@ const COMMAND_MAX: Duration = Duration::from_secs(2);
 const STREAM_INTERVAL: Duration = Duration::from_millis(250);
 /// Smallest message size that the server must accept: a part and its subject.
 const MESSAGE_BYTES_MIN: usize = 600 << 10;
-/// Replicas of the stream, if the server belongs to a cluster.
-const REPLICAS: usize = 3;
 /// The oldest supported version of the server.
 const VERSION_MIN: (u64, u64) = (2, 12);
 
@@ -78,11 +77,8 @@ pub enum ConnectError {
     Missing { address: String },
     #[error("cannot create the stream {stream}: {reason}")]
     Create { stream: String, reason: String },
-    #[error(
-        "the stream {stream} cannot hold a ledger: {problem}. Correct it with `nats stream edit {stream}`, \
-         or use another name"
-    )]
-    Settings { stream: String, problem: String },
+    #[error(transparent)]
+    Settings(#[from] UnfitStream),
     #[error("cannot start a thread for the NATS client: {0}")]
     Thread(#[from] io::Error),
 }
@@ -146,7 +142,7 @@ pub(crate) struct OpenedStream {
 }
 
 /// Connects to the server, and opens the stream of the ledger. With `creates`, creates the stream if it
-/// does not exist.
+/// does not exist, and refuses one that deletes records.
 pub(crate) async fn open(
     address: &SharedAddress,
     credentials: &Credentials,
@@ -289,44 +285,14 @@ fn check_server(client: &Client) -> Result<(), ConnectError> {
     Ok(())
 }
 
-/// The stream of the ledger `name`.
-pub(crate) fn stream_of(name: &str) -> String {
-    format!("MANES_{name}")
-}
-
-/// The subject that the stream of the ledger `name` gets before its first erasure. Older hosts refuse the stream and
-/// print its subjects, so this one gives them advice.
-pub(crate) fn filler_subject(name: &str) -> String {
-    format!("manes.{name}.keep-this-subject-and-upgrade-manes")
-}
-
-/// The settings of the stream for the ledger `name`.
-fn settings(name: &str, replicas: usize) -> Config {
-    Config {
-        name: stream_of(name),
-        description: Some("A ledger of Manes. Do not delete or change its messages.".to_owned()),
-        subjects: vec![format!("manes.{name}.log"), format!("manes.{name}.part.>")],
-        storage: StorageType::File,
-        num_replicas: replicas,
-        // The server refuses new messages when it is full, instead of deleting old ones.
-        discard: DiscardPolicy::New,
-        deny_delete: true,
-        allow_direct: true,
-        // Repeated messages are recognised by their position in the log.
-        duplicate_window: Duration::from_millis(100),
-        ..Config::default()
-    }
-}
-
 async fn open_stream(
     context: &Context,
     address: &SharedAddress,
     creates: bool,
 ) -> Result<(Stream<()>, usize), ConnectError> {
     let name = address.name();
-    let config = settings(name, REPLICAS);
-    let stream = config.name.clone();
-    let mut found = match context.get_stream(&stream).await {
+    let stream = stream_of(name);
+    let found = match context.get_stream(&stream).await {
         // This server is cut off from the others, or they are electing a leader.
         Ok(found) if is_without_leader(found.cached_info()) => {
             let reason = "it has no leader".to_owned();
@@ -358,11 +324,9 @@ async fn open_stream(
             }
         },
     };
-    found
-        .subjects
-        .retain(|subject| *subject != filler_subject(name));
-    if let Some(problem) = problem(&found, &config) {
-        return Err(ConnectError::Settings { stream, problem });
+    settings::check_readable(&found, name)?;
+    if creates {
+        settings::check_keeps_records(&found)?;
     }
     let opened = context.get_stream_no_info(&stream).await;
     let opened = opened.map_err(|error| ConnectError::Create {
@@ -380,7 +344,7 @@ pub(crate) fn is_without_leader(info: &Info) -> bool {
 async fn create_stream(context: &Context, name: &str) -> Result<Config, ConnectError> {
     let mut last = None;
     for replicas in [REPLICAS, 1] {
-        let config = settings(name, replicas);
+        let config = settings::of_log(name, replicas, &context.client().server_info().version);
         match context.create_stream(config).await {
             Ok(created) => return Ok(created.cached_info().config.clone()),
             Err(error) => last = Some(error),
@@ -427,34 +391,4 @@ async fn create_stream(context: &Context, name: &str) -> Result<Config, ConnectE
             reason: describe(&error),
         },
     })
-}
-
-/// A setting of the stream with which a ledger would lose records.
-fn problem(found: &Config, wanted: &Config) -> Option<String> {
-    if found.subjects != wanted.subjects {
-        return Some(format!(
-            "its subjects are {}, not {}",
-            found.subjects.join(", "),
-            wanted.subjects.join(", ")
-        ));
-    }
-    let limits = [
-        ("max_age", found.max_age != Duration::ZERO),
-        ("max_bytes", found.max_bytes > 0),
-        ("max_msgs", found.max_messages > 0),
-        ("max_msgs_per_subject", found.max_messages_per_subject > 0),
-    ];
-    let is_deleting = found.discard != DiscardPolicy::New;
-    if let Some((limit, _)) = limits
-        .iter()
-        .find(|(name, is_set)| *is_set && (is_deleting || *name == "max_age"))
-    {
-        return Some(format!(
-            "with its limit {limit}, the server deletes old records"
-        ));
-    }
-    if found.storage != StorageType::File {
-        return Some("it is in memory, not in files".to_owned());
-    }
-    (!found.allow_direct).then(|| "allow_direct is off".to_owned())
 }

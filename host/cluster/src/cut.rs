@@ -14,7 +14,7 @@
 //! pieces, while their keys go with the old anchor. A copy takes a block without bodies only after it has
 //! verified the later records that erase them.
 
-use crate::archive::{Anchor, ArchiveIndex, BlockRun};
+use crate::archive::{Anchor, ArchiveIndex, BlockRun, compress};
 use crate::piece::Piece;
 use crate::server::{LedgerServer, ServerError, persist};
 use bytes::Bytes;
@@ -48,6 +48,7 @@ pub(crate) struct LogCut {
     earlier: BTreeSet<Digest>,
     /// The pieces that this cut has stored, as long as no anchor names them.
     unnamed: Vec<Digest>,
+    compresses: bool,
 }
 
 impl LogCut {
@@ -77,7 +78,7 @@ impl LogCut {
         // Each cut ends with short runs, which the next one joins.
         while kept
             .runs
-            .pop_if(|run| run.piece.bytes < RUN_BYTES)
+            .pop_if(|run| run.frame_bytes.unwrap_or(run.piece.bytes) < RUN_BYTES)
             .is_some()
         {}
         kept.runs
@@ -105,6 +106,7 @@ impl LogCut {
             erased: blocks.erased_since(0)?,
             earlier: BTreeSet::new(),
             unnamed: Vec::new(),
+            compresses: persist(|| server.compresses())?,
         };
         cut.or_discard(server, |cut| {
             for run in kept.runs {
@@ -205,12 +207,17 @@ impl LogCut {
             );
             next += block.envelopes.len() as u64;
             if next >= end || content.len() >= RUN_BYTES {
+                let frame_bytes = Some(content.len());
+                if self.compresses {
+                    content = compress(&content).map_err(ServerError::new)?;
+                }
                 let piece = Piece::put(server, std::mem::take(&mut content))?;
                 self.unnamed.push(piece.name());
                 self.index.runs.push(BlockRun {
                     records: self.records()..next,
                     last: block.hash(),
                     piece,
+                    frame_bytes,
                 });
             }
         }

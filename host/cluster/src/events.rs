@@ -8,9 +8,10 @@ mod outgoing;
 
 pub use outgoing::OutgoingEvents;
 
-use crate::connect::{describe, stream_of};
+use crate::connect::describe;
 use crate::nats::NatsServer;
 use crate::server::ServerError;
+use crate::settings::stream_of;
 use async_nats::HeaderMap;
 use async_nats::jetstream::consumer::{AckPolicy, Consumer, FromConsumer as _, pull};
 use async_nats::jetstream::stream::{Config, RetentionPolicy, Stream};

@@ -15,7 +15,8 @@ mod archived;
 use crate::archive::{self, Anchor, ArchiveReader, damaged};
 use crate::message;
 use crate::position::LogPosition;
-use crate::server::{LedgerServer, LogMessage, ServerError};
+use crate::server::{LOST_BEGINNING, LedgerServer, LogMessage, ServerError};
+use crate::settings::UnfitStream;
 use bytes::Bytes;
 use manes_format::ids::{Digest, LedgerId};
 use manes_format::verify::ChainVerifier;
@@ -53,6 +54,12 @@ pub enum ClusterError {
         /// The first record that differs.
         record: u64,
     },
+    /// The settings of a stream delete records.
+    #[error(transparent)]
+    Settings(#[from] UnfitStream),
+    /// The server has deleted records, and this host needs them or cannot send them again.
+    #[error("{}", LOST_BEGINNING)]
+    LostBeginning,
     /// The log is empty, but this host has a copy.
     #[error(
         "the server has no records of this ledger, but the copy in {} has {records}. Check the \
@@ -137,7 +144,12 @@ impl Follower {
             copy = open(Some(&blocks.first().ok_or_else(damaged)?.encode()));
         }
         let copy = match copy {
-            Err(OpenError::NoLedger { .. }) => return Ok(OpenedLedger::Missing { last: after }),
+            Err(OpenError::NoLedger { .. }) => {
+                if server.has_removed()? || lacks_beginning(&**server)? {
+                    return Err(ClusterError::LostBeginning);
+                }
+                return Ok(OpenedLedger::Missing { last: after });
+            }
             copy => copy?,
         };
         let follower = Self::new(server, place, copy)?;
@@ -319,6 +331,7 @@ impl Follower {
         let mut common = 0;
         // An interrupted restoration can leave anchors and nothing else.
         let mut is_empty = true;
+        let mut has_own_blocks = false;
         self.last = 0;
         while let Some(message) = self.server.next(self.last)? {
             self.last = message.sequence;
@@ -335,6 +348,7 @@ impl Follower {
             let Some((header, hash)) = message::header(&message.payload) else {
                 continue;
             };
+            has_own_blocks |= header.ledger == self.copy.id();
             if header.ledger != self.copy.id() || header.first != common {
                 continue;
             }
@@ -353,6 +367,7 @@ impl Follower {
                 folder: self.place.folder.clone(),
                 records: self.copy.records(),
             }),
+            (0, _) if has_own_blocks => Err(ClusterError::LostBeginning),
             (0, _) => Err(other(0)),
             (common, _) => Ok(common),
         }
@@ -411,6 +426,12 @@ fn first_block(server: &dyn LedgerServer) -> Result<(Option<Bytes>, u64), Server
         first = message::next_block(server, &found, NextBlock(&verifier))?;
     }
     Ok((first, after))
+}
+
+/// True if the log begins in the middle of a ledger.
+pub(crate) fn lacks_beginning(server: &dyn LedgerServer) -> Result<bool, ServerError> {
+    let first = server.next(0)?;
+    Ok(first.is_some_and(|first| message::is_later_block(&first.payload)))
 }
 
 /// Adds all new records to the copy, and closes it. Returns the ledger's id and the number of its

@@ -10,6 +10,7 @@
 //! | `address` | the address of a shared ledger, and the credentials for its server |
 //! | `server` | the few operations that this crate needs from a server |
 //! | `connect` | connects to a NATS server, and opens the stream of a ledger |
+//! | `settings` | the settings of that stream, and which of them endanger records |
 //! | `nats` | the operations on that stream |
 //! | `message` | blocks and artifacts as messages; large ones in parts |
 //! | `log` | the commit protocol: how the leader appends a block |
@@ -52,6 +53,7 @@ mod presence;
 mod reply_subject;
 mod requests;
 mod server;
+mod settings;
 mod shared_ledger;
 pub mod simulated;
 mod standby;
@@ -69,5 +71,6 @@ pub use peers::{PeerListener, PeerService};
 pub use reply_subject::ReplyPrefix;
 pub use requests::{IncomingRequest, IncomingRequests, Requester};
 pub use server::{HostInfo, HostObstacles, HostStatus, ServerError};
+pub use settings::UnfitStream;
 pub use shared_ledger::SharedLedger;
 pub use standby::{StandbyObserver, StandbyStatus};

@@ -206,7 +206,9 @@ impl SharedLog for LeaderLog {
     fn check(&self, next: NextBlock<'_>) -> Result<(), SharedLogError> {
         let mut end = self.end.lock().unwrap_or_else(PoisonError::into_inner);
         self.check_own(&end)?;
-        self.look(&mut end, None, next).map(drop)
+        self.look(&mut end, None, next)?;
+        let checked = self.server.check_settings();
+        checked.map_err(|unfit| unavailable(ServerError::new(unfit)))
     }
 
     fn put_artifact(&self, digest: &Digest, content: &[u8]) -> Result<(), SharedLogError> {

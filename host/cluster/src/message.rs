@@ -90,6 +90,11 @@ pub(crate) fn block_hash(message: &Bytes) -> Option<Digest> {
     header(message).map(|(_, hash)| hash)
 }
 
+/// True if a message has a block that is not the first one of its ledger.
+pub(crate) fn is_later_block(message: &Bytes) -> bool {
+    header(message).is_some_and(|(header, _)| header.first > 0)
+}
+
 /// The header and the hash of the block in a message.
 pub(crate) fn header(message: &Bytes) -> Option<(BlockHeader, Digest)> {
     let from = match *message.first()? {

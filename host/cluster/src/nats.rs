@@ -4,6 +4,7 @@
 //! runs on a thread of its own. So the ledger can wait for the server on any thread.
 
 mod erasing;
+mod watch;
 
 use crate::address::{Credentials, SharedAddress};
 use crate::connect::{self, ConnectError, NO_ANSWER, OpenedStream, describe};
@@ -12,11 +13,12 @@ use crate::presence::Roster;
 use crate::server::{
     HostInfo, HostStatus, LeaderState, LedgerServer, LogMessage, Presence, ServerError,
 };
+use crate::settings::{UnfitStream, filler_subject};
 use async_nats::Client;
 use async_nats::connection::State;
 use async_nats::jetstream::context::PublishErrorKind;
 use async_nats::jetstream::message::{PublishMessage, StreamMessage};
-use async_nats::jetstream::stream::{DirectGetErrorKind, LastRawMessageErrorKind};
+use async_nats::jetstream::stream::{DirectGetErrorKind, Info, LastRawMessageErrorKind};
 use async_nats::jetstream::{self, Context};
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -29,6 +31,7 @@ use std::thread;
 use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::time::{sleep, timeout};
+use watch::StreamWatch;
 
 /// Time limit for an operation, with the time to send it.
 const REQUEST_MAX: Duration = Duration::from_secs(5);
@@ -54,6 +57,7 @@ pub(crate) struct NatsServer {
     unanswered: AtomicU32,
     /// Number of further reads that go to the leader of the stream.
     leader_reads: AtomicU32,
+    watch: Arc<StreamWatch>,
     pub(crate) roster: Roster,
 }
 
@@ -77,6 +81,7 @@ impl NatsServer {
         Ok(Self {
             thread,
             roster: Roster::new(opened.client.clone(), name.clone(), attempts),
+            watch: StreamWatch::new(opened.context.clone(), name.clone()),
             opened,
             name,
             unanswered: AtomicU32::new(0),
@@ -118,6 +123,13 @@ impl NatsServer {
 
     /// True if the stream has a leader, and all its other servers follow it.
     pub(crate) fn is_whole(&self) -> Result<bool, ServerError> {
+        let info = self.log_info()?;
+        let mut followers = info.cluster.iter().flat_map(|cluster| &cluster.replicas);
+        Ok(followers.all(|server| server.current && server.active < FOLLOWER_SILENT_MAX))
+    }
+
+    /// The settings and the state of the log's stream, according to its leader.
+    pub(crate) fn log_info(&self) -> Result<Info, ServerError> {
         let stream = self.opened.stream.clone();
         self.ask_stream_leader(async move {
             let info = stream
@@ -127,8 +139,7 @@ impl NatsServer {
             if connect::is_without_leader(&info) {
                 return Err(ServerError::new(NO_ANSWER));
             }
-            let mut followers = info.cluster.iter().flat_map(|cluster| &cluster.replicas);
-            Ok(followers.all(|server| server.current && server.active < FOLLOWER_SILENT_MAX))
+            Ok(info)
         })
     }
 
@@ -232,6 +243,7 @@ impl NatsServer {
     }
 
     fn publish(&self, subject: String, message: PublishMessage) -> Result<u64, ServerError> {
+        self.allow_write()?;
         let context = self.opened.context.clone();
         self.ask_stream_leader(async move {
             let sent = async { context.send_publish(subject, message).await?.await };
@@ -346,6 +358,17 @@ impl LedgerServer for NatsServer {
             }
             read => read,
         }
+    }
+
+    fn check_settings(&self) -> Result<(), UnfitStream> {
+        self.watched_settings()
+    }
+
+    fn has_removed(&self) -> Result<bool, ServerError> {
+        let Info { config, state, .. } = self.log_info()?;
+        let unused = config.first_sequence.unwrap_or(0).saturating_sub(1);
+        Ok(state.messages < state.last_sequence.saturating_sub(unused)
+            || config.subjects.contains(&filler_subject(&self.name)))
     }
 
     fn put_part(&self, content: &Digest, number: usize, part: Bytes) -> Result<(), ServerError> {

@@ -195,6 +195,7 @@ impl Roster {
                     attempts: (self.attempts)(),
                     obstacles: self.own().obstacles.clone(),
                     erases: true,
+                    decompresses: true,
                 };
                 self.answer(question, status).await;
             }

@@ -4,6 +4,7 @@
 //! asynchronous runtime. Each call ends after a few seconds, with or without an answer.
 
 use crate::identity::Term;
+use crate::settings::UnfitStream;
 use bytes::Bytes;
 use manes_format::ids::Digest;
 use manes_ledger::RecordRanges;
@@ -18,6 +19,9 @@ use thiserror::Error;
 
 /// The header of a published event with the number of its record.
 pub(crate) const RECORD_HEADER: &str = "Manes-Record";
+/// What hosts and commands say about a log whose beginning was deleted.
+pub(crate) const LOST_BEGINNING: &str = "the NATS server has deleted the first records of this ledger, so only the \
+    copies of its hosts still have them. Keep these copies, and see \"Repair the servers\" in docs/retention.md";
 /// How often one request of a long operation is sent.
 const TRIES: usize = 4;
 
@@ -73,6 +77,9 @@ pub struct HostStatus {
     /// True if it erases content in its copy. Version 0.2.0 does not.
     #[serde(default)]
     pub erases: bool,
+    /// True if it reads a compressed archive. Version 0.4.0 does not.
+    #[serde(default)]
+    pub decompresses: bool,
 }
 
 /// Why a host that stands by does not run agents.
@@ -128,6 +135,13 @@ pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
     /// messages may be missing.
     fn read(&self, after: u64, max: usize) -> Result<Vec<LogMessage>, ServerError>;
 
+    /// Checks that the settings of the server delete no records. Otherwise all writes fail. A change may take a moment
+    /// to be noticed.
+    fn check_settings(&self) -> Result<(), UnfitStream>;
+
+    /// True if messages have been removed, or if an erasure was prepared.
+    fn has_removed(&self) -> Result<bool, ServerError>;
+
     /// Stores one part of a content durably.
     fn put_part(&self, content: &Digest, number: usize, part: Bytes) -> Result<(), ServerError>;
 
@@ -154,6 +168,9 @@ pub(crate) trait LedgerServer: ErasingServer + Send + Sync + Debug + 'static {
 pub(crate) trait ErasingServer {
     /// Checks that the server and all running hosts can erase, creates the archive, and keeps older hosts out.
     fn allow_erasure(&self) -> Result<(), ServerError>;
+
+    /// True if the log is compressed, and all running hosts can read an archive that is compressed too.
+    fn compresses(&self) -> Result<bool, ServerError>;
 
     /// Stores one part of a piece durably in the archive.
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError>;

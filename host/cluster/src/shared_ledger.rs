@@ -11,7 +11,10 @@ use crate::nats::NatsServer;
 use crate::peers::{self, PeerListener, PeerService};
 use crate::reply_subject::ReplyPrefix;
 use crate::requests::IncomingRequests;
-use crate::server::{HostInfo, HostObstacles, HostStatus, LedgerServer, ServerError};
+use crate::server::{
+    HostInfo, HostObstacles, HostStatus, LOST_BEGINNING, LedgerServer, ServerError,
+};
+use crate::settings;
 use crate::standby::{self, StandbyObserver};
 use manes_format::ids::{LedgerId, PublicKey};
 use manes_ledger::{EmbeddedLedger, Ledger, OpenError};
@@ -116,10 +119,20 @@ impl SharedLedger {
     /// See [`ClusterError`].
     pub fn update_copy(&self, place: &CopyPlace) -> Result<Option<(LedgerId, u64)>, ClusterError> {
         let server: Arc<dyn LedgerServer> = self.server.clone();
-        match follower::update_copy(&server, place) {
-            Err(ClusterError::Open(OpenError::Locked { .. })) => follower::end(&*server),
-            updated => updated,
+        let end = match follower::update_copy(&server, place) {
+            Err(ClusterError::Open(OpenError::Locked { .. })) => follower::end(&*server)?,
+            // If the settings have emptied the log, the server counts as failed, so that the copy can be saved.
+            Err(empty @ ClusterError::EmptyLog { .. }) => {
+                let found = self.server.log_info()?.config;
+                settings::check_keeps_records(&found).map_err(ServerError::new)?;
+                return Err(empty);
+            }
+            updated => updated?,
+        };
+        if follower::lacks_beginning(&*server)? {
+            tracing::error!("{LOST_BEGINNING}");
         }
+        Ok(end)
     }
 
     /// Copies the ledger in `place` to the server, with all proofs. If this was interrupted before, it

@@ -6,6 +6,7 @@ use crate::identity::Term;
 use crate::server::{
     ErasingServer, HostInfo, LeaderState, LedgerServer, LogMessage, Presence, ServerError,
 };
+use crate::settings::UnfitStream;
 use crate::standby;
 use bytes::Bytes;
 use manes_format::ids::Digest;
@@ -132,7 +133,7 @@ impl SimulatedServer {
             .filter_map(|message| Anchor::decode(message)?.read_index(self).ok()?);
         let mut runs = indexes
             .flat_map(|index| index.runs)
-            .filter_map(|run| run.piece.get(self).ok()?);
+            .filter_map(|run| run.frames(self).ok()?);
         plain.iter().any(|message| has(message)) || runs.any(|run| has(&run))
     }
 
@@ -168,6 +169,10 @@ impl Messages {
 impl ErasingServer for SimulatedServer {
     fn allow_erasure(&self) -> Result<(), ServerError> {
         Ok(())
+    }
+
+    fn compresses(&self) -> Result<bool, ServerError> {
+        Ok(true)
     }
 
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {
@@ -234,6 +239,14 @@ impl LedgerServer for SimulatedServer {
         let messages = self.messages();
         let new = messages.log.iter().filter(|found| found.sequence > after);
         Ok(new.take(max).cloned().collect())
+    }
+
+    fn check_settings(&self) -> Result<(), UnfitStream> {
+        Ok(())
+    }
+
+    fn has_removed(&self) -> Result<bool, ServerError> {
+        Ok(false)
     }
 
     fn put_part(&self, content: &Digest, number: usize, part: Bytes) -> Result<(), ServerError> {

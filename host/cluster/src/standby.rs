@@ -238,6 +238,7 @@ pub(crate) fn create(
     host: &HostInfo,
     last: u64,
 ) -> Result<Option<EmbeddedLedger>, ClusterError> {
+    server.check_settings()?;
     let log = Arc::new(LeaderLog::new(server.clone(), last, host));
     let created = LedgerCopy::create(
         &place.folder,
@@ -381,6 +382,7 @@ impl Follower {
         mut self,
         host: &HostInfo,
     ) -> Result<Option<EmbeddedLedger>, ClusterError> {
+        self.server.check_settings()?;
         self.synchronize()?;
         let log = Arc::new(LeaderLog::new(self.server.clone(), self.last, host));
         unless_another_leads(self.copy.lead(log.clone()), &log)

@@ -8,7 +8,7 @@ use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::{context, paths, private, render, shared};
 use anyhow::Context as _;
-use manes_cluster::{ClusterError, SharedLedger};
+use manes_cluster::{ClusterError, ConnectError, SharedLedger};
 use manes_format::ids::LedgerId;
 use manes_ledger::keystore::Keystore;
 use manes_ledger::{Ledger as _, RollbackPolicy, is_backup, restore_record};
@@ -36,7 +36,19 @@ pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<Comm
             "this ledger is on a server already; `manes backup DIR` copies it into a folder",
         ));
     }
-    let server = shared::connect_or_create(&target)?.ok_or_else(wrong_address)?;
+    let server = match shared::connect_or_create(&target) {
+        // Comparing the copy with the server needs no write.
+        Err(error)
+            if source.is_some()
+                && matches!(error.downcast_ref(), Some(ConnectError::Settings(_))) =>
+        {
+            let server = shared::connect(&target)?;
+            print_note!("{error}");
+            server
+        }
+        connected => connected?,
+    };
+    let server = server.ok_or_else(wrong_address)?;
     if HostClient::find_here(global).await?.is_some() {
         return Err(usage("a host is running on this ledger; stop it first"));
     }

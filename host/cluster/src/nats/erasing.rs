@@ -5,13 +5,14 @@
 //! the disk only if enough other bytes follow it, and this module sends such filler.
 
 use super::{NatsServer, raw};
-use crate::connect::{describe, filler_subject, stream_of};
+use crate::connect::describe;
 use crate::message::PART_BYTES;
 use crate::server::{ErasingServer, RECORD_HEADER, ServerError, persist};
+use crate::settings::{self, filler_subject, stream_of};
 use async_nats::jetstream::ErrorCode;
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::response::Response;
-use async_nats::jetstream::stream::LastRawMessageErrorKind;
+use async_nats::jetstream::stream::{Compression, LastRawMessageErrorKind};
 use bytes::Bytes;
 use manes_format::ids::Digest;
 use manes_ledger::RecordRanges;
@@ -24,8 +25,8 @@ use std::ops::Range;
 const FILLER_PARTS: usize = (16 << 20) / PART_BYTES;
 
 // The streams of a ledger, by the end of their names.
-const LOG: &str = "";
-const ARCHIVE: &str = "_archive";
+pub(super) const LOG: &str = "";
+pub(super) const ARCHIVE: &str = "_archive";
 const IN: &str = "_in";
 const OUT: &str = "_out";
 
@@ -100,6 +101,16 @@ impl NatsServer {
             "deny_delete": true,
         });
         self.order("CREATE", ARCHIVE, &settings).map(drop)
+    }
+
+    /// Checks the present settings of the archive, because it is about to hold the only blocks on the server.
+    fn check_archive(&self) -> Result<(), ServerError> {
+        let found =
+            serde_json::from_value::<Option<_>>(self.info(ARCHIVE, "/config", &json!({}))?);
+        let found = found.map_err(ServerError::new)?;
+        let found =
+            found.ok_or_else(|| ServerError::new("the stream of the archive does not exist"))?;
+        settings::check_keeps_records(&found).map_err(ServerError::new)
     }
 
     /// Adds the subject for filler to the stream of the log. Version 0.2.0 refuses the stream from then on. It would
@@ -202,6 +213,7 @@ impl ErasingServer for NatsServer {
                 old.host
             )));
         }
+        self.allow_write()?;
         // These requests remove nothing. They only show whether the server allows them.
         for stream in [LOG, IN, OUT, ARCHIVE] {
             persist(|| self.order("PURGE", stream, &purge_of_nothing(1)))?;
@@ -209,8 +221,14 @@ impl ErasingServer for NatsServer {
         // No message has the number 0. A number after the last message would make older clusters reset the stream.
         persist(|| self.request("MSG.DELETE", OUT, &json!({ "seq": 0 })))?;
         persist(|| self.create_archive())?;
+        persist(|| self.check_archive())?;
         persist(|| self.archived(&Digest::default(), 0))?;
         persist(|| self.add_filler_subject())
+    }
+
+    fn compresses(&self) -> Result<bool, ServerError> {
+        Ok(self.log_info()?.config.compression == Some(Compression::S2)
+            && self.hosts()?.iter().all(|status| status.decompresses))
     }
 
     fn put_archived(&self, piece: &Digest, number: usize, part: &Bytes) -> Result<(), ServerError> {
@@ -301,6 +319,7 @@ impl ErasingServer for NatsServer {
     }
 
     fn purge(&self, before: u64) -> Result<(), ServerError> {
+        self.check_archive()?;
         let purged = self.order("PURGE", LOG, &purge_before(before))?;
         purged
             .map(drop)

@@ -214,6 +214,22 @@ async fn a_copy_restores_a_lost_archive_and_a_lost_server() {
 }
 
 #[tokio::test]
+async fn the_archive_is_compressed() {
+    let server = Arc::<SimulatedServer>::default();
+    let (_first, leading, _) = two_hosts(&server).await;
+    append(&leading, &b"again".repeat(10_000)).await.unwrap();
+    keep_one_and_erase_one(&leading).await;
+    assert!(server.has(b"againagain"));
+    let stored: usize = server
+        .messages()
+        .archive
+        .values()
+        .map(bytes::Bytes::len)
+        .sum();
+    assert!(stored < 20_000, "{stored}");
+}
+
+#[tokio::test]
 async fn an_archive_that_does_not_fit_leaves_no_pieces() {
     let fates = Arc::<QueuedFates>::default();
     let server = Arc::new(SimulatedServer::default().connect(fates.clone()));

@@ -1,0 +1,157 @@
+//! The settings of a ledger's streams: those that Manes chooses, and those that endanger records.
+
+use async_nats::jetstream::stream::{
+    Compression, Config, DiscardPolicy, PersistenceMode, RetentionPolicy, StorageType,
+};
+use std::time::Duration;
+use thiserror::Error;
+
+/// Replicas of a stream, if the server belongs to a cluster.
+pub(crate) const REPLICAS: usize = 3;
+
+/// A stream to which no host writes, because of its settings.
+#[derive(Debug, Clone, Error)]
+#[error(
+    "the stream {stream} cannot hold a ledger: {problem}. Correct it with `nats stream edit {stream}`, \
+     or see \"The settings of the stream\" in docs/cluster.md"
+)]
+pub struct UnfitStream {
+    stream: String,
+    problem: String,
+}
+
+fn refuse(found: &Config, problem: impl Into<String>) -> Result<(), UnfitStream> {
+    Err(UnfitStream {
+        stream: found.name.clone(),
+        problem: problem.into(),
+    })
+}
+
+/// The stream of the ledger `name`.
+pub(crate) fn stream_of(name: &str) -> String {
+    format!("MANES_{name}")
+}
+
+/// The subject that the stream of the ledger `name` gets before its first erasure. Older hosts refuse the stream and
+/// print its subjects, so this one gives them advice.
+pub(crate) fn filler_subject(name: &str) -> String {
+    format!("manes.{name}.keep-this-subject-and-upgrade-manes")
+}
+
+fn subjects(name: &str) -> Vec<String> {
+    vec![format!("manes.{name}.log"), format!("manes.{name}.part.>")]
+}
+
+/// The settings of a new stream for the ledger `name`, on a server of this version.
+pub(crate) fn of_log(name: &str, replicas: usize, version: &str) -> Config {
+    Config {
+        name: stream_of(name),
+        description: Some("A ledger of Manes. Do not delete or change its messages.".to_owned()),
+        subjects: subjects(name),
+        storage: StorageType::File,
+        num_replicas: replicas,
+        // The server refuses new messages when it is full, instead of deleting old ones.
+        discard: DiscardPolicy::New,
+        deny_delete: true,
+        allow_direct: true,
+        // Repeated messages are recognised by their position in the log.
+        duplicate_window: Duration::from_millis(100),
+        compression: compresses_safely(version).then_some(Compression::S2),
+        ..Config::default()
+    }
+}
+
+/// On older servers, a purge can corrupt a compressed file, or bring a removed one back.
+fn compresses_safely(version: &str) -> bool {
+    let numbers = version.split('.').map_while(|part| part.parse().ok());
+    match numbers.collect::<Vec<u64>>().as_slice() {
+        [2, 12, patch] => *patch >= 12,
+        numbers => numbers >= [2, 14, 3].as_slice(),
+    }
+}
+
+/// Checks that the log of the ledger `name` can be read from this stream.
+pub(crate) fn check_readable(found: &Config, name: &str) -> Result<(), UnfitStream> {
+    let (mut own, wanted) = (found.subjects.clone(), subjects(name));
+    own.retain(|subject| *subject != filler_subject(name));
+    if own != wanted {
+        let (own, wanted) = (own.join(", "), wanted.join(", "));
+        return refuse(found, format!("its subjects are {own}, not {wanted}"));
+    }
+    match found.allow_direct {
+        true => Ok(()),
+        false => refuse(found, "allow_direct is off"),
+    }
+}
+
+/// Checks that a stream keeps each message that it has accepted.
+///
+/// `allow_msg_ttl` is harmless, because only a message with its own time limit expires. Schedules and delete markers
+/// need `allow_rollup_hdrs`.
+pub(crate) fn check_keeps_records(found: &Config) -> Result<(), UnfitStream> {
+    let discards_old = found.discard != DiscardPolicy::New;
+    let limits = [
+        ("max_age", found.max_age != Duration::ZERO),
+        ("max_bytes", found.max_bytes > 0 && discards_old),
+        ("max_msgs", found.max_messages > 0 && discards_old),
+        (
+            "max_msgs_per_subject",
+            found.max_messages_per_subject > 0 && (discards_old || !found.discard_new_per_subject),
+        ),
+    ];
+    let problem = if let Some((limit, _)) = limits.iter().find(|(_, deletes)| *deletes) {
+        &format!("with its limit {limit}, the server deletes old records")
+    } else if found.retention != RetentionPolicy::Limits {
+        "its retention is not `limits`, so the server keeps records only for consumers"
+    } else if found.storage != StorageType::File {
+        "it is in memory, not in files"
+    } else if found.allow_rollup {
+        "with allow_rollup_hdrs, one message can delete all records"
+    } else if found.subject_transform.is_some() {
+        "its subject_transform can store records where no host finds them"
+    } else {
+        return Ok(());
+    };
+    refuse(found, problem)
+}
+
+/// Warnings about the settings with which a failure or a mistake can lose records.
+pub(crate) fn weaknesses(found: &Config, server: &async_nats::ServerInfo) -> Vec<String> {
+    let all = [
+        (
+            found.persist_mode == Some(PersistenceMode::Async),
+            "has the persist_mode `async`, so a crash of the server can lose confirmed records",
+        ),
+        (
+            server.cluster.is_some() && found.num_replicas < REPLICAS,
+            "has fewer than three replicas, so the loss of one server can stop the ledger or lose records",
+        ),
+        (
+            !found.deny_delete,
+            "lacks deny_delete, so users of the server can delete single records",
+        ),
+        (
+            found.compression == Some(Compression::S2) && !compresses_safely(&server.version),
+            "has compression, which an erasure can damage on this server; upgrade NATS to 2.12.12, 2.14.3 or newer",
+        ),
+    ];
+    let present = all.iter().filter(|(is_present, _)| *is_present);
+    present
+        .map(|(_, weakness)| format!("the stream {} {weakness}", found.name))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::compresses_safely;
+
+    #[test]
+    fn only_corrected_servers_compress() {
+        for version in ["2.12.12", "2.14.3", "2.15.0-dev", "3.0.0"] {
+            assert!(compresses_safely(version), "{version}");
+        }
+        for version in ["2.12.11", "2.14.2", "2.14.3-RC.1", ""] {
+            assert!(!compresses_safely(version), "{version}");
+        }
+    }
+}
