@@ -9,17 +9,16 @@ import argparse
 import asyncio
 import itertools
 import json
-import os
 import random
 import signal
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import suppress
 from pathlib import Path
 
 from cluster import Cluster, Failed, Host, Node, Server, run, until
 from customers import EXAMPLE, Customers, manifest
+from stored_text import files_with
 
 CANARY = "q7Zk2-canary-Xw94b"
 FORGOTTEN = "carla"
@@ -118,12 +117,7 @@ async def check_copies(cluster: Cluster, customers: Customers) -> list[str]:
 
 
 def with_canary(*nodes: Node) -> Iterator[Path]:
-    for node in nodes:
-        for folder, _, names in os.walk(node.folder):
-            for path in (Path(folder, name) for name in names):
-                with suppress(FileNotFoundError):
-                    if path.is_file() and CANARY.encode() in path.read_bytes():
-                        yield path
+    return files_with(CANARY, *(node.folder for node in nodes))
 
 
 async def check_forgetting(cluster: Cluster) -> list[str]:

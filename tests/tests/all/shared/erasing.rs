@@ -10,10 +10,11 @@ use std::path::PathBuf;
 
 /// The files in these folders that have the canary.
 fn with_canary(folders: &[PathBuf]) -> String {
-    Cmd::program("grep")
-        .args(["-rlFs", "-Dskip", "anary42"])
+    Cmd::program("python3")
+        .arg(repository().join("tests/cluster/stored_text.py"))
+        .arg("anary42")
         .args(folders)
-        .run()
+        .ok()
         .stdout
 }
 
@@ -219,6 +220,39 @@ fn compact_with_and_without_permissions(version: NatsVersion) {
         }
         manes(&Desk::new(&manifest("")), &ledger).arg("flows").ok();
     }
+}
+
+#[test]
+fn a_canary_is_found_in_a_compressed_file_and_leaves_it() {
+    let mut server = NatsServer::start("");
+    let ledger = server.ledger("", "orders");
+    let desk = Desk::new(&manifest(""));
+    let up = Up::ready(manes(&desk, &ledger).arg("up"));
+    let emit = |user: &str, text: &str, size: u64| {
+        let steps = json!([["emit", "a.out", text, { "size": size }]]);
+        run(&desk, &ledger, &steps).args(["--user", user]).ok();
+    };
+    emit("ada", "canary42", 100);
+    emit("bob", "kept", 50_000);
+    // The server compresses a file when it is full.
+    let mut client = server.client();
+    for _ in 0..20 {
+        client.publish("manes.orders.part.unused", &" ".repeat(500_000));
+    }
+    let file = server.store().join("$G/streams/MANES_orders/msgs/1.blk");
+    until("the compression", || {
+        std::fs::read(&file).ok()?.starts_with(b"cmp").then_some(())
+    });
+    assert!(with_canary(&[server.store()]).contains(file.to_str().unwrap()));
+    manes(&desk, &ledger).args(["forget", "ada", "--yes"]).ok();
+    canary_leaves(&[server.store()]);
+    up.terminate();
+    server.kill();
+    server.restart();
+    let flows = manes(&Desk::new(&manifest("")), &ledger)
+        .arg("flows")
+        .json();
+    assert_eq!(flows.as_array().unwrap().len(), 2);
 }
 
 #[test]
