@@ -117,40 +117,6 @@ fn stream_settings(client: &mut NatsClient) -> (Value, u64) {
 }
 
 #[test]
-fn streams_that_would_lose_records_are_refused() {
-    let desk = Desk::new(&manifest(""));
-    let server = NatsServer::start("");
-    let ledger = server.ledger("", "orders");
-    manes(&desk, &ledger)
-        .arg("flows")
-        .refuses(1, &["there is no ledger at", "manes up"]);
-    manes(&desk, &ledger).args(["emit", "a.do", "[]"]).ok();
-    let mut client = server.client();
-    let (settings, _) = stream_settings(&mut client);
-    let refuses = |changes: Value, word: &str| {
-        let mut client = server.client();
-        client.request("$JS.API.STREAM.DELETE.MANES_orders", &json!({}));
-        let mut changed = settings.clone();
-        for (name, value) in changes.as_object().expect("an object") {
-            changed[name] = value.clone();
-        }
-        let created = client.request("$JS.API.STREAM.CREATE.MANES_orders", &changed);
-        assert!(created["error"].is_null(), "{created}");
-        let words = [
-            "MANES_orders cannot hold a ledger",
-            word,
-            "nats stream edit",
-        ];
-        manes(&desk, &ledger).arg("up").refuses(1, &words);
-    };
-    refuses(json!({ "subjects": ["shop.>"] }), "its subjects are shop.>");
-    refuses(json!({ "max_age": 3_600_000_000_000_u64 }), "max_age");
-    refuses(json!({ "discard": "old", "max_msgs": 1_000 }), "max_msgs");
-    refuses(json!({ "storage": "memory" }), "in memory");
-    refuses(json!({ "allow_direct": false }), "allow_direct");
-}
-
-#[test]
 fn work_waits_while_the_server_has_no_space() {
     let server = NatsServer::start("");
     let ledger = server.ledger("", "orders");

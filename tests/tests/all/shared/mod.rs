@@ -17,6 +17,7 @@ mod requests;
 mod restore;
 mod results;
 pub(crate) mod server;
+mod settings;
 mod versions;
 
 use crate::cli::cmd::{Cmd, until};
