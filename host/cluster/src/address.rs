@@ -49,12 +49,28 @@ impl SharedAddress {
         &self.name
     }
 
+    /// The address of one of the service's partitions. No other ledger can have `~` in its name.
+    #[must_use]
+    pub fn of_partition(mut self, number: u32) -> Self {
+        self.name = partition_name(&self.name, number);
+        self
+    }
+
     /// The servers, without users and passwords.
     #[must_use]
     pub fn servers(&self) -> String {
         let text = self.to_string();
         let servers = text.rsplit_once('/').map(|(servers, _)| servers);
         servers.unwrap_or_default().to_owned()
+    }
+}
+
+/// The name of a partition's ledger, given that of any partition.
+pub(crate) fn partition_name(name: &str, number: u32) -> String {
+    let service = name.split_once('~').map_or(name, |(service, _)| service);
+    match number {
+        0 => service.to_owned(),
+        _ => format!("{service}~{number}"),
     }
 }
 

@@ -84,8 +84,15 @@ impl NatsServer {
         &self,
         service: &str,
     ) -> Result<Option<DuplexStream>, ServerError> {
+        self.connect_at(self.subject(service)).await
+    }
+
+    /// Connects to the host that listens at this subject.
+    pub(crate) async fn connect_at(
+        &self,
+        connect: String,
+    ) -> Result<Option<DuplexStream>, ServerError> {
         let client = self.client().clone();
-        let connect = self.subject(service);
         let unique = client.new_inbox();
         let unique = unique.rsplit('.').next().unwrap_or_default();
         let connection = format!("{connect}.{unique}");

@@ -4,6 +4,7 @@
 //! event of the ledger is published on `manes.NAME.out.TOPIC`. Each direction has a stream of its own, so
 //! nothing is lost while no host leads.
 
+mod moving;
 mod outgoing;
 
 pub use outgoing::OutgoingEvents;
@@ -47,6 +48,8 @@ pub struct IncomingEvent {
     pub topic: String,
     /// Identifies the message, also when it is delivered again.
     pub id: String,
+    /// Its position in the stream.
+    pub sequence: u64,
     /// The MIME type, if the message has one.
     pub content_type: Option<String>,
     /// The headers, by their names in lower case.
@@ -58,11 +61,7 @@ pub struct IncomingEvent {
 impl IncomingEvents {
     pub(crate) async fn open(server: &NatsServer) -> Result<Self, ServerError> {
         let prefix = server.subject("in.");
-        let config = Config {
-            retention: RetentionPolicy::WorkQueue,
-            ..settings(server, "in", &prefix)
-        };
-        let consumer = consumer_from_start(&open(server, config).await?).await?;
+        let consumer = consumer_from_start(&open_queue(server, server.name()).await?).await?;
         Ok(Self {
             messages: consumer.messages().await.map_err(|error| failed(&error))?,
             delivered: consumer.cached_info().delivered.consumer_sequence,
@@ -90,7 +89,8 @@ impl IncomingEvents {
         self.delivered = info.consumer_sequence;
         // The sequence numbers begin again if the stream is created again.
         let time = info.published.unix_timestamp_nanos();
-        let id = header("Nats-Msg-Id");
+        let id = header("Nats-Msg-Id")
+            .or_else(|| header(moving::ID_HEADER).filter(|_| self.prefix.contains('~')));
         let id = id.unwrap_or_else(|| format!("message-{}-{time}", info.stream_sequence));
         Ok(IncomingEvent {
             topic: message
@@ -99,6 +99,7 @@ impl IncomingEvents {
                 .unwrap_or_default()
                 .to_owned(),
             id,
+            sequence: info.stream_sequence,
             content_type: header("Content-Type"),
             headers: headers_of(&message),
             data: message.payload.clone(),
@@ -179,13 +180,22 @@ fn failed(error: &dyn std::error::Error) -> ServerError {
 }
 
 /// The settings that both streams share.
-fn settings(server: &NatsServer, direction: &str, prefix: &str) -> Config {
+fn settings(server: &NatsServer, name: &str, direction: &str) -> Config {
     Config {
-        name: format!("{}_{direction}", stream_of(server.name())),
-        subjects: vec![format!("{prefix}>")],
+        name: format!("{}_{direction}", stream_of(name)),
+        subjects: vec![format!("manes.{name}.{direction}.>")],
         num_replicas: server.replicas(),
         ..Config::default()
     }
+}
+
+/// The stream with the incoming messages of the ledger `name`.
+async fn open_queue(server: &NatsServer, name: &str) -> Result<Stream, ServerError> {
+    let config = Config {
+        retention: RetentionPolicy::WorkQueue,
+        ..settings(server, name, "in")
+    };
+    open(server, config).await
 }
 
 async fn open(server: &NatsServer, config: Config) -> Result<Stream, ServerError> {

@@ -413,7 +413,7 @@ impl Follower {
 }
 
 /// The first block of the ledger if it is in the log, and the sequence number of the last message that was read.
-fn first_block(server: &dyn LedgerServer) -> Result<(Option<Bytes>, u64), ServerError> {
+pub(crate) fn first_block(server: &dyn LedgerServer) -> Result<(Option<Bytes>, u64), ServerError> {
     let (mut first, mut after) = (None, 0);
     let verifier = ChainVerifier::new();
     while first.is_none()

@@ -26,6 +26,7 @@
 //! | `handshake`, `peers` | authenticated and encrypted connections between hosts |
 //! | `events` | events as messages, for other programs |
 //! | `requests`, `reply_subject` | requests of other programs, and where their answers may go |
+//! | `partitions` | connections to the other ledgers of a service, and the notice that they all read |
 //! | `simulated` | a server in memory, for tests |
 //!
 //! Invariants:
@@ -40,12 +41,14 @@ mod connection;
 mod cut;
 mod events;
 mod follower;
+mod genesis;
 mod handshake;
 mod identity;
 mod join;
 mod log;
 mod message;
 mod nats;
+mod partitions;
 mod peers;
 mod piece;
 mod position;

@@ -25,8 +25,9 @@ use futures_util::future::join_all;
 use manes_format::ids::Digest;
 use std::future::Future;
 use std::io;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread;
 use std::time::Duration;
 use tokio::runtime::Runtime;
@@ -59,6 +60,8 @@ pub(crate) struct NatsServer {
     leader_reads: AtomicU32,
     watch: Arc<StreamWatch>,
     pub(crate) roster: Roster,
+    /// The folder of the copy with which this process leads.
+    pub(crate) copy: OnceLock<PathBuf>,
 }
 
 impl NatsServer {
@@ -86,6 +89,7 @@ impl NatsServer {
             name,
             unanswered: AtomicU32::new(0),
             leader_reads: AtomicU32::new(0),
+            copy: OnceLock::new(),
         })
     }
 

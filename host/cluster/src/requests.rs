@@ -1,10 +1,12 @@
 //! Requests of other programs on `manes.NAME.request.TOPIC`, which the leader answers.
 //!
-//! No stream stores them, because a stream would answer first, with its acknowledgement.
+//! No stream stores them, because a stream would answer first, with its acknowledgement. In a divided service, the leaders of all
+//! partitions get each request.
 
+use crate::address::partition_name;
 use crate::events::{HEADERS_BYTES, headers_of};
 use crate::nats::NatsServer;
-use crate::reply_subject::{self, ReplyPrefix};
+use crate::reply_subject::{self, OWN_INBOXES, ReplyPrefix};
 use crate::server::ServerError;
 use async_nats::{Client, HeaderMap, Subject, Subscriber};
 use bytes::Bytes;
@@ -17,6 +19,8 @@ use std::collections::BTreeMap;
 pub struct IncomingRequests {
     client: Client,
     messages: Subscriber,
+    /// The questions of other partitions whether this one takes requests.
+    pub(crate) probes: Option<Subscriber>,
     /// The part of a subject before the topic.
     prefix: String,
     reply_prefixes: Vec<ReplyPrefix>,
@@ -46,12 +50,14 @@ impl IncomingRequests {
         server: &NatsServer,
         reply_prefixes: Vec<ReplyPrefix>,
     ) -> Result<Self, ServerError> {
-        let (client, prefix) = (server.client().clone(), server.subject("request."));
+        let client = server.client().clone();
+        let prefix = format!("manes.{}.request.", partition_name(server.name(), 0));
         // In a queue group, a leader that was paused would take requests from its successor.
         let messages = client.subscribe(format!("{prefix}>")).await;
         Ok(Self {
             client,
             messages: messages.map_err(ServerError::new)?,
+            probes: None,
             prefix,
             reply_prefixes,
             ignored: 0,
@@ -61,7 +67,15 @@ impl IncomingRequests {
     /// Waits for the next request that the host may answer. `None` after the last one.
     pub async fn next(&mut self) -> Option<(IncomingRequest, Requester)> {
         loop {
-            let message = self.messages.next().await?;
+            let message = tokio::select! {
+                message = self.messages.next() => message?,
+                Some(probe) = async { self.probes.as_mut()?.next().await } => {
+                    if let Some(reply) = probe.reply.filter(|reply| reply.starts_with(OWN_INBOXES)) {
+                        let _client_has_stopped = self.client.publish(reply, Bytes::new()).await;
+                    }
+                    continue;
+                }
+            };
             let is_allowed =
                 |reply: &Subject| reply_subject::is_allowed(reply, &self.reply_prefixes);
             if let Some(subject) = message.reply.clone().filter(is_allowed) {
@@ -89,6 +103,7 @@ impl IncomingRequests {
 
     /// Accepts no further requests. [`Self::next`] still returns those that have arrived.
     pub async fn close(&mut self) {
+        self.probes = None;
         let _client_has_stopped = self.messages.unsubscribe().await;
     }
 

@@ -28,7 +28,7 @@ const API: &str = "connect";
 /// A ledger that several hosts share.
 #[derive(Debug, Clone)]
 pub struct SharedLedger {
-    server: Arc<NatsServer>,
+    pub(crate) server: Arc<NatsServer>,
 }
 
 impl SharedLedger {
@@ -63,6 +63,7 @@ impl SharedLedger {
         observer: &mut dyn StandbyObserver,
     ) -> Result<EmbeddedLedger, ClusterError> {
         let server: Arc<dyn LedgerServer> = self.server.clone();
+        self.server.copy.get_or_init(|| place.folder.clone());
         let is_alone = self.server.hosts().is_ok_and(|hosts| hosts.is_empty());
         let ledger = standby::lead(&server, place, host, observer, is_alone)?;
         let identity = Some(HostIdentity {

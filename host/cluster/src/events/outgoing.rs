@@ -8,7 +8,9 @@ use crate::nats::NatsServer;
 use crate::server::{RECORD_HEADER, ServerError};
 use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
-use async_nats::jetstream::stream::{Config, DiscardPolicy, LastRawMessageErrorKind, Stream};
+use async_nats::jetstream::stream::{
+    Config, DiscardPolicy, LastRawMessageErrorKind, Republish, Stream,
+};
 use std::sync::Arc;
 
 /// Size of the stream with the published events. The oldest ones are deleted first. The ledger keeps
@@ -23,6 +25,8 @@ const BATCH_BYTES: usize = 1 << 20;
 pub struct OutgoingEvents {
     server: Arc<NatsServer>,
     prefix: String,
+    /// The number of the ledger in a divided service.
+    partition: Option<String>,
     /// The last sequence number of the stream before the batch.
     last: u64,
     /// The record of each sent event, and the server's answer.
@@ -36,17 +40,34 @@ pub struct OutgoingEvents {
 impl OutgoingEvents {
     /// Returns the publisher, and the number of the record from which it must continue.
     pub(crate) async fn open(server: Arc<NatsServer>) -> Result<(Self, u64), ServerError> {
-        let prefix = server.subject("out.");
+        let name = server.out_name()?;
+        let prefix = format!("manes.{name}.out.");
+        let (service, partition) = name.split_once('~').unzip();
+        let republish = service.map(|service| Republish {
+            source: format!("{prefix}>"),
+            destination: format!("manes.{service}.out.>"),
+            headers_only: false,
+        });
         let config = Config {
             discard: DiscardPolicy::Old,
             max_bytes: PUBLISHED_BYTES_MAX,
-            ..settings(&server, "out", &prefix)
+            republish: republish.clone(),
+            ..settings(&server, &name, "out")
         };
         let stream = open(&server, config).await?;
+        let found = &stream.cached_info().config;
+        if let Some(wanted) = republish.filter(|wanted| found.republish.as_ref() != Some(wanted)) {
+            tracing::warn!(
+                "subscribers of {} may miss events, because the stream {} does not republish {prefix}> there",
+                wanted.destination,
+                found.name
+            );
+        }
         let next = first_unpublished(&stream, &prefix).await?;
         let outgoing = Self {
             server,
             prefix,
+            partition: partition.map(str::to_owned),
             last: stream.cached_info().state.last_sequence,
             batch: Vec::new(),
             bytes: 0,
@@ -82,12 +103,15 @@ impl OutgoingEvents {
             return Ok(());
         }
         self.bytes += event.len();
-        let message = PublishMessage::build()
+        let mut message = PublishMessage::build()
             .payload(event.into())
             .message_id(id)
             .header("Content-Type", "application/cloudevents+json")
             .header(RECORD_HEADER, record.to_string().as_str())
             .expected_last_sequence(self.last + self.batch.len() as u64);
+        if let Some(number) = &self.partition {
+            message = message.header("Manes-Partition", number.as_str());
+        }
         let subject = format!("{}{topic}", self.prefix);
         let sent = self.server.context().send_publish(subject, message).await;
         self.batch

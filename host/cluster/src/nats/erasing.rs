@@ -5,6 +5,7 @@
 //! the disk only if enough other bytes follow it, and this module sends such filler.
 
 use super::{NatsServer, raw};
+use crate::address::partition_name;
 use crate::connect::describe;
 use crate::message::PART_BYTES;
 use crate::server::{ErasingServer, RECORD_HEADER, ServerError, persist};
@@ -29,10 +30,23 @@ pub(super) const LOG: &str = "";
 pub(super) const ARCHIVE: &str = "_archive";
 const IN: &str = "_in";
 const OUT: &str = "_out";
+/// Stands for the stream [`IN`] of partition 0, through which the messages of all partitions pass.
+const ENTRANCE: &str = "entrance";
 
 impl NatsServer {
-    fn stream_name(&self, stream: &str) -> String {
-        format!("{}{stream}", stream_of(&self.name))
+    fn stream_name(&self, stream: &str) -> Result<String, ServerError> {
+        Ok(match stream {
+            OUT => stream_of(&self.out_name()?) + OUT,
+            ENTRANCE => stream_of(&partition_name(&self.name, 0)) + IN,
+            _ => stream_of(&self.name) + stream,
+        })
+    }
+
+    fn event_streams(&self) -> &'static [&'static str] {
+        match partition_name(&self.name, 0) == self.name {
+            true => &[IN, OUT],
+            false => &[IN, OUT, ENTRANCE],
+        }
     }
 
     /// Sends a request about a stream. It uses plain JSON, so that an update keeps settings that the client does not know.
@@ -42,7 +56,7 @@ impl NatsServer {
         stream: &str,
         request: &Value,
     ) -> Result<Response<Value>, ServerError> {
-        let subject = format!("STREAM.{verb}.{}", self.stream_name(stream));
+        let subject = format!("STREAM.{verb}.{}", self.stream_name(stream)?);
         let (context, to, request) = (self.context().clone(), subject.clone(), request.clone());
         let answer = self.ask_stream_leader(async move {
             context
@@ -67,7 +81,7 @@ impl NatsServer {
             }
             Response::Err { error } => Err(ServerError::new(format!(
                 "the stream {} refuses the request {verb}: {error}; docs/retention.md lists what erasing needs",
-                self.stream_name(stream)
+                self.stream_name(stream)?
             ))),
         }
     }
@@ -92,7 +106,7 @@ impl NatsServer {
             return Ok(());
         }
         let settings = json!({
-            "name": self.stream_name(ARCHIVE),
+            "name": self.stream_name(ARCHIVE)?,
             "description": "The old records of a ledger of Manes. Do not delete or change its messages.",
             "subjects": subjects,
             "storage": "file",
@@ -131,8 +145,8 @@ impl NatsServer {
     fn published(&self, mut from: u64) -> Result<Option<(u64, u64)>, ServerError> {
         let (context, name, subject) = (
             self.context().clone(),
-            self.stream_name(OUT),
-            self.subject("out.>"),
+            self.stream_name(OUT)?,
+            format!("manes.{}.out.>", self.out_name()?),
         );
         self.ask_stream_leader(async move {
             let stream = context
@@ -215,7 +229,7 @@ impl ErasingServer for NatsServer {
         }
         self.allow_write()?;
         // These requests remove nothing. They only show whether the server allows them.
-        for stream in [LOG, IN, OUT, ARCHIVE] {
+        for stream in [&[LOG], self.event_streams(), &[ARCHIVE]].concat() {
             persist(|| self.order("PURGE", stream, &purge_of_nothing(1)))?;
         }
         // No message has the number 0. A number after the last message would make older clusters reset the stream.
@@ -242,7 +256,7 @@ impl ErasingServer for NatsServer {
     }
 
     fn archived(&self, piece: &Digest, number: usize) -> Result<Option<Bytes>, ServerError> {
-        let (context, name) = (self.context().clone(), self.stream_name(ARCHIVE));
+        let (context, name) = (self.context().clone(), self.stream_name(ARCHIVE)?);
         let permission = format!("$JS.API.STREAM.MSG.GET.{name}");
         let subject = self.archive_subject(piece, number);
         let part = self.ask_stream_leader(async move {
@@ -311,7 +325,7 @@ impl ErasingServer for NatsServer {
         if self.replicas() > 1 {
             // Other programs would receive messages in these streams. A purge of nothing reaches only the Raft log.
             let nothing = purge_of_nothing(PART_BYTES);
-            for stream in [IN, OUT].repeat(FILLER_PARTS) {
+            for stream in self.event_streams().repeat(FILLER_PARTS) {
                 persist(|| self.order("PURGE", stream, &nothing))?;
             }
         }

@@ -1,0 +1,42 @@
+//! Stores an incoming message for another partition.
+
+use super::{IncomingEvent, failed, open_queue};
+use crate::address::partition_name;
+use crate::nats::NatsServer;
+use crate::server::ServerError;
+use async_nats::HeaderMap;
+use async_nats::jetstream::context::PublishErrorKind;
+use async_nats::jetstream::message::PublishMessage;
+
+/// The id of a moved message. With `Nats-Msg-Id`, the server would drop one of two users' messages that had waited under the same id.
+pub(super) const ID_HEADER: &str = "Manes-Id";
+
+impl NatsServer {
+    pub(crate) async fn pass_on(
+        &self,
+        event: &IncomingEvent,
+        number: u32,
+    ) -> Result<bool, ServerError> {
+        let name = partition_name(self.name(), number);
+        let headers = event.message.headers.iter().flat_map(HeaderMap::iter);
+        // The server's own headers are orders for the first stream.
+        let headers = headers
+            .filter(|(name, _)| !name.to_string().starts_with("Nats-"))
+            .filter_map(|(name, values)| Some((name.clone(), values.first()?.clone())));
+        let message = PublishMessage::build()
+            .payload(event.data.clone())
+            .headers(headers.collect())
+            .header(ID_HEADER, event.id.as_str());
+        let subject = format!("manes.{name}.in.{}", event.topic);
+        let stored = async { self.context().send_publish(subject, message).await?.await };
+        match stored.await {
+            Ok(_) => Ok(true),
+            Err(error) if error.kind() == PublishErrorKind::MaxPayloadExceeded => Ok(false),
+            Err(error) => {
+                // That partition may never have had a host.
+                open_queue(self, &name).await?;
+                Err(failed(&error))
+            }
+        }
+    }
+}
