@@ -1,0 +1,7 @@
+//! One service on several shared ledgers. Each ledger is a *partition* with its own leader, and each user belongs to one of them.
+
+mod call;
+mod layout;
+mod message;
+mod peers;
+mod reach;
