@@ -2,6 +2,8 @@
 
 mod call;
 mod layout;
+mod member;
 mod message;
 mod peers;
 mod reach;
+mod rules;
