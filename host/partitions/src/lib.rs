@@ -3,6 +3,7 @@
 mod call;
 mod layout;
 mod member;
+mod merge;
 mod message;
 mod peers;
 mod reach;
