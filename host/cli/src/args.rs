@@ -48,6 +48,9 @@ pub(crate) struct Global {
         hide_env_values = true
     )]
     pub(crate) ledger: Option<PathBuf>,
+    /// One partition of a divided service, from 0 [default: 0 for `up`, else the whole service]
+    #[arg(long, global = true, value_name = "NUMBER")]
+    pub(crate) partition: Option<u32>,
     /// The manifest file; by default the nearest one, in this folder or above it
     #[arg(long, global = true, value_name = "FILE", default_value = "manes.toml")]
     pub(crate) manifest: PathBuf,

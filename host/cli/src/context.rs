@@ -232,6 +232,7 @@ async fn start(
         None => (shared::connect_or_create(global)?, None),
     };
     let mut taken_over = None;
+    let (server, is_command) = (shared.clone(), role.is_none());
     let ledger: Arc<dyn Ledger> = if let Some(shared) = shared {
         let history = role.as_ref().map(|role| role.history.clone());
         let history = history.unwrap_or_default();
@@ -253,7 +254,9 @@ async fn start(
             "running version {number} from the ledger; changed files take effect with `manes deploy`"
         );
         manifest = Arc::new(stored);
-    } else if let Some(shared) = taken_over {
+    } else if let Some(shared) = taken_over
+        && !manes_partitions::of_ledger(&ledger)?.is_divided()
+    {
         // The file may have been changed and applied while this host stood by.
         let own = Manifest::read(&global.manifest).map_or_else(
             |error| {
@@ -264,6 +267,24 @@ async fn start(
         );
         // The agents of the last leader continue, also if the files on this machine differ.
         manifest = Arc::new(own.with_recorded(&ledger, |digest| shared.artifact_file(digest))?);
+    }
+    let partition = manes_partitions::of_ledger(&ledger)?;
+    // Such a host would know nothing of the other partitions. Only a version that cannot start has to be replaced in this way.
+    let replaces_version = project == HostProject::Files && global.partition.is_some();
+    if partition.is_divided() && (server.is_none() || (is_command && !replaces_version)) {
+        ledger.close().await?;
+        anyhow::bail!(
+            "this ledger is partition {0} of a service, and no host leads it; start one with `manes up --ledger nats://… --partition {0}`",
+            partition.number
+        );
+    }
+    if let Some(server) = server {
+        let share = Arc::unwrap_or_clone(manifest).for_partition(partition);
+        manifest = Arc::new(share.map_err(usage)?);
+        if is_command && partition.is_divided() && partition.number == 0 {
+            // The other partitions must not take their rules for current any more.
+            server.post_notice(bytes::Bytes::new()).await?;
+        }
     }
     let started = Host::start_prepared(
         ledger,

@@ -9,6 +9,7 @@ mod client;
 mod cloud_events;
 mod commands;
 mod context;
+mod coverage;
 mod daily_verification;
 mod exit;
 mod files;
@@ -24,6 +25,7 @@ mod peers;
 mod private;
 mod progress;
 mod render;
+mod service;
 mod shared;
 mod standby;
 mod watch;
@@ -69,8 +71,8 @@ fn main() -> ExitCode {
 }
 
 async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
-    let global = &cli.global;
     manes_tls::Company::check().map_err(exit::usage)?;
+    let global = &coverage::narrow(cli.global, &cli.command)?;
     match cli.command {
         CliCommand::New(args) => commands::new::new(global, &args).await,
         CliCommand::Setup(args) => commands::new::setup(global, &args).await,
@@ -112,15 +114,15 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Flow(args) => commands::flow::flow(global, &args),
         CliCommand::Flows(args) => commands::flows::flows(global, &args).await,
         CliCommand::Log(args) => commands::log::log(global, &args),
-        CliCommand::Verify(args) => commands::verify::verify(global, &args),
-        CliCommand::Checkpoint => commands::backup::checkpoint(global),
-        CliCommand::Backup(args) => commands::backup::backup(global, &args),
+        CliCommand::Verify(args) => commands::verify::verify(global, &args).await,
+        CliCommand::Checkpoint => commands::backup::checkpoint(global).await,
+        CliCommand::Backup(args) => commands::backup::backup(global, &args).await,
         CliCommand::Copy(args) => commands::copy::copy(global, args).await,
         CliCommand::Compact(args) => commands::compact::compact(global, &args).await,
         CliCommand::Key(args) => commands::key::key(global, args.command).await,
         CliCommand::Restore(args) => commands::key::restore(global, args).await,
-        CliCommand::Export(args) => commands::export::export(global, &args),
-        CliCommand::Receipt(args) => commands::receipt::receipt(global, &args),
+        CliCommand::Export(args) => commands::export::export(global, &args).await,
+        CliCommand::Receipt(args) => commands::receipt::receipt(global, &args).await,
         CliCommand::Replay(args) => commands::replay::replay(global, args).await,
         CliCommand::Wit(args) => commands::wit::wit(global, args.command).await,
         CliCommand::Test(args) => commands::test::test(global, args).await,

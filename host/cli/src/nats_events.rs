@@ -4,6 +4,8 @@ mod answer;
 mod delayed;
 mod incoming;
 mod message;
+mod order;
+mod partitions;
 pub(crate) mod requests;
 
 use crate::cloud_events;

@@ -5,7 +5,7 @@ use crate::exit::usage;
 use anyhow::Context as _;
 use manes_cluster::{AddressError, SharedAddress};
 use manes_ledger::LedgerOptions;
-use manes_runtime::manifest::text_file;
+use manes_runtime::manifest::{Partition, text_file};
 use std::path::{Path, PathBuf};
 
 pub(crate) use manes_wiring::paths::home;
@@ -23,8 +23,13 @@ pub(crate) fn ledger(global: &Global) -> PathBuf {
     })
 }
 
-/// The address of the ledger, if several hosts share it.
+/// The address of the ledger, if several hosts share it. In a divided service, it is that of the chosen partition.
 pub(crate) fn shared_ledger(global: &Global) -> anyhow::Result<Option<SharedAddress>> {
+    Ok(service(global)?.map(|address| address.of_partition(global.partition.unwrap_or(0))))
+}
+
+/// The address as the user has written it.
+pub(crate) fn service(global: &Global) -> anyhow::Result<Option<SharedAddress>> {
     let ledger = global
         .ledger
         .clone()
@@ -49,7 +54,20 @@ fn in_manifest(manifest: &Path, key: &str) -> Option<toml::Value> {
 pub(crate) fn ledger_options(global: &Global) -> LedgerOptions {
     LedgerOptions {
         packs: in_manifest(&global.manifest, "packed").and_then(|value| value.as_bool()),
+        label: service(global)
+            .ok()
+            .flatten()
+            .and_then(|_| manes_partitions::label(partition(global))),
         ..LedgerOptions::default()
+    }
+}
+
+/// The partition that a new ledger becomes. That of an existing ledger is in its genesis record.
+pub(crate) fn partition(global: &Global) -> Partition {
+    let count = in_manifest(&global.manifest, "partitions").and_then(|value| value.try_into().ok());
+    Partition {
+        number: global.partition.unwrap_or(0),
+        count: count.unwrap_or(1),
     }
 }
 
@@ -79,7 +97,7 @@ pub(crate) fn own_executable() -> anyhow::Result<PathBuf> {
 pub(crate) fn options(global: &Global) -> String {
     match &global.ledger {
         // The address may contain a password, which must not appear here.
-        Some(_) if let Ok(Some(address)) = shared_ledger(global) => {
+        Some(_) if let Ok(Some(address)) = service(global) => {
             format!(" --ledger {address}")
         }
         Some(ledger) => format!(" --ledger {}", ledger.display()),

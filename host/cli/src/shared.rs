@@ -118,10 +118,14 @@ pub(crate) fn place(global: &Global) -> anyhow::Result<CopyPlace> {
 ///
 /// A running host keeps the copy up to date. The copy may then lack the latest records for a moment.
 pub(crate) fn update_copy(global: &Global) -> anyhow::Result<Option<(LedgerId, u64)>> {
+    let of = global
+        .partition
+        .map(|number| format!(" of partition {number}"))
+        .unwrap_or_default();
     let shared = match try_connect(global, false)? {
         None => return Ok(None),
         Some(Err(error)) if error.is_temporary() && paths::ledger(global).exists() => {
-            print_note!("{error}; this command uses the copy on this machine");
+            print_note!("{error}; this command uses the copy{of} on this machine");
             return Ok(None);
         }
         Some(Err(ConnectError::Unready { .. })) if let Some(shared) = connect(global)? => shared,
@@ -129,7 +133,7 @@ pub(crate) fn update_copy(global: &Global) -> anyhow::Result<Option<(LedgerId, u
     };
     match shared.update_copy(&place(global)?) {
         Err(error @ ClusterError::Server(_)) if paths::ledger(global).exists() => {
-            print_note!("{error}; this command uses the copy on this machine");
+            print_note!("{error}; this command uses the copy{of} on this machine");
             Ok(None)
         }
         updated => updated.map_err(|error| failure(global, error)),

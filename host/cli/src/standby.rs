@@ -79,7 +79,11 @@ pub(crate) async fn lead(
 ) -> anyhow::Result<EmbeddedLedger> {
     let place = place(global)?;
     let folder = place.folder.clone();
-    let address = paths::shared_ledger(global)?.map(|address| address.to_string());
+    let partition = paths::partition(global);
+    let address = paths::service(global)?.map(|address| match partition.is_divided() {
+        true => format!("{address} --partition {}", partition.number),
+        false => address.to_string(),
+    });
     let host = this_host();
     let is_command = role.is_none();
     let (obstacle, cannot_lead) = oneshot::channel();

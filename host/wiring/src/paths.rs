@@ -43,6 +43,13 @@ pub fn control_socket(home: &Path, ledger: &Path) -> Option<PathBuf> {
 
 /// Refuses to write a folder whose ledger is on a server, because the two would diverge.
 pub fn check_not_shared(home: &Path, folder: &Path) -> Result<(), Misconfigured> {
+    if let Some(label) = manes_ledger::genesis_in(folder).and_then(|genesis| genesis.provider) {
+        return Err(Misconfigured(format!(
+            "the ledger in {} is {label} of a service, and can be written only on its server; use --ledger \
+             nats://HOST:PORT/NAME, or restore a backup there with `manes copy`",
+            folder.display()
+        )));
+    }
     let (Ok(copies), Ok(folder)) = (home.join(COPIES).canonicalize(), folder.canonicalize()) else {
         return Ok(());
     };

@@ -15,12 +15,13 @@ use crate::context::HostProject;
 use crate::exit::usage;
 use crate::output::print_note;
 use crate::standby::CannotLead;
-use crate::{build, context, paths, shared};
+use crate::{build, context, paths, service, shared};
 use bytes::Bytes;
 use http::{Request, Response};
 use manes_api::{ApiError, ErrorCode, HostView};
 use manes_cluster::{ConnectError, SharedLedger};
 use manes_ledger::{Ledger, OpenError, RollbackPolicy};
+use manes_partitions::PARTITION_HEADER;
 use manes_runtime::host::Host;
 use manes_server::{Body, LedgerFolders, Router, authenticated_as, host_api, ledger_api};
 use std::path::PathBuf;
@@ -40,17 +41,25 @@ const DRIFT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A client of a host or a ledger.
 pub(crate) enum HostClient {
     /// A running host.
-    Running(HostAddress),
+    Running(Box<RunningHost>),
     /// A host in this process.
     Own(Router, Arc<Host>),
     /// A ledger that this process writes without a host.
     Ledger(Router, Arc<dyn Ledger>),
 }
 
+pub(crate) struct RunningHost {
+    address: HostAddress,
+    /// The options of the command. They name the ledger, which another host may take over.
+    global: Global,
+    /// The number of partitions in the host's service.
+    partitions: u32,
+}
+
 /// Where a running host listens.
-pub(crate) enum HostAddress {
-    /// At a socket on this machine. The options name its ledger, which another host may take over.
-    Socket(PathBuf, Global),
+enum HostAddress {
+    /// At a socket on this machine.
+    Socket(PathBuf),
     /// On the machine that leads this shared ledger.
     Leader(SharedLedger),
 }
@@ -83,6 +92,7 @@ impl HostClient {
         if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
+        service::check_may_lead(global)?;
         build::refresh(&context::manifest(global)?).await?;
         let host = match context::idle_host(global, None, HostProject::Deployed).await {
             Ok(opened) => Arc::new(opened),
@@ -103,6 +113,7 @@ impl HostClient {
         if let Some(running) = Self::running(global, Changing::Nothing).await? {
             return Ok(running);
         }
+        service::check_may_lead(global)?;
         // This command must not create a ledger.
         drop(context::reader(global)?);
         Self::idle(global).await
@@ -110,15 +121,21 @@ impl HostClient {
 
     /// Connects to the running host. Without one, opens an idle host from the files, because the active version may be unable to start.
     pub(crate) async fn for_versions(global: &Global) -> anyhow::Result<Self> {
-        match Self::running(global, Changing::Version).await? {
-            Some(running) => Ok(running),
-            None => Self::idle_with(global, HostProject::Files).await,
+        if let Some(running) = Self::running(global, Changing::Version).await? {
+            return Ok(running);
         }
+        match global.partition {
+            // Only `manes up` creates a partition.
+            Some(_) => drop(context::reader(global)?),
+            None => service::check_may_lead(global)?,
+        }
+        Self::idle_with(global, HostProject::Files).await
     }
 
     /// Opens a host in this process that starts no attempts: it records the request, and the next
     /// host executes it. The caller checked that no host is running.
     pub(crate) async fn idle(global: &Global) -> anyhow::Result<Self> {
+        service::check_may_lead(global)?;
         Self::idle_with(global, HostProject::Deployed).await
     }
 
@@ -202,13 +219,46 @@ impl HostClient {
     }
 
     /// True if the host runs on another machine, and so cannot read files of this one.
-    pub(crate) const fn is_on_another_machine(&self) -> bool {
-        matches!(self, Self::Running(HostAddress::Leader(_)))
+    pub(crate) fn is_on_another_machine(&self) -> bool {
+        matches!(self, Self::Running(host) if matches!(host.address, HostAddress::Leader(_)))
+    }
+
+    /// The number of partitions that the requests of this client can reach.
+    pub(crate) fn partitions(&self) -> u32 {
+        match self {
+            Self::Running(host) => host.partitions,
+            Self::Own(..) | Self::Ledger(..) => 1,
+        }
+    }
+
+    fn at(address: HostAddress, global: &Global, host: HostView) -> (Self, HostView) {
+        let running = RunningHost {
+            address,
+            global: global.clone(),
+            partitions: host.partitions,
+        };
+        (Self::Running(Box::new(running)), host)
     }
 
     /// Connects to the running host on the ledger, if there is one. The host that leads a shared ledger
-    /// may run on another machine.
+    /// may run on another machine. For the whole of a divided service, it is the leader of the first partition that has one.
     pub(crate) async fn find(global: &Global) -> anyhow::Result<Option<(Self, HostView)>> {
+        let first = Box::pin(Self::find_leader(global)).await;
+        let parts = match &first {
+            Ok(Some(_)) => return first,
+            Ok(None) => service::parts(global)?,
+            Err(_) => service::parts_of(global, service::count_here(global).unwrap_or(1)),
+        };
+        for part in parts.iter().skip(1) {
+            if let Ok(Some((Self::Running(other), host))) = Box::pin(Self::find_leader(part)).await
+            {
+                return Ok(Some(Self::at(other.address, global, host)));
+            }
+        }
+        first
+    }
+
+    async fn find_leader(global: &Global) -> anyhow::Result<Option<(Self, HostView)>> {
         if let Some(here) = Self::find_here(global).await? {
             return Ok(Some(here));
         }
@@ -222,7 +272,7 @@ impl HostClient {
             Err(error) => return Err(error),
         };
         let host = leader::find(&shared).await?;
-        Ok(host.map(|host| (Self::Running(HostAddress::Leader(shared)), host)))
+        Ok(host.map(|host| Self::at(HostAddress::Leader(shared), global, host)))
     }
 
     /// Connects to the host on this machine that writes the ledger, if there is one.
@@ -236,12 +286,7 @@ impl HostClient {
         let process = stream.peer_cred().ok().and_then(|peer| peer.pid());
         let process = format!("process {}", process.unwrap_or_default());
         let host = socket::ping(stream, &process).await?;
-        Ok(host.map(|host| {
-            (
-                Self::Running(HostAddress::Socket(path, global.clone())),
-                host,
-            )
-        }))
+        Ok(host.map(|host| Self::at(HostAddress::Socket(path), global, host)))
     }
 
     /// Ends the work of a host or ledger in this process.
@@ -258,29 +303,43 @@ impl HostClient {
         let is_stopping = error
             .downcast_ref::<ApiError>()
             .is_some_and(|error| error.code == ErrorCode::Stopping);
-        let shared = match self {
-            _ if !is_stopping && !error.is::<HostGone>() => return None,
-            Self::Running(HostAddress::Socket(_, global)) => shared::connect(global).ok()??,
-            Self::Running(HostAddress::Leader(shared)) => shared.clone(),
-            Self::Own(..) | Self::Ledger(..) => return None,
+        let gone = match self {
+            Self::Running(host) if is_stopping || error.is::<HostGone>() => host,
+            _ => return None,
         };
         // A leader that was replaced still listens for a moment.
         tokio::time::sleep(leader::TAKEOVER_INTERVAL).await;
-        leader::find(&shared).await.ok()??;
-        Some(Self::Running(HostAddress::Leader(shared)))
+        let shared = match &gone.address {
+            _ if gone.partitions > 1 => return Some(Self::find(&gone.global).await.ok()??.0),
+            HostAddress::Socket(_) => shared::connect(&gone.global).ok()??,
+            HostAddress::Leader(shared) => shared.clone(),
+        };
+        let host = leader::find(&shared).await.ok()??;
+        Some(Self::at(HostAddress::Leader(shared), &gone.global, host).0)
     }
 
-    async fn send(&self, request: Request<Bytes>) -> anyhow::Result<Response<Body>> {
-        match self {
-            Self::Running(HostAddress::Socket(path, _)) => {
+    async fn send(&self, mut request: Request<Bytes>) -> anyhow::Result<Response<Body>> {
+        let host = match self {
+            Self::Running(host) => host,
+            Self::Own(api, _) | Self::Ledger(api, _) => {
+                return Ok(manes_server::call(api, request).await);
+            }
+        };
+        if let Some(number) = host.global.partition {
+            request
+                .headers_mut()
+                .entry(PARTITION_HEADER)
+                .or_insert(number.into());
+        }
+        match &host.address {
+            HostAddress::Socket(path) => {
                 let stream = manes_server::socket::connect(path).await?;
                 socket::exchange(stream.ok_or(HostGone)?, request).await
             }
-            Self::Running(HostAddress::Leader(shared)) => {
+            HostAddress::Leader(shared) => {
                 let stream = leader::connect(shared).await?;
                 socket::exchange(stream.ok_or(HostGone)?, request).await
             }
-            Self::Own(api, _) | Self::Ledger(api, _) => Ok(manes_server::call(api, request).await),
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::leader::LEADERS_MAX;
 use super::socket::{HostGone, OTHER_VERSION};
 use super::{EventStream, HostClient};
+use crate::output::print_note;
 use anyhow::Context as _;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST};
@@ -15,8 +16,11 @@ use manes_api::{
     RecordView, RecordsQuery, RequeueRequest, RotateRequest, ScoreRequest, SubmitReply,
     SubmitRequest, TextChunk, TokenReply, TokenRequest, TokenView, UnloadQuery, UnloadReply,
 };
-use manes_api::{DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply};
+use manes_api::{
+    CheckpointReply, DeployRequest, RollbackRequest, UploadReply, UploadRequest, VersionReply,
+};
 use manes_format::ids::{ActivationId, FlowId, PublicKey};
+use manes_partitions::{MISSING_HEADER, PARTITION_HEADER};
 use manes_server::Body;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
@@ -235,20 +239,28 @@ impl HostClient {
         self.post("/v1/compact", request).await
     }
 
-    /// Follows the new records.
+    /// A checkpoint of all records so far.
+    pub(crate) async fn checkpoint(&self) -> anyhow::Result<CheckpointReply> {
+        self.get("/v1/checkpoint").await
+    }
+
+    /// Follows the new records, by default those of the partition that the command names.
     pub(crate) async fn records(
         &self,
         query: &RecordsQuery,
+        partition: Option<u32>,
     ) -> anyhow::Result<EventStream<RecordView>> {
         let path = with_query("/v1/records/stream", query)?;
-        let answer = self.answer(Method::GET, &path, Bytes::new()).await?;
+        let answer = self
+            .answer(Method::GET, &path, Bytes::new(), partition)
+            .await?;
         Ok(EventStream::new(answer.into_body()))
     }
 
     /// The text that models write in a flow, while it arrives.
     pub(crate) async fn text(&self, flow: FlowId) -> anyhow::Result<EventStream<TextChunk>> {
         let path = format!("/v1/flows/{flow}/text");
-        let answer = self.answer(Method::GET, &path, Bytes::new()).await?;
+        let answer = self.answer(Method::GET, &path, Bytes::new(), None).await?;
         Ok(EventStream::new(answer.into_body()))
     }
 
@@ -300,7 +312,7 @@ impl HostClient {
             .map(serde_json::to_vec)
             .transpose()?
             .unwrap_or_default();
-        let answer = self.answer(method, path, body.into()).await?;
+        let answer = self.answer(method, path, body.into(), None).await?;
         // An answer without content is `()`.
         let json = match answer.status() {
             StatusCode::NO_CONTENT => Bytes::from_static(b"null"),
@@ -315,15 +327,22 @@ impl HostClient {
         method: Method,
         path: &str,
         body: Bytes,
+        partition: Option<u32>,
     ) -> anyhow::Result<Response<Body>> {
-        let request = Request::builder()
-            .method(method)
+        let mut request = Request::builder()
+            .method(&method)
             .uri(path)
             .header(HOST, "manes")
             .header(CONTENT_TYPE, "application/json")
             .body(body)?;
+        if let Some(number) = partition {
+            request
+                .headers_mut()
+                .insert(PARTITION_HEADER, number.into());
+        }
         let answer = self.send(request).await?;
         if answer.status().is_success() {
+            name_missing(&method, &answer);
             return Ok(answer);
         }
         let json = read(answer).await?;
@@ -331,6 +350,23 @@ impl HostClient {
             Ok(error) => error.into(),
             Err(error) => anyhow::Error::new(error).context(OTHER_VERSION),
         })
+    }
+}
+
+/// Names the partitions that an answer does not cover.
+fn name_missing(method: &Method, answer: &Response<Body>) {
+    let consequence = match *method {
+        Method::GET => "is not covered by this list, because it does not answer",
+        _ => {
+            "has not confirmed this change; within 10 s it stops taking new work, until it has caught up"
+        }
+    };
+    let lists = answer.headers().get_all(MISSING_HEADER).iter();
+    for number in lists
+        .flat_map(|list| list.to_str())
+        .flat_map(|list| list.split(','))
+    {
+        print_note!("partition {} {consequence}", number.trim());
     }
 }
 

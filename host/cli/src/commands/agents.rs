@@ -4,9 +4,14 @@ use crate::args::Global;
 use crate::client::{Changing, HostClient};
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
-use crate::{context, render};
-use manes_api::{AgentView, AgentWithComponent, BudgetView, CapabilityWithComponent};
+use crate::{context, render, service};
+use anyhow::Context as _;
+use manes_api::{
+    AgentView, AgentWithComponent, BudgetView, CapabilityWithComponent, DeploymentsView,
+};
+use manes_runtime::manifest::Manifest;
 use manes_runtime::query;
+use manes_runtime::versions::{self, Versions};
 use manes_system::System;
 
 /// Lists the deployments in the ledger. A running host adds the current work of its agents.
@@ -14,7 +19,7 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
     let running = HostClient::running(global, Changing::Nothing).await?;
     let deployed = match &running {
         Some(host) => host.deployments().await?,
-        None => query::deployed(&context::reader(global)?, System::real().clock.now_ns())?,
+        None => recorded(global)?,
     };
     if global.json {
         print_line!("{}", serde_json::to_string(&deployed)?);
@@ -113,6 +118,26 @@ pub(crate) async fn agents(global: &Global) -> anyhow::Result<CommandExit> {
         print_note!("nothing is deployed");
     }
     Ok(CommandExit::Done)
+}
+
+/// The deployments according to the ledger, or to those of all partitions.
+fn recorded(global: &Global) -> anyhow::Result<DeploymentsView> {
+    let readers = service::gather(global, context::reader)?;
+    let view = |reader| query::deployed(reader, System::real().clock.now_ns());
+    if let [reader] = readers.as_slice() {
+        return Ok(view(reader)?);
+    }
+    // The ledgers record their shares of each budget, and the active version has the whole.
+    let mut manifest = Manifest::at_place_of(&global.manifest);
+    if let Some(first) = readers.first()
+        && let Some(version) = Versions::read(first)?.active
+    {
+        let stored = versions::project(first, &version.project)
+            .and_then(|stored| manifest.with_project(stored));
+        manifest = stored.map_err(anyhow::Error::msg)?;
+    }
+    let views = readers.iter().map(view).collect::<Result<_, _>>()?;
+    manes_partitions::join_deployments(views, &manifest).context("no partition can be read")
 }
 
 /// The end of the line of an agent or capability that waits for these interfaces.

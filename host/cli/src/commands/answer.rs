@@ -6,7 +6,7 @@ use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
 use crate::output::print_line;
 use crate::progress::Progress;
-use crate::{context, paths, render};
+use crate::{context, paths, render, service};
 use anyhow::Context as _;
 use manes_api::{
     CallView, DeadLetter, Decision, DecisionRequest, InputView, PersonSignature, QuestionView,
@@ -28,17 +28,24 @@ const OPEN_QUESTIONS: LetterList = LetterList {
 
 /// Lists the open questions, shows one, or records an answer.
 pub(crate) async fn answer(global: &Global, args: AnswerArgs) -> anyhow::Result<CommandExit> {
+    let Some(id) = &args.id else {
+        let lists = service::gather(global, |part| with_conversations(&context::reader(part)?))?;
+        return list_or_show(
+            global,
+            &service::merged(lists, |letter| &letter.time),
+            None,
+            &OPEN_QUESTIONS,
+        );
+    };
     let reader = context::reader(global)?;
-    let mut letters = query::waiting_for_answer(&reader)?;
-    let (Some(id), Some(choice)) = (&args.id, args.answer) else {
-        for letter in &mut letters {
-            letter.conversation = query::conversation(&reader, letter.flow)?;
-        }
-        return match &args.id {
-            Some(id) if !global.json => show(&reader, find_letter(&letters, id, &OPEN_QUESTIONS)?),
-            id => list_or_show(global, &letters, id.as_deref(), &OPEN_QUESTIONS),
+    let Some(choice) = args.answer else {
+        let letters = with_conversations(&reader)?;
+        return match global.json {
+            true => list_or_show(global, &letters, Some(id), &OPEN_QUESTIONS),
+            false => show(&reader, find_letter(&letters, id, &OPEN_QUESTIONS)?),
         };
     };
+    let letters = query::waiting_for_answer(&reader)?;
     let letter = find_letter(&letters, id, &OPEN_QUESTIONS)?;
     let request = request(letter, choice, &args)?;
     drop(reader);
@@ -52,6 +59,14 @@ pub(crate) async fn answer(global: &Global, args: AnswerArgs) -> anyhow::Result<
     }
     limit.close(host, reply.as_mut().ok()).await?;
     super::operator::print(global, letter.activation, &reply?)
+}
+
+fn with_conversations(reader: &LedgerReader) -> anyhow::Result<Vec<DeadLetter>> {
+    let mut letters = query::waiting_for_answer(reader)?;
+    for letter in &mut letters {
+        letter.conversation = query::conversation(reader, letter.flow)?;
+    }
+    Ok(letters)
 }
 
 fn request(

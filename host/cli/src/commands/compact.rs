@@ -1,11 +1,12 @@
 //! `manes compact`: erases the content of old flows. The ledger still verifies afterwards.
 
+use super::partitions;
 use crate::args::{CompactArgs, Global};
 use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::render;
+use crate::{render, service};
 use manes_api::{CompactRequest, CompactionStep};
 use manes_system::System;
 
@@ -26,18 +27,34 @@ pub(crate) async fn compact(global: &Global, args: &CompactArgs) -> anyhow::Resu
         "erasing old flows"
     });
     let mut total = CompactionStep::default();
-    let host = HostClient::open_ledger(global).await?;
-    loop {
-        let step = host.compact(&request).await?;
-        total.bodies += step.bodies;
-        total.bytes += step.bytes;
-        progress.set_message(format!("  {}", contents(&total)));
-        request.from = step.next;
-        if step.next.is_none() {
-            break;
-        }
+    let parts = service::parts(global)?;
+    if parts.len() > 1 {
+        partitions::check_whole(&parts)?;
     }
-    host.close().await?;
+    let mut hosts = Vec::new();
+    for part in &parts {
+        if part.partition.is_some() && HostClient::find(part).await?.is_none() {
+            service::check_may_lead(part)?;
+        }
+        hosts.push(HostClient::open_ledger(part).await?);
+    }
+    for (part, host) in parts.iter().zip(hosts) {
+        loop {
+            let step = host
+                .compact(&request)
+                .await
+                .map_err(|error| service::placed(part, error))?;
+            total.bodies += step.bodies;
+            total.bytes += step.bytes;
+            progress.set_message(format!("  {}", contents(&total)));
+            request.from = step.next;
+            if step.next.is_none() {
+                break;
+            }
+        }
+        host.close().await?;
+    }
+    partitions::erase_in_copies(&parts)?;
     drop(progress);
     print(global, args, &total);
     Ok(CommandExit::Done)

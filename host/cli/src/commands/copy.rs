@@ -1,12 +1,13 @@
 //! `manes copy`: moves a ledger from a folder to a server, so that several hosts can share it. Also restores
 //! a shared ledger on a server that has lost it.
 
+use super::partitions;
 use crate::args::{CopyArgs, Global};
 use crate::client::HostClient;
-use crate::exit::{CommandExit, usage};
+use crate::exit::{self, CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, private, render, shared};
+use crate::{context, paths, private, render, service, shared};
 use anyhow::Context as _;
 use manes_cluster::{ClusterError, ConnectError, SharedLedger};
 use manes_format::ids::LedgerId;
@@ -20,20 +21,67 @@ use std::sync::Arc;
 
 /// Copies the ledger to a server. From then on this machine writes it only there.
 pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<CommandExit> {
+    let parts = service::parts_of(global, service::count_here(global).unwrap_or(1));
+    let is_shared = paths::service(global)?.is_some();
+    if parts.len() > 1 && !is_shared {
+        partitions::check_whole(&parts)?;
+    }
+    let (mut sent, mut failed) = (Vec::new(), None);
+    for (number, part) in parts.iter().enumerate() {
+        if parts.len() > 1 && !paths::ledger(part).exists() {
+            print_note!(
+                "this machine has no copy of partition {number}; repeat the command on a machine that has one"
+            );
+            continue;
+        }
+        match Box::pin(copy_ledger(part, &args.address)).await {
+            Ok(ledger) => sent.push(ledger),
+            Err(error) if parts.len() == 1 => return Err(error),
+            // An earlier try may have restored this partition, and not yet the others.
+            Err(error) => {
+                print_note!(
+                    "partition {number} was not copied: {}",
+                    render::error(&error)
+                );
+                failed = Some(exit::of(&error));
+            }
+        }
+    }
+    if let (true, None, Some((id, _))) = (global.json, failed, sent.first()) {
+        let records: u64 = sent.iter().map(|(_, records)| records).sum();
+        print_line!(
+            "{}",
+            serde_json::json!({ "ledger": id, "records": records })
+        );
+    }
+    Ok(failed.unwrap_or(CommandExit::Done))
+}
+
+/// Copies one ledger to the place that its genesis record names. Returns its id and the number of its records.
+async fn copy_ledger(global: &Global, address: &str) -> anyhow::Result<(LedgerId, u64)> {
+    let own = service::in_folder(&paths::ledger(global)).filter(|own| own.is_divided());
     let target = Global {
-        ledger: Some(args.address.into()),
-        manifest: global.manifest.clone(),
-        ..*global
+        ledger: Some(address.into()),
+        partition: own.map(|own| own.number).or(global.partition),
+        ..global.clone()
     };
     let wrong_address = || usage("name the new place as nats://HOST:PORT/NAME");
-    let address = paths::shared_ledger(&target)?.ok_or_else(wrong_address)?;
-    let source = paths::shared_ledger(global)?;
+    let address = paths::service(&target)?.ok_or_else(wrong_address)?;
+    let source = paths::service(global)?;
     if source
         .as_ref()
         .is_some_and(|source| source.to_string() != address.to_string())
     {
         return Err(usage(
             "this ledger is on a server already; `manes backup DIR` copies it into a folder",
+        ));
+    }
+    if let Some(own) = own
+        && service::on_server(&service::part(&target, 0))?
+            .is_some_and(|first| first.count != own.count)
+    {
+        return Err(usage(
+            "the server has another service with this name; choose another name",
         ));
     }
     let server = match shared::connect_or_create(&target) {
@@ -66,24 +114,27 @@ pub(crate) async fn copy(global: &Global, args: CopyArgs) -> anyhow::Result<Comm
         );
     }
     drop(copying);
+    let sent = (id, records);
     if global.json {
-        print_line!(
-            "{}",
-            serde_json::json!({ "ledger": id, "records": records })
-        );
-        return Ok(CommandExit::Done);
+        return Ok(sent);
     }
+    let place = own
+        .map(|own| format!("partition {}: ", own.number))
+        .unwrap_or_default();
     let records = render::count(records, "record");
     if source.is_some() {
-        print_line!("the server has all {records} of this machine's copy");
+        print_line!("{place}the server has all {records} of this machine's copy");
     } else {
-        print_line!("{records} of ledger {} are on the server", id.short());
+        print_line!(
+            "{place}{records} of ledger {} are on the server",
+            id.short()
+        );
         print_note!(
             "use it with --ledger {address}; {} is now a backup, which this machine does not write any more",
             paths::ledger(global).display()
         );
     }
-    Ok(CommandExit::Done)
+    Ok(sent)
 }
 
 /// Lets the open flows of a backup ask before they write.

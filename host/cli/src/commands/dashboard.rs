@@ -6,6 +6,7 @@ use crate::client::HostClient;
 use crate::context;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
+use crate::service;
 use manes_api::DashboardLink;
 use manes_server::{Dashboard, exported_api, socket};
 use std::path::Path;
@@ -13,7 +14,13 @@ use tokio::sync::oneshot;
 
 /// Prints a new link.
 pub(crate) async fn dashboard(global: &Global) -> anyhow::Result<CommandExit> {
-    let Some((host, _)) = HostClient::find_here(global).await? else {
+    let mut found = None;
+    for part in service::parts_of(global, service::count_here(global).unwrap_or(1)) {
+        if found.is_none() {
+            found = HostClient::find_here(&part).await?;
+        }
+    }
+    let Some((host, _)) = found else {
         let message = "no host is running on this ledger; `manes up` starts one, with a dashboard";
         return Err(usage(message));
     };

@@ -4,7 +4,7 @@ use crate::args::{DeadArgs, DismissArgs, Global};
 use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::{context, render};
+use crate::{context, render, service};
 use manes_api::DeadLetter;
 use manes_runtime::query;
 
@@ -12,16 +12,20 @@ use manes_runtime::query;
 pub(crate) fn dead(global: &Global, args: &DeadArgs) -> anyhow::Result<CommandExit> {
     list_or_show(
         global,
-        &query::dead(&context::reader(global)?)?,
+        &service::merged(service::gather(global, letters)?, |letter| &letter.time),
         args.id.as_deref(),
         &DEAD,
     )
 }
 
+/// The dead letters of one ledger.
+pub(super) fn letters(part: &Global) -> anyhow::Result<Vec<DeadLetter>> {
+    Ok(query::dead(&context::reader(part)?)?)
+}
+
 /// Gives up a dead letter.
 pub(crate) async fn dismiss(global: &Global, args: &DismissArgs) -> anyhow::Result<CommandExit> {
-    let activation =
-        find_letter(&query::dead(&context::reader(global)?)?, &args.id, &DEAD)?.activation;
+    let activation = find_letter(&letters(global)?, &args.id, &DEAD)?.activation;
     let host = HostClient::open_idle(global).await?;
     let dismissed = host.dismiss(activation).await;
     host.close().await?;

@@ -45,11 +45,23 @@ async fn finish(
     if let (HostClient::Running(_), Ok(reply)) = (&host, &reply) {
         warn_of(&reply.rule_problems);
     }
+    if let (HostClient::Own(_, own), Ok(_)) = (&host, &reply)
+        && let Some(own) = own.manifest().partition.filter(|own| own.is_divided())
+    {
+        let next = match own.number {
+            0 => "the others keep their version until a host leads it",
+            _ => "its next host starts with it, and then takes the version of partition 0",
+        };
+        print_note!(
+            "no host leads partition {}, so only its ledger has this version; {next}",
+            own.number
+        );
+    }
     host.close().await?;
     print(global, &reply?)
 }
 
-async fn send(host: &HostClient, manifest: &Manifest) -> anyhow::Result<VersionReply> {
+pub(super) async fn send(host: &HostClient, manifest: &Manifest) -> anyhow::Result<VersionReply> {
     let _deploying = Progress::begin("deploying");
     let (mut components, mut uploaded) = (BTreeMap::new(), BTreeMap::new());
     for files in manifest.components() {

@@ -5,7 +5,7 @@ use crate::client::{Changing, HostClient};
 use crate::daily_verification::LastAudit;
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
-use crate::{context, paths, render};
+use crate::{context, paths, render, service};
 use manes_build::sources::{self, BuildTarget};
 use manes_build::toolchain::{Toolchain, ToolchainError};
 use manes_ledger::{LedgerReader, OpenError};
@@ -58,7 +58,16 @@ impl DoctorCheck {
 
 /// Runs all checks. Fails if one of them finds a problem.
 pub(crate) async fn doctor(global: &Global) -> anyhow::Result<CommandExit> {
-    let findings = [home(), manifest(global), ledger(global), host(global).await];
+    let mut findings = vec![home(), manifest(global)];
+    // The check of the host reports a server that does not answer.
+    for part in service::parts(global).unwrap_or_else(|_| vec![global.clone()]) {
+        for mut check in [ledger(&part), host(&part).await] {
+            if let Some(number) = part.partition {
+                check.found = format!("partition {number}: {}", check.found);
+            }
+            findings.push(check);
+        }
+    }
     let findings = findings
         .into_iter()
         .chain(tools(global).await)

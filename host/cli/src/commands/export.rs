@@ -20,7 +20,8 @@ const CHECKPOINT_CHECKS: u32 = 20;
 const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Prints the file.
-pub(crate) fn export(global: &Global, args: &ExportArgs) -> anyhow::Result<CommandExit> {
+pub(crate) async fn export(global: &Global, args: &ExportArgs) -> anyhow::Result<CommandExit> {
+    super::partitions::fetch_checkpoint(global).await?;
     let reader = context::reader(global)?;
     check_signed(global)?;
     let id = manes_server::find_flow(&reader, &args.id)?;

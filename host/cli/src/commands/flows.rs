@@ -4,7 +4,7 @@ use crate::args::{FlowsArgs, Global};
 use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::{context, render};
+use crate::{context, render, service};
 use manes_api::FlowsQuery;
 use manes_format::ids::FlowId;
 use manes_memory::User;
@@ -35,10 +35,13 @@ pub(super) async fn selected(
         last: args.last,
         ..FlowsQuery::default()
     };
-    match filter == FlowsQuery::default() {
-        true => Ok(query::flows(&context::reader(global)?)?),
-        false => find(global, filter).await,
+    let mut lists = Vec::new();
+    for part in service::parts(global)? {
+        lists.push(find(&part, filter.clone()).await);
     }
+    let mut flows = service::merged(service::covered(lists)?, |flow| &flow.time);
+    flows.drain(..flows.len().saturating_sub(args.last.unwrap_or(usize::MAX)));
+    Ok(flows)
 }
 
 /// Lists the flows, oldest first.
@@ -124,6 +127,9 @@ pub(super) fn since_ns(text: &str) -> anyhow::Result<u64> {
 }
 
 async fn find(global: &Global, query: FlowsQuery) -> anyhow::Result<Vec<FlowSummary>> {
+    if query == FlowsQuery::default() {
+        return Ok(query::flows(&context::reader(global)?)?);
+    }
     let search = FlowSearch::new(&query).map_err(|why| usage(format!("--{why}")))?;
     let has_names = query.user.is_some() || query.thread.is_some();
     // A running host has the index open. This process would first have to verify the latest blocks.

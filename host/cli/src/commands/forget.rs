@@ -1,23 +1,42 @@
 //! `manes forget`: erases everything about one user.
 
 use super::fork::ask_to_continue;
+use super::partitions;
 use crate::args::{ForgetArgs, Global};
 use crate::client::{HostClient, HostGone};
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
 use crate::render::{self, count};
+use crate::service;
 use manes_api::{ForgetReply, ForgetRequest};
 
 /// Shows what the ledger has about a user, asks, and erases it.
 pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<CommandExit> {
     let user = &args.user;
+    // Each partition records the tokens that name the user.
+    let parts = service::parts(&Global {
+        partition: None,
+        ..global.clone()
+    })?;
+    let mut home = String::new();
+    if parts.len() > 1 {
+        for part in &parts {
+            partitions::check_present(part, parts.len())
+                .map_err(|error| service::placed(part, error))?;
+        }
+        home = format!(
+            " --partition {}",
+            manes_partitions::home_of(Some(user), parts.len().try_into()?)
+        );
+    }
     let mut reply = request(global, user, args.dry_run || !args.yes).await?;
     if reply.known && !args.dry_run && !args.yes {
         print_note!("this erases {user:?} for good:\n{}", contents(&reply));
         ask_to_continue()?;
         reply = request(global, user, false).await?;
     }
+    partitions::erase_in_copies(if args.dry_run { &[] } else { &parts })?;
     match reply.record {
         _ if global.json => print_line!("{}", serde_json::to_string(&reply)?),
         _ if !reply.known => print_line!("nothing to erase: the ledger has no user {user:?}"),
@@ -25,7 +44,7 @@ pub(crate) async fn forget(global: &Global, args: ForgetArgs) -> anyhow::Result<
         Some(record) => {
             print_line!("erased {user:?}:\n{}", contents(&reply));
             print_note!(
-                "`manes receipt {record}` proves it; older backups, exports, traces and logs still have the content"
+                "`manes receipt {record}{home}` proves it; older backups, exports, traces and logs still have the content"
             );
         }
     }

@@ -3,38 +3,77 @@
 use crate::args::Global;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::{render, shared};
-use serde_json::json;
+use crate::{paths, render, service, shared};
+use manes_cluster::{HostStatus, SharedLedger};
+use serde_json::{Value, json};
 
 /// Lists the hosts that answer.
 pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
-    let Some(shared) = shared::connect(global)? else {
-        return Err(usage(
-            "only a shared ledger has several hosts; name one with --ledger nats://HOST/NAME",
-        ));
-    };
-    let hosts = shared.hosts()?;
-    let newest = hosts
+    let first = connect(global);
+    // This command has to work while the stream does not, and a copy may be that of an earlier service.
+    let genesis = first
+        .as_ref()
+        .ok()
+        .and_then(|shared| shared.genesis().ok()?);
+    let count = genesis.map(|genesis| manes_partitions::of_genesis(&genesis).count);
+    let count = count
+        .or_else(|| service::count_here(global))
+        .unwrap_or_else(|| paths::partition(global).count);
+    let parts = service::parts_of(global, count);
+    let servers = std::iter::once(first).chain(parts.iter().skip(1).map(connect));
+    let lists = parts
         .iter()
-        .map(|status| status.last)
-        .max()
-        .unwrap_or_default();
-    if global.json {
-        let hosts = hosts.iter().map(|status| {
-            json!({
-                "machine": status.host.machine,
-                "process": status.host.process,
-                "leads": status.leads,
-                "attempts": status.attempts,
-                "behind": newest - status.last,
-                "obstacle": status.obstacles.all,
-                "cannot_lead": !status.leads && status.obstacles.cannot_lead,
-                "refusals": status.obstacles.agents.iter().map(|(agent, reason)| json!({ "agent": agent, "reason": reason })).collect::<Vec<_>>(),
-            })
-        });
-        print_line!("{}", serde_json::Value::Array(hosts.collect()));
-        return Ok(CommandExit::Done);
+        .zip(servers)
+        .map(|(part, shared)| Ok((part.partition, shared?.hosts()?)));
+    let mut all = Vec::new();
+    for (partition, hosts) in service::covered(lists.collect())? {
+        let newest = hosts
+            .iter()
+            .map(|status| status.last)
+            .max()
+            .unwrap_or_default();
+        match partition {
+            Some(number) if hosts.is_empty() => print_note!(
+                "partition {number} has no host; start one with `manes up --partition {number}`"
+            ),
+            _ if global.json => all.extend(
+                hosts
+                    .iter()
+                    .map(|status| to_json(partition, status, newest)),
+            ),
+            _ => print(partition, &hosts, newest),
+        }
     }
+    if global.json {
+        print_line!("{}", Value::Array(all));
+    }
+    Ok(CommandExit::Done)
+}
+
+fn connect(part: &Global) -> anyhow::Result<SharedLedger> {
+    shared::connect(part)?.ok_or_else(|| {
+        usage("only a shared ledger has several hosts; name one with --ledger nats://HOST/NAME")
+    })
+}
+
+fn to_json(partition: Option<u32>, status: &HostStatus, newest: u64) -> Value {
+    json!({
+        "partition": partition.unwrap_or(0),
+        "machine": status.host.machine,
+        "process": status.host.process,
+        "leads": status.leads,
+        "attempts": status.attempts,
+        "behind": newest - status.last,
+        "obstacle": status.obstacles.all,
+        "cannot_lead": !status.leads && status.obstacles.cannot_lead,
+        "refusals": status.obstacles.agents.iter().map(|(agent, reason)| json!({ "agent": agent, "reason": reason })).collect::<Vec<_>>(),
+    })
+}
+
+fn print(partition: Option<u32>, hosts: &[HostStatus], newest: u64) {
+    let place = partition
+        .map(|number| format!("partition {number}  "))
+        .unwrap_or_default();
     let style = render::Style::stdout();
     let rows = hosts.iter().map(|status| {
         let role = match (status.leads, status.obstacles.cannot_lead) {
@@ -54,7 +93,7 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
         print_note!("no host is running on this ledger; start one with `manes up`");
     }
     for (status, line) in hosts.iter().zip(render::table("  ", [0, 0, 0], rows)) {
-        print_line!("{line}");
+        print_line!("{place}{line}");
         if let Some(reason) = &status.obstacles.all {
             print_line!("  runs no agents: {}", render::plain(reason));
         }
@@ -66,5 +105,4 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
             );
         }
     }
-    Ok(CommandExit::Done)
 }

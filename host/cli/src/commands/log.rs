@@ -99,7 +99,7 @@ async fn follow_host(global: &Global, query: RecordsQuery, mut next: u64) -> u64
         return next;
     };
     let from = Some(next);
-    let Ok(mut stream) = host.records(&RecordsQuery { from, ..query }).await else {
+    let Ok(mut stream) = host.records(&RecordsQuery { from, ..query }, None).await else {
         return next;
     };
     while let Some(records) = stream.next().await {

@@ -4,9 +4,10 @@ use crate::args::{Global, MemoryCommand, MemoryListArgs, MemorySearchArgs};
 use crate::client::HostClient;
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
-use crate::{context, render};
+use crate::{context, render, service};
 use manes_api::{ChangeMemoryRequest, MemoryEntryView};
-use manes_memory::Entries;
+use manes_memory::{Entries, MemoryEntry};
+use std::collections::HashSet;
 
 /// The size of the values that are read at once.
 const PAGE_BYTES: usize = 4 << 20;
@@ -23,7 +24,7 @@ pub(crate) async fn memory(
             below,
             limit,
         }) => {
-            let found = entries(global)?.search(&below, &words, limit)?;
+            let found = search(global, &below, &words, limit)?;
             let view = |(entry, excerpt)| MemoryEntryView {
                 excerpt: Some(excerpt),
                 ..MemoryEntryView::from(entry)
@@ -61,15 +62,15 @@ pub(crate) async fn memory(
 
 /// Prints all entries, a page at a time.
 fn list(global: &Global, prefix: &str) -> anyhow::Result<()> {
-    let entries = entries(global)?;
+    let entries = service::gather(global, entries)?;
     if global.json {
-        let all = entries.scan(prefix, "", usize::MAX, usize::MAX)?;
+        let all = page(&entries, prefix, "", usize::MAX)?;
         let all: Vec<MemoryEntryView> = all.into_iter().map(Into::into).collect();
         return print(global, &all);
     }
     let mut after = String::new();
     loop {
-        let page = entries.scan(prefix, &after, usize::MAX, PAGE_BYTES)?;
+        let page = page(&entries, prefix, &after, PAGE_BYTES)?;
         let Some(last) = page.last() else {
             break;
         };
@@ -86,6 +87,53 @@ fn list(global: &Global, prefix: &str) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// The next entries of all partitions. An entry that several of them have, such as a token, appears once.
+fn page(
+    partitions: &[Entries],
+    prefix: &str,
+    after: &str,
+    bytes: usize,
+) -> anyhow::Result<Vec<MemoryEntry>> {
+    let pages = partitions
+        .iter()
+        .map(|entries| entries.scan(prefix, after, usize::MAX, bytes));
+    let pages = pages.collect::<Result<Vec<_>, _>>()?;
+    // Beyond the end of any page, its partition may have further entries.
+    let end = pages
+        .iter()
+        .filter_map(|page| Some(page.last()?.key.clone()))
+        .min();
+    let mut page = service::merged(pages, |entry| &entry.key);
+    page.retain(|entry| bytes == usize::MAX || Some(&entry.key) <= end.as_ref());
+    page.dedup_by(|a, b| a.key == b.key && a.value == b.value);
+    Ok(page)
+}
+
+/// The best matches with their excerpts. The partitions take turns, because each ranks by its own index.
+fn search(
+    global: &Global,
+    below: &str,
+    words: &str,
+    limit: usize,
+) -> anyhow::Result<Vec<(MemoryEntry, String)>> {
+    let lists = service::gather(global, |part| {
+        Ok(entries(part)?.search(below, words, limit)?)
+    })?;
+    let mut ranked = Vec::from_iter(
+        lists
+            .into_iter()
+            .flat_map(|list| list.into_iter().enumerate()),
+    );
+    ranked.sort_by_key(|(rank, _)| *rank);
+    let mut seen = HashSet::new();
+    ranked.retain(|(_, (entry, _))| seen.insert(entry.key.clone()));
+    Ok(ranked
+        .into_iter()
+        .map(|(_, found)| found)
+        .take(limit)
+        .collect())
 }
 
 /// The current entries, from the records of the ledger.

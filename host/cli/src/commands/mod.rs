@@ -27,6 +27,7 @@ pub(crate) mod new;
 mod new_from;
 pub(crate) mod operator;
 pub(crate) mod package;
+mod partitions;
 pub(crate) mod quality;
 pub(crate) mod receipt;
 pub(crate) mod reference;

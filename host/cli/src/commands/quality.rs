@@ -4,7 +4,7 @@ use crate::args::{BaselineArgs, Global, ScoreArgs};
 use crate::client::HostClient;
 use crate::exit::CommandExit;
 use crate::output::{print_line, print_note};
-use crate::{context, render};
+use crate::{context, render, service};
 use manes_api::{BehaviorView, ScoreRequest, ScoreView, TraitView};
 use manes_memory::{Entries, SCORES};
 use manes_runtime::query;
@@ -43,9 +43,10 @@ pub(crate) async fn score(global: &Global, args: ScoreArgs) -> anyhow::Result<Co
 }
 
 fn scores(global: &Global) -> anyhow::Result<CommandExit> {
-    let entries = Entries::of(&context::reader(global)?)?;
-    let entries = entries.scan(SCORES, "", usize::MAX, usize::MAX)?;
-    let mut scores: Vec<ScoreView> = entries.iter().filter_map(query::score).collect();
+    let entries = service::gather(global, |part| {
+        Ok(Entries::of(&context::reader(part)?)?.scan(SCORES, "", usize::MAX, usize::MAX)?)
+    })?;
+    let mut scores: Vec<ScoreView> = entries.iter().flatten().filter_map(query::score).collect();
     scores.sort_by(|a, b| a.time.cmp(&b.time));
     if global.json {
         print_line!("{}", serde_json::to_string(&scores)?);

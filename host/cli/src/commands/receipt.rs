@@ -10,7 +10,8 @@ use manes_format::receipt::Receipt;
 use manes_ledger::{LedgerError, LedgerReader};
 
 /// Prints the receipt as JSON.
-pub(crate) fn receipt(global: &Global, args: &ReceiptArgs) -> anyhow::Result<CommandExit> {
+pub(crate) async fn receipt(global: &Global, args: &ReceiptArgs) -> anyhow::Result<CommandExit> {
+    super::partitions::fetch_checkpoint(global).await?;
     let reader = context::reader(global)?;
     let note = reader
         .checkpoint()?

@@ -1,14 +1,14 @@
 //! `manes retry`: continues dead letters from their records.
 
-use super::dead::{DEAD, find_letter};
+use super::dead::{self, DEAD, find_letter};
 use super::flows::since_ns;
 use crate::args::{Global, RetryArgs};
 use crate::client::HostClient;
 use crate::exit::{self, CommandExit};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, render};
-use manes_api::{DeadLetter, FlowView};
+use crate::{context, render, service};
+use manes_api::{ApiError, DeadLetter, ErrorCode, FlowView};
 use manes_format::record::CallStatus;
 use manes_runtime::query::{self, FlowRecord};
 use serde_json::json;
@@ -26,6 +26,8 @@ enum Fate {
     Waiting,
     Open,
     Skipped,
+    /// Its partition does not answer.
+    Away,
 }
 
 impl Fate {
@@ -35,14 +37,24 @@ impl Fate {
             Self::Failed => "failed",
             Self::Waiting => "waiting",
             Self::Open => "open",
-            Self::Skipped => "skipped",
+            Self::Skipped | Self::Away => "skipped",
         }
     }
 }
 
 /// Retries the chosen letters at once, and reports on each.
 pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<CommandExit> {
-    let letters = chosen(query::dead(&context::reader(global)?)?, args)?;
+    let parts = service::parts(global)?;
+    let lists: Vec<_> = match args.ids.is_empty() {
+        true => service::covered(parts.iter().map(dead::letters).collect())?,
+        // The same digits could mean a letter of the missing partition.
+        false => parts
+            .iter()
+            .map(|part| dead::letters(part).map_err(|error| service::placed(part, error)))
+            .collect::<Result<_, _>>()?,
+    };
+    let is_partial = lists.len() < parts.len();
+    let letters = chosen(service::merged(lists, |letter| &letter.time), args)?;
     let mut fates = Vec::new();
     if letters.is_empty() {
         print_note!("no dead letter matches");
@@ -54,13 +66,14 @@ pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<C
         drop(waiting);
         limit.close(host, None).await?;
         fates = retried?;
-        let reader = context::reader(global)?;
-        for letter in &letters {
-            if let Some(note) = earlier_version(
-                &query::gather_activation(&reader, letter.activation)?,
-                letter,
-            ) {
-                print_note!("{} {note}", letter.id.short());
+        for reader in parts.iter().flat_map(context::reader) {
+            for letter in &letters {
+                if let Some(note) = earlier_version(
+                    &query::gather_activation(&reader, letter.activation)?,
+                    letter,
+                ) {
+                    print_note!("{} {note}", letter.id.short());
+                }
             }
         }
     }
@@ -84,15 +97,15 @@ pub(crate) async fn retry(global: &Global, args: &RetryArgs) -> anyhow::Result<C
         }
     }
     let any = |wanted| fates.iter().any(|(fate, _)| *fate == wanted);
-    Ok(
-        if any(Fate::Failed) || (any(Fate::Skipped) && !args.ids.is_empty()) {
-            CommandExit::Rejected
-        } else if any(Fate::Waiting) || any(Fate::Open) {
-            CommandExit::Unfinished
-        } else {
-            CommandExit::Done
-        },
-    )
+    Ok(if is_partial || any(Fate::Away) {
+        CommandExit::Failed
+    } else if any(Fate::Failed) || (any(Fate::Skipped) && !args.ids.is_empty()) {
+        CommandExit::Rejected
+    } else if any(Fate::Waiting) || any(Fate::Open) {
+        CommandExit::Unfinished
+    } else {
+        CommandExit::Done
+    })
 }
 
 /// Says what an earlier version still decides in a retry under a newer one.
@@ -163,6 +176,14 @@ async fn run(
             Ok(_) => (Fate::Open, String::new()),
             Err(error) if exit::of(&error) == CommandExit::Usage => {
                 (Fate::Skipped, error.to_string())
+            }
+            Err(error)
+                if host.partitions() > 1
+                    && error
+                        .downcast_ref::<ApiError>()
+                        .is_some_and(|error| error.code == ErrorCode::Stopping) =>
+            {
+                (Fate::Away, error.to_string())
             }
             Err(error) => return Err(error),
         });

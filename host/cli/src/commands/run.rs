@@ -121,7 +121,7 @@ async fn submit(
     let ended = tokio::select! {
         ended = host.submit(event) => ended?,
         never = show_text(host, first.flow, waiting) => match never {},
-        never = show_retries(host, &first, waiting) => match never {},
+        never = show_retries(host, event, &first, waiting) => match never {},
     };
     Ok(SubmitReply {
         new: first.new,
@@ -132,6 +132,7 @@ async fn submit(
 /// Says why an attempt has failed as soon as it has, because the next one may be minutes away.
 async fn show_retries(
     host: &HostClient,
+    event: &SubmitRequest,
     submitted: &SubmitReply,
     waiting: &Progress,
 ) -> Infallible {
@@ -144,7 +145,8 @@ async fn show_retries(
     };
     // Most flows have ended by now, and the stream begins with the earlier records.
     tokio::time::sleep(RETRIES_DELAY).await;
-    if let Ok(mut stream) = host.records(&query).await {
+    let home = manes_partitions::home_of(event.user.as_deref(), host.partitions());
+    if let Ok(mut stream) = host.records(&query, Some(home)).await {
         let mut shown = HashSet::new();
         while let Some(ends) = stream.next().await {
             for end in ends

@@ -2,6 +2,7 @@
 
 mod announce;
 mod leading;
+mod partition;
 mod process;
 
 use crate::args::{Global, UpArgs};
@@ -33,6 +34,7 @@ pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandE
             ),
         ));
     }
+    partition::check(global, &args)?;
     let mut process = Process::open(global, &args).await?;
     if process.parts.role.is_some() {
         // A standby prints no other line with its ports.

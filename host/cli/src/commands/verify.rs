@@ -1,11 +1,11 @@
 //! `manes verify`: the checks of `manes-verify`, and the last checkpoint seen by this machine.
 
-use super::export;
+use super::{export, partitions};
 use crate::args::{Global, VerifyArgs};
-use crate::exit::{CommandExit, coded, usage};
+use crate::exit::{self, CommandExit, coded, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{context, paths, render, shared};
+use crate::{context, paths, render, service, shared};
 use manes_format::checkpoint;
 use manes_format::ids::LedgerId;
 use manes_runtime::router::{OpenEvents, RouterSnapshot};
@@ -13,7 +13,7 @@ use manes_server::verification;
 use manes_verify::flow;
 use manes_verify::limits::CHECKPOINT_BYTES_MAX;
 use manes_verify::{AuditFinding, AuditOptions, AuditProgress, AuditReport, Problem};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
@@ -25,7 +25,7 @@ const FIRST: &str = "segments/00000000.seg";
 const PROGRESS_BLOCKS: u64 = 64;
 
 /// Audits the folder, or a flow file if there is one.
-pub(crate) fn verify(global: &Global, args: &VerifyArgs) -> anyhow::Result<CommandExit> {
+pub(crate) async fn verify(global: &Global, args: &VerifyArgs) -> anyhow::Result<CommandExit> {
     let ledger = args.ledger_id.as_deref().map(str::parse::<LedgerId>);
     let ledger = ledger
         .transpose()
@@ -36,7 +36,12 @@ pub(crate) fn verify(global: &Global, args: &VerifyArgs) -> anyhow::Result<Comma
         .map(|path| read(path))
         .collect::<anyhow::Result<Vec<_>>>()?;
     let Some(file) = &args.file else {
-        return verify_ledger(global, args, ledger, held);
+        let parts = service::parts(global)?;
+        if parts.len() > 1 {
+            return Ok(verify_service(global, args, &parts).await);
+        }
+        partitions::fetch_checkpoint(global).await?;
+        return verify_ledger(global, args, ledger, held, |report| print_line!("{report}"));
     };
     let tier = if held.is_empty() {
         "consistent"
@@ -50,6 +55,67 @@ pub(crate) fn verify(global: &Global, args: &VerifyArgs) -> anyhow::Result<Comma
         print_line!("{}", flow::to_text(&proven, tier).trim_end());
     }
     Ok(CommandExit::Done)
+}
+
+/// Audits each partition, and checks that they belong together. The exit code is that of the first problem.
+async fn verify_service(global: &Global, args: &VerifyArgs, parts: &[Global]) -> CommandExit {
+    let (mut reports, mut first_problem) = (Vec::new(), None);
+    for (number, part) in parts.iter().enumerate() {
+        if !global.json {
+            print_line!("partition {number}");
+        }
+        let mut audited = None;
+        let verified = async {
+            partitions::check_present(part, parts.len())?;
+            partitions::fetch_checkpoint(part).await?;
+            verify_ledger(part, args, None, Vec::new(), |found| audited = Some(found))
+        };
+        let (exit, report) = match verified.await {
+            Ok(exit) => (exit, Value::Null),
+            Err(error) => unaudited(&service::placed(part, error)),
+        };
+        let report = with_key(audited.unwrap_or(report), "partition", number.into());
+        if exit != CommandExit::Done {
+            print_note!("partition {number} is not verified");
+            first_problem.get_or_insert_with(|| (exit, report.clone()));
+        }
+        reports.push(report);
+    }
+    let (exit, report) = first_problem
+        .or_else(|| partitions::check_whole(parts).err().as_ref().map(unaudited))
+        .unwrap_or_else(|| {
+            (
+                CommandExit::Done,
+                reports.first().cloned().unwrap_or_default(),
+            )
+        });
+    if global.json {
+        print_line!("{}", with_key(report, "partitions", reports.into()));
+    } else if exit == CommandExit::Done {
+        print_line!(
+            "all {} partitions are consistent, and belong together",
+            parts.len()
+        );
+    }
+    exit
+}
+
+/// Reports a problem of a partition that lies outside its audit.
+fn unaudited(error: &anyhow::Error) -> (CommandExit, Value) {
+    let message = render::error(error);
+    print_note!("not verified: {message}");
+    let finding = json!({ "code": "partition", "file": null, "offset": null, "block": null, "record": null, "message": message });
+    (
+        exit::of(error),
+        json!({ "verified": false, "finding": finding }),
+    )
+}
+
+fn with_key(mut report: Value, key: &str, value: Value) -> Value {
+    if let Value::Object(fields) = &mut report {
+        fields.insert(key.to_owned(), value);
+    }
+    report
 }
 
 /// Checks that this machine may sign checkpoints of its copy, if the ledger is shared.
@@ -71,6 +137,7 @@ fn verify_ledger(
     args: &VerifyArgs,
     ledger: Option<LedgerId>,
     mut held: Vec<Vec<u8>>,
+    put_json: impl FnOnce(Value),
 ) -> anyhow::Result<CommandExit> {
     shared::update_copy(global)?;
     let folder = paths::ledger(global);
@@ -86,16 +153,15 @@ fn verify_ledger(
         && let Some(written) = context::replaced(&folder, &found)?
     {
         if global.json {
-            print_line!(
-                "{}",
+            put_json(
                 AuditFinding::of(
                     FIRST,
                     Problem::OtherLedger {
                         expected: written,
-                        found
-                    }
+                        found,
+                    },
                 )
-                .to_json()
+                .to_json(),
             );
         }
         return Err(context::replaced_ledger_error(&folder, found, written));
@@ -121,11 +187,11 @@ fn verify_ledger(
     match audited(held) {
         Ok(report) => {
             let open = RouterSnapshot::read(&context::open_reader(&shown)?)?.open_events();
-            return Ok(print(global, args, kept, &report, open));
+            return Ok(print(global, args, kept, &report, open, put_json));
         }
         Err(finding) => {
             if global.json {
-                print_line!("{}", finding.to_json());
+                put_json(finding.to_json());
             }
             match *finding.problem {
                 Problem::Held { number, ref why } if number > args.checkpoint.len() => print_note!(
@@ -157,15 +223,12 @@ fn print(
     kept: bool,
     report: &AuditReport,
     open: OpenEvents,
+    put_json: impl FnOnce(Value),
 ) -> CommandExit {
     let finding = report.finding();
     if global.json {
-        let mut json = report.to_json();
-        if let Some(report) = json.as_object_mut() {
-            let events = json!({ "count": open.count, "oldest": open.oldest });
-            report.insert("open_events".to_owned(), events);
-        }
-        print_line!("{json}");
+        let events = json!({ "count": open.count, "oldest": open.oldest });
+        put_json(with_key(report.to_json(), "open_events", events));
     } else {
         let extends = match (kept, args.checkpoint.is_empty()) {
             (true, true) => "; extends the last checkpoint seen by this machine",

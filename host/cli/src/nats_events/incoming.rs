@@ -6,6 +6,7 @@
 use super::RETRY;
 use super::delayed::DelayedThreads;
 use super::message::{MessageEvent, PRINCIPAL};
+use super::partitions::{self, Move};
 use manes_cluster::{IncomingEvent, ServerError, SharedLedger};
 use manes_format::ids::{hash, hex};
 use manes_runtime::host::{Host, HostError, Submission};
@@ -27,17 +28,32 @@ enum Reply {
 pub(super) async fn receive(shared: &SharedLedger, host: &Host) -> Result<Infallible, ServerError> {
     let mut incoming = shared.incoming_events().await?;
     let (unconfirmed, recorded) = mpsc::channel(UNCONFIRMED_MAX);
+    let (own, (foreign, moves)) = (partitions::own(host), mpsc::channel(UNCONFIRMED_MAX));
     let recording = async move {
         let mut delayed = DelayedThreads::default();
         loop {
             let event = incoming.next().await?;
-            match record(host, &event, &mut delayed).await? {
+            let content_type = event.content_type.clone();
+            let message = MessageEvent::read(
+                host,
+                &event.topic,
+                content_type,
+                &event.headers,
+                &event.data,
+            );
+            if let Some(home) = partitions::other_home(own, &message) {
+                let user = message.user().unwrap_or_default().to_owned();
+                drop(foreign.send(Move { event, user, home }).await);
+                continue;
+            }
+            match record(host, &event, message, &mut delayed).await? {
                 Reply::Confirm(records) => drop(unconfirmed.send((records, event)).await),
                 Reply::Delay => event.delay(RETRY).await,
             }
         }
     };
-    tokio::join!(recording, confirm(host, recorded)).0
+    let moving = partitions::move_messages(shared, own, moves);
+    tokio::join!(recording, confirm(host, recorded), moving).0
 }
 
 async fn confirm(host: &Host, mut recorded: mpsc::Receiver<(u64, IncomingEvent)>) {
@@ -56,20 +72,14 @@ async fn confirm(host: &Host, mut recorded: mpsc::Receiver<(u64, IncomingEvent)>
 async fn record(
     host: &Host,
     event: &IncomingEvent,
+    message: MessageEvent,
     delayed: &mut DelayedThreads,
 ) -> Result<Reply, ServerError> {
-    let content_type = event.content_type.clone();
     let MessageEvent {
         id,
         thread,
         content,
-    } = MessageEvent::read(
-        host,
-        &event.topic,
-        content_type,
-        &event.headers,
-        &event.data,
-    );
+    } = message;
     if let Some(thread) = &thread
         && !delayed.join(thread, &event.id)?
     {

@@ -18,6 +18,10 @@ pub(super) struct MessageEvent {
 }
 
 impl MessageEvent {
+    pub(super) fn user(&self) -> Option<&str> {
+        self.content.extensions.get(USER).map(String::as_str)
+    }
+
     /// The names of `headers` are in lower case.
     pub(super) fn read(
         host: &Host,

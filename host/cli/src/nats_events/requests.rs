@@ -4,14 +4,15 @@
 
 use super::answer::Answer;
 use super::message::{MessageEvent, PRINCIPAL};
+use super::order::{Order, Turn};
+use super::partitions;
 use manes_api::{ApiError, ErrorCode};
-use manes_cluster::{IncomingRequest, IncomingRequests};
+use manes_cluster::{IncomingRequest, IncomingRequests, SharedLedger};
 use manes_runtime::host::{Host, Submission, SubmissionReceipt};
 use manes_runtime::query;
 use manes_server::RouteError;
-use std::collections::HashMap;
 use std::sync::Arc;
-use tokio::sync::oneshot::{self, error::TryRecvError};
+use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinSet, spawn_blocking};
 
 /// Maximum number of requests that wait for their answers.
@@ -22,10 +23,14 @@ const WAIT_MS_MAX: u64 = 300_000;
 /// Accepts requests until `stop` resolves, and returns when all of them are answered.
 pub(crate) async fn serve(
     host: Arc<Host>,
+    shared: SharedLedger,
     mut incoming: IncomingRequests,
     mut stop: oneshot::Receiver<()>,
 ) {
-    let (mut waiting, mut threads) = (JoinSet::new(), ThreadOrder::default());
+    let (mut waiting, mut threads) = (JoinSet::new(), Order::default());
+    let (own, mut deputy) = (partitions::own(&host), JoinSet::new());
+    let (foreign, watched) = mpsc::channel(partitions::WATCHED_MAX);
+    deputy.spawn(partitions::answer_for_absent(shared, own, watched));
     loop {
         let next = tokio::select! {
             next = incoming.next() => next,
@@ -37,9 +42,21 @@ pub(crate) async fn serve(
         let Some((request, requester)) = next else {
             break;
         };
+        let content_type = request.headers.get("content-type").cloned();
+        let event = MessageEvent::read(
+            &host,
+            &request.topic,
+            content_type,
+            &request.headers,
+            &request.data,
+        );
+        if let Some(home) = partitions::other_home(own, &event) {
+            let _is_full = foreign.try_send((home, requester));
+            continue;
+        }
         while waiting.try_join_next().is_some() {}
         let request = if waiting.len() < WAITING_MAX {
-            Request::read(&host, request, &mut threads)
+            Request::read(request, event, &mut threads)
         } else {
             let why = format!("{WAITING_MAX} requests wait for answers; repeat this one later");
             Err(ApiError::new(ErrorCode::Busy, why))
@@ -56,26 +73,6 @@ pub(crate) async fn serve(
     incoming.flush().await;
 }
 
-/// Lets the requests of a thread become events in the order of their arrival. It holds the end of each thread's last turn.
-#[derive(Default)]
-struct ThreadOrder(HashMap<String, oneshot::Receiver<()>>);
-
-/// A turn begins when the one before it is dropped.
-struct Turn {
-    before: Option<oneshot::Receiver<()>>,
-    _end: oneshot::Sender<()>,
-}
-
-impl ThreadOrder {
-    fn join(&mut self, thread: Option<String>) -> Turn {
-        self.0
-            .retain(|_, last| last.try_recv() == Err(TryRecvError::Empty));
-        let (end, ended) = oneshot::channel();
-        let before = thread.and_then(|thread| self.0.insert(thread, ended));
-        Turn { before, _end: end }
-    }
-}
-
 struct Request {
     submission: Submission,
     turn: Turn,
@@ -84,15 +81,11 @@ struct Request {
 
 impl Request {
     fn read(
-        host: &Host,
         request: IncomingRequest,
-        threads: &mut ThreadOrder,
+        event: MessageEvent,
+        threads: &mut Order,
     ) -> Result<Self, ApiError> {
-        let IncomingRequest {
-            topic,
-            headers,
-            data,
-        } = request;
+        let IncomingRequest { topic, headers, .. } = request;
         let header = |name: &str| headers.get(name).cloned();
         let malformed = |why| ApiError::new(ErrorCode::Malformed, why);
         let wait_ms = header("manes-wait-ms").map_or(Ok(WAIT_MS_MAX), |text| text.parse());
@@ -102,7 +95,6 @@ impl Request {
         if id.as_ref().is_some_and(String::is_empty) {
             return Err(malformed("the header Nats-Msg-Id is empty"));
         }
-        let event = MessageEvent::read(host, &topic, header("content-type"), &headers, &data);
         Ok(Self {
             submission: Submission {
                 submitter: PRINCIPAL.to_owned(),
@@ -130,9 +122,7 @@ async fn submit(
     submission: Submission,
     mut turn: Turn,
 ) -> Result<SubmissionReceipt, RouteError> {
-    if let Some(before) = turn.before.take() {
-        let _dropped = before.await;
-    }
+    turn.begin().await;
     // The host itself refuses an invalid topic.
     if let Ok(topic) = submission.topic.parse()
         && host.routes().await?.subscribers(&topic).is_empty()

@@ -40,6 +40,13 @@ pub(super) async fn announce(
         paths::ledger(global).display(),
         host.ledger().id().short()
     );
+    if let Some(own) = host.manifest().partition.filter(|own| own.is_divided()) {
+        print_note!(
+            "leads    partition {} of the partitions 0 to {}",
+            own.number,
+            own.count - 1
+        );
+    }
     let mut rows = Vec::new();
     for agent in &agents {
         let cells = ["agent", &agent.name, &agent.state].map(str::to_owned);

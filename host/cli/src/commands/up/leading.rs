@@ -1,6 +1,7 @@
 //! The time in which the host of this process writes the ledger.
 
 use super::announce::announce;
+use super::partition;
 use super::process::{ClientServer, Process, STOPPING, Signals, WATCH};
 use crate::args::{Global, UpArgs};
 use crate::client::{self, HostClient};
@@ -13,6 +14,7 @@ use crate::{daily_verification, nats_events, paths};
 use anyhow::Context as _;
 use manes_cluster::{RemoteListener, SharedLedger};
 use manes_ledger::{LedgerError, SharedLogError};
+use manes_partitions::Member;
 use manes_runtime::host::Host;
 use manes_server::FrontDoor;
 use manes_server::socket::{self, ClientListener};
@@ -60,6 +62,10 @@ pub(super) async fn run(
     };
     let routes = client::routes(global, host.clone())?;
     let routes = manes_server::with_cases(routes, crate::commands::test::lasting_case);
+    let (member, partitions) = Box::pin(partition::join(global, &host, &routes, shared.as_ref()))
+        .await?
+        .unzip();
+    let routes = member.as_ref().map_or(routes, Member::routes);
     let api = client::for_commands(observers.add_links(routes.clone()));
     // The observers must see the first record of this host.
     let (observing, listeners) = observers.start(&host, routes.clone());
@@ -80,21 +86,21 @@ pub(super) async fn run(
         ),
         None => (None, None),
     };
-    let mut servers = Vec::new();
+    let mut servers = Vec::from_iter(partitions);
     if let Some(shared) = &shared {
-        let incoming = shared
+        let mut incoming = shared
             .incoming_requests(args.nats_reply_prefix.clone())
             .await?;
+        if member.is_some() {
+            shared.show_presence(&mut incoming).await?;
+        }
         servers.push(ClientServer::spawn(|stop| {
-            nats_events::requests::serve(host.clone(), incoming, stop)
+            nats_events::requests::serve(host.clone(), shared.clone(), incoming, stop)
         }));
     }
     // Another host may have taken over already. The steps below then stop this host.
     let begun = match &process.parts.role {
-        Some(role) => {
-            host.take_over(&role.worker);
-            Ok(())
-        }
+        Some(_) => Ok(()),
         None => {
             crate::client::announce_open_flows(global, &host).await;
             host.begin().await
@@ -232,6 +238,15 @@ async fn serve(
     process: &Process,
     signals: &mut Signals,
 ) -> anyhow::Result<ServeEnd> {
+    if let Some(role) = &process.parts.role {
+        tokio::select! {
+            biased;
+            () = partition::caught_up(host) => host.take_over(&role.worker),
+            () = signals.next() => return Ok(ServeEnd::InterruptedTwice),
+            () = std::future::ready(()), if *process.leaving.borrow() => return Ok(ServeEnd::InterruptedTwice),
+            () = failed(host) => return Ok(ServeEnd::Failed),
+        }
+    }
     if let Err(error) = announce(global, host, control, links).await? {
         return Ok(ServeEnd::OutputClosed(error));
     }

@@ -1,0 +1,74 @@
+//! A host as one partition of a divided service.
+
+use super::process::{ClientServer, WATCH};
+use crate::args::{Global, UpArgs};
+use crate::client::{self, HostClient};
+use crate::commands::deploy;
+use crate::exit::usage;
+use crate::output::print_note;
+use crate::{context, paths};
+use manes_cluster::SharedLedger;
+use manes_partitions::Member;
+use manes_runtime::host::Host;
+use manes_server::Router;
+use std::sync::Arc;
+
+/// Checks the options before they can create a ledger.
+pub(super) fn check(global: &Global, args: &UpArgs) -> anyhow::Result<()> {
+    let (own, is_shared) = (paths::partition(global), paths::service(global)?.is_some());
+    if own.number > 0 && !is_shared {
+        return Err(usage(
+            "only a shared ledger can have partitions; name one with --ledger nats://HOST/NAME",
+        ));
+    }
+    if own.number > 0 && own.number >= context::manifest(global)?.partitions.unwrap_or(1) {
+        return Err(usage(format!(
+            "there is no partition {}: they count from 0, and `partitions` in the manifest is {}",
+            own.number, own.count
+        )));
+    }
+    if own.is_divided() && !is_shared {
+        print_note!("this host serves all users, because a ledger in a folder has no partitions");
+    } else if own.is_divided() && args.watch {
+        return Err(usage(
+            "--watch would change only one partition; use it with a ledger in a folder",
+        ));
+    }
+    Ok(())
+}
+
+/// Lets a new leader join its service, and answer the other partitions. `None` if the service is not divided.
+pub(super) async fn join(
+    global: &Global,
+    host: &Arc<Host>,
+    routes: &Router,
+    shared: Option<&SharedLedger>,
+) -> anyhow::Result<Option<(Member, ClientServer)>> {
+    let own = host.manifest().partition.filter(|own| own.is_divided());
+    let (Some(own), Some(shared)) = (own, shared) else {
+        return Ok(None);
+    };
+    anyhow::ensure!(
+        own.number == global.partition.unwrap_or(0),
+        "the server stores partition {} in the place of this one; restore each ledger under its own number",
+        own.number
+    );
+    if own.number == 0 && host.version().await.is_none() {
+        let client = HostClient::Own(client::for_commands(routes.clone()), host.clone());
+        let version = deploy::send(&client, &host.manifest()).await?.version;
+        print_note!(
+            "all partitions run these files as version {version}; changes take effect with `manes deploy`"
+        );
+    }
+    let member = Member::join(host.clone(), routes.clone(), own, shared.clone()).await;
+    let listener = shared.listen_to_partitions().await?;
+    let server = ClientServer::spawn(|stop| member.clone().serve(listener, stop));
+    Ok(Some((member, server)))
+}
+
+/// Waits until the host knows the deployments and revocations that its partition has missed.
+pub(super) async fn caught_up(host: &Host) {
+    while host.obstacle().is_some() {
+        tokio::time::sleep(WATCH).await;
+    }
+}
