@@ -34,6 +34,7 @@ mod native;
 mod native_capability;
 mod own;
 mod packages;
+mod partitions;
 mod programs;
 mod quality;
 mod recovery;

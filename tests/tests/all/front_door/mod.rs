@@ -7,7 +7,7 @@ mod approvals;
 mod clients;
 mod finding;
 mod limits;
-mod pages;
+pub(crate) mod pages;
 mod privacy;
 mod protocols;
 mod retries;

@@ -5,7 +5,7 @@ use crate::dashboard::{check_accessibility, check_console};
 use manes_tests::Browser;
 use serde_json::json;
 
-pub(super) fn enter(browser: &mut Browser, selector: &str, text: &str) {
+pub(crate) fn enter(browser: &mut Browser, selector: &str, text: &str) {
     browser.until(&format!("document.querySelector('{selector}')"));
     browser.js(&format!(
         "(field => {{ field.focus(); field.select(); }})(document.querySelector('{selector}'))"
@@ -14,14 +14,14 @@ pub(super) fn enter(browser: &mut Browser, selector: &str, text: &str) {
     browser.js("document.activeElement.blur()");
 }
 
-pub(super) fn sign_in(browser: &mut Browser, address: &str, token: &str) {
+pub(crate) fn sign_in(browser: &mut Browser, address: &str, token: &str) {
     browser.open(address);
     enter(browser, "[name=token]", token);
     browser.click("Sign in");
 }
 
 /// Waits for a text, and checks the page.
-pub(super) fn sees(browser: &mut Browser, name: &str, text: &str) {
+pub(crate) fn sees(browser: &mut Browser, name: &str, text: &str) {
     browser.until(&format!(
         "document.querySelector('main')?.textContent.replace(/\\s+/g, ' ').includes({})",
         json!(text)

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 /// The files in these folders that have the canary.
-fn with_canary(folders: &[PathBuf]) -> String {
+pub(crate) fn with_canary(folders: &[PathBuf]) -> String {
     Cmd::program("python3")
         .arg(repository().join("tests/cluster/stored_text.py"))
         .arg("anary42")
@@ -18,7 +18,7 @@ fn with_canary(folders: &[PathBuf]) -> String {
         .stdout
 }
 
-fn canary_leaves(folders: &[PathBuf]) {
+pub(crate) fn canary_leaves(folders: &[PathBuf]) {
     for folder in folders.chunks(1) {
         until(&format!("no canary in {folder:?}"), || {
             with_canary(folder).is_empty().then_some(())
@@ -35,7 +35,7 @@ fn remembering() -> String {
 }
 
 /// The text of a page between `begin` and the end of its block of code.
-fn documented(page: &str, begin: &str) -> String {
+pub(crate) fn documented(page: &str, begin: &str) -> String {
     let page = std::fs::read_to_string(repository().join("docs").join(page)).unwrap();
     page.split_once(begin)
         .unwrap()

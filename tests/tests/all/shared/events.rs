@@ -44,11 +44,13 @@ impl Exchange {
     }
 
     fn stream(&mut self, end: &str) -> Value {
-        self.api(&format!("STREAM.INFO.MANES_orders{end}"), &json!({}))
+        self.client
+            .inquire(&format!("$JS.API.STREAM.INFO.MANES_orders{end}"))
     }
 
     fn consumer(&mut self) -> Value {
-        self.api("CONSUMER.INFO.MANES_orders_in.leader", &json!({}))
+        self.client
+            .inquire("$JS.API.CONSUMER.INFO.MANES_orders_in.leader")
     }
 
     fn last_sequence(&mut self, end: &str) -> u64 {

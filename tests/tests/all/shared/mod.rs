@@ -8,7 +8,7 @@ mod access;
 mod capacity;
 mod conformance;
 mod credentials;
-mod erasing;
+pub(crate) mod erasing;
 mod events;
 mod faults;
 mod hosts;
@@ -29,7 +29,7 @@ use manes_tests::components;
 use serde_json::Value;
 
 /// A manifest with one agent that executes scripts.
-fn manifest(grants: &str) -> String {
+pub(crate) fn manifest(grants: &str) -> String {
     format!(
         "results = [\"a.out\"]\n[agent.a]\ncomponent = {:?}\nsubscribe = [\"a.do\"]\npublish = [\"a.out\"]\n{grants}",
         components::path("script").display().to_string()

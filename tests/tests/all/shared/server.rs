@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
+use std::time::Duration;
 use tempfile::TempDir;
 
 /// A version of the server. `tests/nats` pins both.
@@ -77,10 +78,7 @@ impl NatsServer {
     pub(crate) fn writer(&self, name: &str) -> NatsClient {
         let info = format!("$JS.API.STREAM.INFO.MANES_{name}_in");
         until("the stream for messages", || {
-            self.client()
-                .request(&info, &json!({}))
-                .get("config")
-                .map(drop)
+            self.client().inquire(&info).get("config").map(drop)
         });
         self.client()
     }
@@ -331,6 +329,16 @@ impl NatsClient {
         self.next().1
     }
 
+    /// Like [`Self::request`], for a question that is safe to repeat. A cluster drops those that arrive during an election.
+    pub(crate) fn inquire(&mut self, subject: &str) -> Value {
+        self.send("SUB answers.inquiry inquiry\r\nUNSUB inquiry 1");
+        let answer = until("an answer of the server", || {
+            self.send(&format!("PUB {subject} answers.inquiry 2\r\n{{}}"));
+            self.message_within(Duration::from_secs(5))
+        });
+        serde_json::from_slice(&answer.payload).unwrap_or_default()
+    }
+
     /// The subject and the payload of the next message. Headers are skipped.
     pub(crate) fn next(&mut self) -> (String, Value) {
         let message = self.message();
@@ -342,7 +350,20 @@ impl NatsClient {
     }
 
     pub(crate) fn message(&mut self) -> NatsMessage {
+        until("a message", || self.message_within(Duration::from_secs(5)))
+    }
+
+    fn message_within(&mut self, time: Duration) -> Option<NatsMessage> {
         loop {
+            self.0.get_ref().set_read_timeout(Some(time)).unwrap();
+            let is_silent = self
+                .0
+                .fill_buf()
+                .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
+            self.0.get_ref().set_read_timeout(None).unwrap();
+            if is_silent {
+                return None;
+            }
             let mut line = String::new();
             let read = self.0.read_line(&mut line).expect("the server answers");
             assert_ne!(read, 0, "the server has closed the connection");
@@ -364,18 +385,18 @@ impl NatsClient {
                 ["MSG", _, _, reply, _] | ["HMSG", _, _, reply, _, _] => Some((*reply).to_owned()),
                 _ => None,
             };
-            return NatsMessage {
+            return Some(NatsMessage {
                 subject: words[1].to_owned(),
                 reply,
                 payload: message.split_off(headers),
                 headers: String::from_utf8_lossy(&message).into_owned(),
-            };
+            });
         }
     }
 }
 
 /// The server program. It is installed if this machine has none.
-fn program(version: NatsVersion) -> &'static PathBuf {
+pub(crate) fn program(version: NatsVersion) -> &'static PathBuf {
     static CURRENT: OnceLock<PathBuf> = OnceLock::new();
     static OLDEST: OnceLock<PathBuf> = OnceLock::new();
     let (program, options) = match version {

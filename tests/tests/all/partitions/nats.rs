@@ -1,0 +1,180 @@
+//! The NATS subjects of a divided service behave as those of one ledger.
+
+use super::Service;
+use crate::cli::cmd::until;
+use crate::cli::desk::Desk;
+use crate::shared::erasing::{canary_leaves, documented, with_canary};
+use crate::shared::manifest;
+use crate::shared::server::{NatsClient, NatsCluster, NatsServer, NatsVersion};
+use serde_json::{Value, json};
+
+/// A service whose hosts have not started yet.
+fn service_on(server: NatsServer, user: &str, count: usize) -> Service {
+    let manifest = format!("partitions = {count}\n{}", manifest(""));
+    Service {
+        hosts: (0..count).map(|_| None).collect(),
+        desks: (0..count).map(|_| Desk::new(&manifest)).collect(),
+        ledger: server.ledger(user, "shop"),
+        server,
+    }
+}
+
+fn state(service: &Service, stream: &str) -> Value {
+    let info = format!("$JS.API.STREAM.INFO.MANES_shop{stream}");
+    service.server.client().inquire(&info)["state"].take()
+}
+
+fn await_messages(service: &Service, stream: &str, count: usize) {
+    until(&format!("{count} messages in {stream}"), || {
+        (state(service, stream)["messages"] == count).then_some(())
+    });
+}
+
+fn subscriber(service: &Service, subject: &str) -> NatsClient {
+    let mut client = service.server.client();
+    client.subscribe(subject);
+    client.await_server();
+    client
+}
+
+fn send(client: &mut NatsClient, user: &str, text: &str) {
+    let headers = [
+        ("ce-manesuser", user),
+        ("Nats-Expected-Stream", "MANES_shop_in"),
+    ];
+    client.publish_with(&headers, "manes.shop.in.a.out", text);
+}
+
+#[test]
+fn events_reach_their_partitions_once_and_in_order_through_kills() {
+    let mut service = service_on(NatsServer::of_version(NatsVersion::Oldest, ""), "", 2);
+    service.start(0);
+    let mut out = subscriber(&service, "manes.shop.out.>");
+    let mut writer = service.server.writer("shop");
+    let users = [service.user(0), service.user(1)];
+    writer.publish_with(
+        &[("ce-manesuser", &users[1])],
+        &format!("manes.shop.in.{}", "x".repeat(4050)),
+        "no topic",
+    );
+    let mut send_all = |first: usize| {
+        for number in first..first + 100 {
+            for user in &users {
+                send(&mut writer, user, &format!("n{number}"));
+            }
+        }
+    };
+    // A partition that has never run holds up nobody.
+    send_all(0);
+    await_messages(&service, "~0_out", 100);
+    await_messages(&service, "_in", 0);
+    service.start(1);
+    for (killed, first) in [(0, 100), (1, 200)] {
+        let moved = state(&service, "~1_in")["last_seq"].take();
+        send_all(first);
+        until("a move", || {
+            (state(&service, "~1_in")["last_seq"] != moved).then_some(())
+        });
+        service.kill(killed);
+        service.start(killed);
+    }
+    for (stream, count) in [("_in", 0), ("~1_in", 0), ("~0_out", 300), ("~1_out", 300)] {
+        await_messages(&service, stream, count);
+    }
+    let mut next = [0, 0];
+    while next != [300, 300] {
+        let message = out.message();
+        let home = (0..2)
+            .find(|number| {
+                message
+                    .headers
+                    .contains(&format!("Manes-Partition: {number}"))
+            })
+            .unwrap();
+        let event: Value = serde_json::from_slice(&message.payload).unwrap();
+        assert_eq!(message.subject, "manes.shop.out.a.out");
+        assert_eq!(event["data"], format!("n{}", next[home]));
+        next[home] += 1;
+    }
+    assert_eq!(state(&service, "_out"), Value::Null);
+}
+
+#[test]
+fn each_request_gets_one_answer_with_the_documented_permissions() {
+    let basic = documented("cluster.md", "```conf\nauthorization");
+    let (_, list) = basic.split_once("publish: [").unwrap();
+    let list = list.split_once(']').unwrap().0.to_owned() + &documented("retention.md", "```conf");
+    let names = ["shop", "shop~0", "shop~1", "shop~2"];
+    let publish = names.map(|name| list.replace("orders", name)).concat();
+    let subscribe = names.map(|name| format!("\"manes.{name}.>\", ")).concat();
+    let server = NatsServer::start(&format!(
+        "no_auth_user: app\nauthorization {{ users: [{{ user: app, password: a }}, {{ user: manes, password: m, \
+         permissions: {{ publish: [{publish}], subscribe: [{subscribe}\"_INBOX.>\"] }} }}] }}"
+    ));
+    let mut service = service_on(server, "manes:m@", 3);
+    for (number, stream) in ["_in", "~1_in", "~2_in"].into_iter().enumerate() {
+        service.start(number);
+        await_messages(&service, stream, 0);
+    }
+    let users = [0, 1, 2].map(|number| service.user(number));
+    let mut client = subscriber(&service, "_INBOX.me");
+    let mut ask = |number: usize| {
+        let headers = [
+            ("ce-manesuser", users[number].as_str()),
+            ("Nats-Msg-Id", "7"),
+        ];
+        let steps = json!([["emit", "a.out", users[number]]]).to_string();
+        client.publish_with(&headers, "manes.shop.request.a.do _INBOX.me", &steps);
+        client.next().1
+    };
+    for (number, user) in users.iter().enumerate() {
+        assert_eq!(ask(number)["results"][0]["data"], *user);
+    }
+    send(&mut service.server.client(), &users[1], "canary42");
+    await_messages(&service, "~0_out", 2);
+    await_messages(&service, "~1_out", 3);
+    service.manes(0, &format!("forget {} --yes", users[1])).ok();
+    canary_leaves(&[service.server.store()]);
+
+    for lost in [0, 1] {
+        service.kill(lost);
+        for number in 0..=lost {
+            let answer = ask(number);
+            assert!(
+                answer["status"] == "open" && answer["error"]["code"] == "stopping",
+                "{answer}"
+            );
+            assert!(
+                answer.to_string().contains(&format!("partition {number}")),
+                "{answer}"
+            );
+        }
+        let answer = ask(2);
+        assert!(
+            answer["status"] == "done" && answer["new"] == false,
+            "{answer}"
+        );
+    }
+}
+
+#[test]
+fn a_forgotten_user_is_in_no_stream_through_which_their_events_passed() {
+    let mut cluster = NatsCluster::start();
+    let stores = Vec::from_iter(cluster.nodes.iter().map(NatsServer::store));
+    let mut service = service_on(cluster.nodes.pop().unwrap(), "", 2);
+    let mut out = subscriber(&service, "manes.shop.out.>");
+    (0..2).for_each(|number| service.start(number));
+    cluster.leader("MANES_shop_in");
+    let mut writer = service.server.client();
+    for number in [1, 0] {
+        let user = service.user(number);
+        send(&mut writer, &user, "canary42");
+        assert_eq!(out.next().1["data"], "canary42");
+        assert!(
+            with_canary(&stores).contains("$SYS"),
+            "the Raft logs have the canary"
+        );
+        service.manes(0, &format!("forget {user} --yes")).ok();
+        canary_leaves(&stores);
+    }
+}
