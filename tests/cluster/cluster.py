@@ -1,6 +1,8 @@
 """Hosts and NATS servers as processes on this machine, each with a folder of its own."""
 
 import asyncio
+import hashlib
+import itertools
 import json
 import os
 import random
@@ -39,6 +41,17 @@ async def until(what: str, condition: Callable[[], Awaitable[T | None]], seconds
             raise Failed(f"waited {seconds} s for {what}")
         await asyncio.sleep(0.1)
     return value
+
+
+def user_of(partition: int, count: int, prefix: str) -> str:
+    """The first user `PREFIX-NUMBER` who belongs to this partition."""
+
+    def home(user: bytes) -> int:
+        digest = hashlib.sha256(b"manes/partition/1\0" + len(user).to_bytes(8, "little") + user).digest()
+        return int.from_bytes(digest[:4]) % count
+
+    users = (f"{prefix}-{number}" for number in itertools.count())
+    return next(user for user in users if home(user.encode()) == partition)
 
 
 class Node:
@@ -97,9 +110,9 @@ class Server(Node):
 
 
 class Host(Node):
-    def __init__(self, folder: Path, program: Path) -> None:
+    def __init__(self, folder: Path, program: Path, partition: int) -> None:
         super().__init__(folder)
-        self.program = program
+        self.program, self.partition = program, partition
         home = folder / ".home"
         home.mkdir(0o700)
         # The hosts share only their machine code, so that each component is compiled once.
@@ -108,6 +121,7 @@ class Host(Node):
         self.variables |= {"MANES_HOME": str(home), "MOCK_KEY": f"key-of-{self.name}"}
         self.command = [str(program), "up", "--wait", "--no-dashboard"]
         self.command += ["--listen", f"{LOOPBACK}:{self.port}", "--metrics", f"{LOOPBACK}:{self.monitor}"]
+        self.command += ["--partition", str(partition)] if partition else []
 
     async def manes(self, *arguments: str) -> str:
         return await manes(self.program, self.folder, self.variables, *arguments)
@@ -118,10 +132,11 @@ class Host(Node):
     async def leads(self) -> bool:
         return "manes_leader 1" in (await probe(self.monitor, "/metrics") or "").splitlines()
 
-    async def key(self) -> str | None:
+    async def key(self) -> list[str] | None:
+        """The arguments of `manes key add` that this host has printed."""
         self.running()
-        found = re.search(r"manes key add ([0-9a-f]{64})", self.log.read_text())
-        return found[1] if found else None
+        found = re.search(r"manes key add ([0-9a-f]{64})(?:.*( --partition \d+))?.*\n", self.log.read_text())
+        return "".join(found.groups("")).split() if found else None
 
 
 async def manes(program: Path, folder: Path, variables: dict[str, str], *arguments: str) -> str:
@@ -201,9 +216,12 @@ class Cluster:
         for server in self.servers:
             await server.ready()
 
-    async def add_host(self, core: int | None = None) -> Host:
-        """The first host creates the ledger and a token, and enrols the later ones."""
-        host = Host(self.folder / f"host{len(self.hosts) + 1}", self.program)
+    def hosts_of(self, partition: int) -> list[Host]:
+        return [host for host in self.hosts if host.partition == partition]
+
+    async def add_host(self, core: int | None = None, partition: int = 0) -> Host:
+        """The first host of a partition creates its ledger, and enrols the later ones. All accept the same token."""
+        host = Host(self.folder / f"host{len(self.hosts) + 1}", self.program, partition)
         self.hosts.append(host)
         shutil.copytree(self.project, host.folder, symlinks=True, dirs_exist_ok=True)
         if addresses := [await self.address(host, server, server.port) for server in self.servers]:
@@ -211,8 +229,8 @@ class Cluster:
         if core is not None:
             host.command = ["taskset", "--cpu-list", str(core), *host.command]
         host.start()
-        if host is not self.hosts[0]:
-            await self.hosts[0].manes("key", "add", await until(f"the key of {host.name}", host.key))
+        if host is not (first := self.hosts_of(partition)[0]):
+            await first.manes("key", "add", *await until(f"the key of {host.name}", host.key))
         await host.ready()
         if not self.authorization:
             scopes = ["--topics", ">", "--approve", "*", "--read", "--rate", "1000000"]

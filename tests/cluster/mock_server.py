@@ -38,6 +38,7 @@ class Reply:
     input_tokens: int = 100
     output_tokens: int = 20
     fault: Literal["rate limit", "broken stream"] | None = None
+    pieces_per_write: int = 1
 
 
 Model = Callable[[Call], Awaitable[Reply]]
@@ -68,12 +69,16 @@ async def send(reply: Reply, tools: list[str], writer: asyncio.StreamWriter) -> 
         [name] = [name for name in tools if name.endswith(reply.tool)]
         writer.write(delta({"tool_calls": [{"index": 0, "id": name, "type": "function", "function": {"name": name}}]}))
     starts = range(0, len(reply.text), -(-len(reply.text) // reply.pieces))
-    began = time.monotonic()
+    began, unsent = time.monotonic(), b""
     for number, start in enumerate(starts, 1):
-        await asyncio.sleep(began + reply.seconds * number / len(starts) - time.monotonic())
         text = reply.text[start : start + starts.step]
         arguments = {"tool_calls": [{"index": 0, "function": {"arguments": text}}]}
-        writer.write(delta(arguments if reply.tool else {"content": text}))
+        unsent += delta(arguments if reply.tool else {"content": text})
+        if number % reply.pieces_per_write and number < len(starts):
+            continue
+        await asyncio.sleep(began + reply.seconds * number / len(starts) - time.monotonic())
+        writer.write(unsent)
+        unsent = b""
         await writer.drain()
         if reply.fault == "broken stream" and 2 * number >= len(starts):
             raise ConnectionAbortedError

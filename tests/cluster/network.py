@@ -23,6 +23,14 @@ class Refused(Exception):
         self.status = status
 
 
+class Incomplete(Refused):
+    """An answer that lacks some partitions. Clients treat it like an outage."""
+
+    def __init__(self, missing: str) -> None:
+        super().__init__(503, f"the answer lacks the partitions {missing}")
+        self.missing = missing
+
+
 def free_port() -> int:
     for port in PORTS:
         with socket.socket() as probe, suppress(OSError):
@@ -92,17 +100,24 @@ async def joined(pieces: AsyncIterator[bytes]) -> str:
     return b"".join([piece async for piece in pieces]).decode()
 
 
-async def request(port: int, path: str, body: Any = None, **headers: str) -> AsyncIterator[bytes]:
-    """Sends a GET, or a POST if there is a body, and yields the answer as it arrives."""
+def encoded(port: int, path: str, body: Any = None, **headers: str) -> bytes:
+    """A GET, or a POST if there is a body."""
     method, data = ("GET", "") if body is None else ("POST", json.dumps(body))
     headers |= {"host": f"{LOOPBACK}:{port}", "content_type": "application/json", "content_length": str(len(data))}
     lines = "".join(f"{name.replace('_', '-')}: {value}\r\n" for name, value in headers.items())
+    return f"{method} {path} HTTP/1.1\r\n{lines}\r\n{data}".encode()
+
+
+async def request(port: int, path: str, body: Any = None, **headers: str) -> AsyncIterator[bytes]:
+    """Sends a request on a new connection, and yields the answer as it arrives."""
     reader, writer = await asyncio.open_connection(LOOPBACK, port)
     try:
-        writer.write(f"{method} {path} HTTP/1.1\r\n{lines}\r\n{data}".encode())
+        writer.write(encoded(port, path, body, **headers))
         status, answered = await read_head(reader)
         if int(status) >= 400:
-            raise Refused(int(status), f"{method} {path}: {await joined(read_body(reader, answered))}")
+            raise Refused(int(status), f"{path}: {await joined(read_body(reader, answered))}")
+        if missing := answered.get("manes-missing-partitions"):
+            raise Incomplete(missing)
         async for piece in read_body(reader, answered):
             yield piece
     finally:
