@@ -62,6 +62,10 @@ nats:
 nats-cluster:
     python3 tests/nats/server.py --nodes 3
 
+# Start a NATS server and a service of two partitions on this machine, until Ctrl-C.
+partitions: dev
+    MANES=target/debug/manes python3 examples/cluster/partitions/start.py
+
 # Write the packages of a release into target/packages: `./justw dist`, or `./justw dist x86_64 macos`.
 [positional-arguments]
 dist *ARGS: build
@@ -249,6 +253,7 @@ bench-nats: build fixtures
     target/release/bench --nats
     MANES_HOME=target/languages target/release/manes setup python
     python3 tests/cluster/bench.py target/release/manes
+    python3 tests/cluster/bench_partitions.py target/release/manes
 
 # Measure agents in each language: size, build time, speed, memory. Also checks 50 replays for each.
 [positional-arguments]
@@ -289,6 +294,11 @@ build-released:
     git archive {{released}} | tar --extract --directory target/releases/{{released}}
     cd target/releases/{{released}} && CARGO_INCREMENTAL=0 cargo build --locked --package manes
 
+# Run one day of the bad week on three partitions: `./justw week-partitions`, or `./justw week-partitions --seed 7`.
+[positional-arguments]
+week-partitions *ARGS: dev setup-clients
+    target/clients/bin/python tests/week/run.py target/debug/manes --hosts 4 --partitions 3 --rule "$@"
+
 # Run the long tests: a 100 MB file, more seeds, more killed hosts, a rolling upgrade, bad weeks.
 soak: build build-released fixtures setup-languages setup-clients
     MANES_SOAK=1 cargo test --release {{workspace}} --test all -- --nocapture soak a_host_killed killed_hosts three_servers
@@ -302,6 +312,7 @@ soak: build build-released fixtures setup-languages setup-clients
     for hosts in 1 "3 --rule"; do \
         target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --native --hosts $hosts || exit 1; \
     done
+    target/clients/bin/python tests/week/run.py target/release/manes --days 7 --outage 180 --hosts 4 --partitions 3 --rule
 
 # To fuzz only some targets, add their names: `./justw fuzz 600 receipt`.
 # Fuzz the parsers of untrusted input, SECONDS per target: `./justw fuzz 600`.

@@ -1,13 +1,17 @@
 """The hosts of the shop, and the commands that change them."""
 
+import argparse
 import asyncio
 import fcntl
 import math
+import random
 import shutil
 import signal
 import subprocess
 import sys
 import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -30,6 +34,7 @@ native    = {}
 """
 MANIFEST = """\
 {patience}
+{partitions}
 
 {agent}
 tools  = ["shop/refund if amount <= {small}{once}", "shop/refund{once} ask leads"]
@@ -65,14 +70,16 @@ class Term:
 
 
 class Hosts:
-    def __init__(self, cluster: Cluster, model: str, shop: str, has_rule: bool, is_old: bool, is_native: bool) -> None:
-        self.cluster, self.is_old, self.is_native = cluster, is_old, is_native
+    def __init__(self, cluster: Cluster, model: str, shop: str, options: argparse.Namespace) -> None:
+        self.cluster, self.is_old, self.is_native = cluster, options.old, options.native
+        self.partitions, self.random = options.partitions, random.Random(options.seed)
         self.settings = {
-            "agent": NATIVE if is_native else ROLE,
+            "agent": NATIVE if self.is_native else ROLE,
             "model": model,
             "shop": shop,
-            "once": " once per order" if has_rule else "",
-            "patience": "" if is_old else 'retry_for = "1h"',
+            "once": " once per order" if options.rule else "",
+            "patience": "" if self.is_old else 'retry_for = "1h"',
+            "partitions": f"partitions = {self.partitions}" if self.partitions > 1 else "",
         }
         self.terms = [Term(1, 0)]
         # A command that finds no host would open the ledger itself, so commands and kills take turns.
@@ -100,24 +107,29 @@ class Hosts:
             with (REPOSITORY / "target/nats.lock").open("w") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX)
                 await cluster.start_servers(1)
-        for _ in range(count):
-            await cluster.add_host()
+        for number in range(count):
+            await cluster.add_host(partition=number % self.partitions)
         staff = await self.command("token", "create", "staff", "--operate", "--approve", "*")
         cluster.authorization = f"Bearer {staff}"
         return await self.command("token", "create", "app", "--topics", "support", "--users", "*")
 
-    async def leader(self) -> Host:
+    async def leader(self, partition: int) -> Host:
         async def find() -> Host | None:
-            leaders = [host for host in self.cluster.hosts if host.running() and await host.leads()]
+            leaders = [host for host in self.cluster.hosts_of(partition) if host.running() and await host.leads()]
             return leaders[0] if len(leaders) == 1 else None
 
         return await until("a leader", find) if self.cluster.servers else self.cluster.hosts[0]
 
-    async def command(self, *arguments: str, codes: tuple[int, ...] = (0,), version: int | None = None) -> str:
-        """Runs `manes` on the leader's machine. Only that machine gets the new version, if there is one."""
+    async def command(self, *arguments: str, codes: tuple[int, ...] = (0,)) -> str:
+        async with self.turn:
+            return await self.execute(*arguments, codes=codes)
+
+    async def execute(self, *arguments: str, codes: tuple[int, ...] = (0,), version: int | None = None) -> str:
+        """Runs `manes` on the machine of any leader. Only that machine gets the new version, if there is one."""
 
         async def once() -> tuple[Host, subprocess.CompletedProcess[str]] | None:
-            host = await self.leader()
+            running = [host.partition for host in self.cluster.hosts if host.process]
+            host = await self.leader(self.random.choice(running))
             if version:
                 self.write(host.folder, version)
             options = {"cwd": host.folder, "env": host.variables, "input": "", "capture_output": True, "text": True}
@@ -125,8 +137,7 @@ class Hosts:
             # On a busy machine, a command can give up at its greeting, before it has asked for anything.
             return None if "retry later, or stop it" in ran.stderr else (host, ran)
 
-        async with self.turn:
-            host, ran = await until("a host that answers commands", once)
+        host, ran = await until("a host that answers commands", once)
         report = f"`manes {' '.join(arguments)}` on {host.name} exits with {ran.returncode}:\n{ran.stdout}{ran.stderr}"
         with (self.cluster.folder / "commands.log").open("a") as log:
             print(report, file=log)
@@ -135,24 +146,27 @@ class Hosts:
         return ran.stdout.strip()
 
     async def switch(self, version: int, command: str) -> None:
+        """The caller must have the turn."""
         self.terms.append(Term(version, time.monotonic()))
         if self.is_old:
             for host in self.cluster.hosts:
                 self.write(host.folder, version)
-            await self.command("apply")
+            await self.execute("apply")
         else:
-            await self.command(command, version=version if command == "deploy" else None)
+            await self.execute(command, version=version if command == "deploy" else None)
         self.terms[-2].end = time.monotonic()
 
     async def deploy(self) -> None:
-        await self.switch(len(self.terms) + 1, "deploy")
+        async with self.turn:
+            await self.switch(len(self.terms) + 1, "deploy")
 
     def can_roll_back(self) -> bool:
         """True if the last change was a deployment."""
         return self.terms[-1].version == len(self.terms) > 1
 
     async def roll_back(self) -> None:
-        await self.switch(self.terms[-2].version, "rollback")
+        async with self.turn:
+            await self.switch(self.terms[-2].version, "rollback")
 
     async def store_key(self, key: str) -> None:
         for host in self.cluster.hosts:
@@ -160,15 +174,23 @@ class Hosts:
         if self.is_old:
             await self.command("apply")
 
-    async def kill(self, host: Host) -> None:
-        """Kills a host and starts it again. If it has led other hosts, one of them takes over first."""
+    @asynccontextmanager
+    async def without(self, *killed: Host) -> AsyncIterator[None]:
+        """Kills hosts of one partition, and starts them again after any takeover. The caller must have the turn."""
+        others = [host for host in self.cluster.hosts_of(killed[0].partition) if host not in killed]
 
         async def another_leads() -> bool:
-            return any([await other.leads() for other in self.cluster.hosts if other is not host])
+            return any([await other.leads() for other in others])
 
-        async with self.turn:
-            await host.stop(signal.SIGKILL)
-            if self.cluster.servers:
-                await until("a takeover", another_leads)
+        await asyncio.gather(*(host.stop(signal.SIGKILL) for host in killed))
+        yield
+        if others:
+            await until("a takeover", another_leads)
+        for host in killed:
             host.start()
+        for host in killed:
             await host.ready()
+
+    async def kill(self, host: Host) -> None:
+        async with self.turn, self.without(host):
+            pass

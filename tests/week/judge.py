@@ -30,7 +30,7 @@ def payments(order: Order) -> Iterator[str]:
 
 
 def answers(order: Order) -> Iterator[str]:
-    if len(order.answers) < order.threads:
+    if len(order.answers) < len(order.threads):
         yield f"no answer: {order.name} has sent {len(order.sent)} messages"
     is_true = {
         "refunded": order.refunds,
@@ -62,6 +62,14 @@ def flows(order: Order, listed: list[dict[str, Any]]) -> Iterator[str]:
     for flow in listed:
         if flow["status"] == "open":
             yield f"still open: the flow {flow['flow'][:8]} of {order.name}"
+
+
+def replayed(flow: str, reply: dict[str, Any]) -> Iterator[str]:
+    for report in reply["reports"]:
+        if not report["identical"]:
+            yield f"replay differs: the flow {flow[:8]}: {report['difference']}"
+    if reply["skipped"] or not reply["reports"]:
+        yield f"not replayed: the flow {flow[:8]}: {reply['skipped']}"
 
 
 def faults(order: Order, terms: list[Term], listed: list[dict[str, Any]]) -> set[str]:

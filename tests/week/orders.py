@@ -33,7 +33,7 @@ class Use:
 
 @dataclass
 class Order:
-    """Each order has a customer of the same name. A refund is identified by its note, which is never repeated."""
+    """A customer's name is `ORDER-NUMBER`. A refund is identified by its note, which is never repeated."""
 
     name: str
     amount: int
@@ -44,8 +44,8 @@ class Order:
     is_refused: bool
     #: The model tries to pay once more after a refund.
     tempts: bool
-    #: The number of conversations in which the customer asks at the same time.
-    threads: int
+    #: The customer and the partition of each conversation. They all ask at the same time.
+    threads: list[tuple[str, int]]
 
     arrived: asyncio.Event = field(default_factory=asyncio.Event)
     released: asyncio.Event = field(default_factory=asyncio.Event)

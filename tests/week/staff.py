@@ -22,6 +22,9 @@ class Staff:
     def __init__(self, hosts: Hosts, orders: dict[str, Order], seed: int, counts: Counter[str]) -> None:
         self.hosts, self.orders, self.random, self.counts = hosts, orders, random.Random(seed), counts
 
+    def order(self, letter: Letter) -> Order:
+        return self.orders[letter["user"].partition("-")[0]]
+
     async def get(self, path: str) -> Any:
         return await self.hosts.cluster.ask(path, seconds=60)
 
@@ -43,7 +46,7 @@ class Staff:
             await asyncio.sleep(0.3)
             for letter in await self.get("/v1/decisions"):
                 if letter["question"]:
-                    await self.decide(letter, self.orders[letter["user"]])
+                    await self.decide(letter, self.order(letter))
 
     async def decide(self, letter: Letter, order: Order) -> None:
         path = f"/v1/decisions/{letter['activation']}"
@@ -60,7 +63,7 @@ class Staff:
             await asyncio.sleep(1)
             for letter in await self.get("/v1/dead-letters"):
                 self.counts["dead letters"] += 1
-                self.orders[letter["user"]].failures.add(letter["message"])
+                self.order(letter).failures.add(letter["message"])
                 await self.recover(letter, await self.unknown(letter))
             for letter in await self.get("/v1/decisions"):
                 if not letter["question"]:
@@ -70,15 +73,15 @@ class Staff:
         """The refunds whose outcome a letter reports as unknown."""
         doubtful = [write for write in letter["writes"] if not write["certain"]]
         notes = set(NOTE.findall(json.dumps(doubtful)))
-        self.orders[letter["user"]].unknown |= notes
+        self.order(letter).unknown |= notes
         return notes
 
     def is_booked(self, letter: Letter, notes: set[str]) -> bool:
-        return not notes.isdisjoint(self.orders[letter["user"]].refunds)
+        return not notes.isdisjoint(self.order(letter).refunds)
 
     async def recover(self, letter: Letter, _unknown: set[str]) -> None:
         path = f"/v1/dead-letters/{letter['activation']}"
-        if letter["flow"] in self.orders[letter["user"]].given_up:
+        if letter["flow"] in self.order(letter).given_up:
             await self.post(f"{path}/dismiss")
             return
         if self.random.random() < 0.25:
@@ -98,7 +101,7 @@ class Staff:
 
     def has_met_new_code(self, letter: Letter) -> bool:
         """True if a program's retry has left its record because of another prompt. Only a role keeps its prompt."""
-        uses = [use for use in self.orders[letter["user"]].uses if f"(message {use.message})" in letter["request"]]
+        uses = [use for use in self.order(letter).uses if f"(message {use.message})" in letter["request"]]
         editions = {use.version for use in uses if use.what == "the prompt"}
         return self.hosts.is_native and len(editions) > 1 and "has not made the same call" in letter["message"]
 
@@ -107,7 +110,7 @@ class Staff:
         if self.has_met_new_code(letter):
             self.counts["given up after new code"] += 1
             await self.post(f"/v1/decisions/{letter['activation']}", decision="give-up")
-            self.orders[letter["user"]].given_up.add(letter["flow"])
+            self.order(letter).given_up.add(letter["flow"])
         elif unknown:
             answer = "done" if self.is_booked(letter, unknown) else "repeat"
             self.counts[f"answers `{answer}`"] += 1
@@ -123,7 +126,7 @@ class OldStaff(Staff):
         attempts = (await self.get(f"/v1/flows/{letter['flow']}"))["activations"]
         calls = [call["args"] for attempt in attempts for call in attempt["calls"] if "tools" in call["function"]]
         notes = set(NOTE.findall(json.dumps(calls))[-1:])
-        self.orders[letter["user"]].unknown |= notes
+        self.order(letter).unknown |= notes
         return notes
 
     async def recover(self, letter: Letter, unknown: set[str]) -> None:

@@ -6,8 +6,10 @@ import random
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
 
+from cluster import Failed, Host, user_of
 from hosts import Hosts
 from model import Model
+from network import Incomplete, joined, request
 from orders import SMALL, Moment, Order
 from proxy import Proxy
 from shop import Shop
@@ -18,6 +20,11 @@ Trouble = Callable[[list[Order]], Awaitable[None]]
 def release(orders: list[Order]) -> None:
     for order in orders:
         order.released.set()
+
+
+def home(orders: list[Order]) -> int:
+    """The partition in which a trouble meets these orders."""
+    return orders[0].threads[0][1]
 
 
 @dataclass
@@ -33,18 +40,27 @@ class Troubles:
         """Every trouble happens once a day, except the long outage, which happens once."""
         daily = [self.brief_outage, self.rejections, self.impatient_proxy, self.bad_gateway, self.key_change]
         daily += [self.deployment, self.rollback, self.crash_after_deployment, self.killed_host]
+        if self.hosts.partitions > 1:
+            daily += [self.killed_leader_of_partition_0, self.deployment_without_a_partition]
         plan = [trouble for _ in range(days) for trouble in self.random.sample(daily, len(daily))]
         if self.outage_s:
             plan.insert(self.random.randrange(len(plan)), self.long_outage)
         return plan
 
-    def victims(self, first: int, has_rule: bool) -> Iterator[Order]:
+    def victims(self, trouble: Trouble, first: int, has_rule: bool) -> Iterator[Order]:
         """After the refund, there is always one customer who would ask again and one who would wait."""
-        chance = self.random.random
+        chance, count = self.random.random, self.hosts.partitions
+        is_elsewhere = trouble in (self.killed_leader_of_partition_0, self.deployment_without_a_partition)
+        own = self.random.randrange(1 if is_elsewhere else 0, count)
+        others = [other for other in range(count) if other != own]
         kinds = [(moment, chance() < 0.5) for moment in (Moment.UNSENT, Moment.DECIDING, Moment.APPROVAL)]
         kinds += [(moment, asks_again) for moment in (Moment.PAYING, Moment.ANSWERING) for asks_again in (False, True)]
         for number, (moment, asks_again) in enumerate(kinds, first):
             is_large = moment == Moment.APPROVAL or chance() < 0.3
+            partitions = [own]
+            # The model lets two customers of different partitions decide at the same instant.
+            if has_rule and (chance() < 0.2 or others and moment == Moment.DECIDING):
+                partitions.append(self.random.choice(others or [own]))
             yield Order(
                 name=f"A{number}",
                 amount=self.random.randint(1, SMALL) + SMALL * is_large,
@@ -53,7 +69,7 @@ class Troubles:
                 asks_again=asks_again,
                 is_refused=is_large and moment in (Moment.UNSENT, Moment.DECIDING) and chance() < 0.4,
                 tempts=chance() < 0.3 and has_rule,
-                threads=2 if chance() < 0.2 and has_rule else 1,
+                threads=[(user_of(partition, count, f"A{number}"), partition) for partition in partitions],
             )
 
     async def brief_outage(self, _: list[Order]) -> None:
@@ -98,8 +114,34 @@ class Troubles:
             await self.hosts.deploy()
         await self.hosts.roll_back()
 
-    async def killed_leader(self, _: list[Order]) -> None:
-        await self.hosts.kill(await self.hosts.leader())
+    async def killed_leader(self, orders: list[Order]) -> None:
+        await self.hosts.kill(await self.hosts.leader(home(orders)))
+
+    async def killed_leader_of_partition_0(self, orders: list[Order]) -> None:
+        """It decides `once`, and dies at about the time at which the other partitions ask it."""
+        async with self.hosts.turn:
+            leader = await self.hosts.leader(0)
+            release(orders)
+            await asyncio.sleep(self.random.uniform(0, 0.4))
+            async with self.hosts.without(leader):
+                pass
+
+    async def deployment_without_a_partition(self, orders: list[Order]) -> None:
+        """A new message already waits when the partition returns, and must get the version that it has missed."""
+        hosts, cluster, away = self.hosts, self.hosts.cluster, home(orders)
+
+        async def missing(door: Host) -> list[str]:
+            try:
+                await joined(request(door.port, "/v1/decisions", authorization=cluster.authorization))
+            except Incomplete as answer:
+                return answer.missing.split(", ")
+            return []
+
+        async with hosts.turn, hosts.without(*cluster.hosts_of(away)):
+            await hosts.switch(len(hosts.terms) + 1, "deploy")
+            if str(away) not in await cluster.at_any_door(missing, 60):
+                raise Failed(f"the list of questions does not say that it lacks partition {away}")
+            release(orders)
 
     async def crash_after_deployment(self, orders: list[Order]) -> None:
         await self.hosts.deploy()
