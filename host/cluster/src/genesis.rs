@@ -1,7 +1,7 @@
 //! Reads the first record of a shared ledger without copying the ledger.
 
 use crate::archive::ArchiveReader;
-use crate::follower::{ClusterError, first_block};
+use crate::follower::{ClusterError, first_block, lacks_beginning};
 use crate::shared_ledger::SharedLedger;
 use manes_format::block::Block;
 use manes_format::record::Envelope;
@@ -13,7 +13,9 @@ impl SharedLedger {
     /// The server did not answer, or its archive is damaged.
     pub fn genesis(&self) -> Result<Option<Envelope>, ClusterError> {
         let of = |block: &Block| Envelope::decode(block.envelopes.first()?).ok();
-        if let (Some(first), _) = first_block(&*self.server)? {
+        if !lacks_beginning(&*self.server)?
+            && let (Some(first), _) = first_block(&*self.server)?
+        {
             return Ok(Block::decode(&first).ok().as_ref().and_then(of));
         }
         let Some(mut archive) = ArchiveReader::open(&*self.server)? else {

@@ -3,11 +3,26 @@
 use async_nats::jetstream::stream::{
     Compression, Config, DiscardPolicy, PersistenceMode, RetentionPolicy, StorageType,
 };
+use std::collections::HashMap;
 use std::time::Duration;
 use thiserror::Error;
 
 /// Replicas of a stream, if the server belongs to a cluster.
 pub(crate) const REPLICAS: usize = 3;
+
+/// The metadata of a stream on which no host or program of version 0.4.0 depends.
+const MODERN: (&str, &str) = ("manes", "2");
+
+pub(crate) fn modern() -> HashMap<String, String> {
+    HashMap::from([(MODERN.0.to_owned(), MODERN.1.to_owned())])
+}
+
+pub(crate) fn is_modern(found: &Config) -> bool {
+    found
+        .metadata
+        .get(MODERN.0)
+        .is_some_and(|value| value == MODERN.1)
+}
 
 /// A stream to which no host writes, because of its settings.
 #[derive(Debug, Clone, Error)]
@@ -57,6 +72,7 @@ pub(crate) fn of_log(name: &str, replicas: usize, version: &str) -> Config {
         // Repeated messages are recognised by their position in the log.
         duplicate_window: Duration::from_millis(100),
         compression: compresses_safely(version).then_some(Compression::S2),
+        metadata: modern(),
         ..Config::default()
     }
 }
@@ -86,8 +102,7 @@ pub(crate) fn check_readable(found: &Config, name: &str) -> Result<(), UnfitStre
 
 /// Checks that a stream keeps each message that it has accepted.
 ///
-/// `allow_msg_ttl` is harmless, because only a message with its own time limit expires. Schedules and delete markers
-/// need `allow_rollup_hdrs`.
+/// `allow_msg_ttl` is harmless, because only a message with its own time limit expires.
 pub(crate) fn check_keeps_records(found: &Config) -> Result<(), UnfitStream> {
     let discards_old = found.discard != DiscardPolicy::New;
     let limits = [
@@ -105,8 +120,6 @@ pub(crate) fn check_keeps_records(found: &Config) -> Result<(), UnfitStream> {
         "its retention is not `limits`, so the server keeps records only for consumers"
     } else if found.storage != StorageType::File {
         "it is in memory, not in files"
-    } else if found.allow_rollup {
-        "with allow_rollup_hdrs, one message can delete all records"
     } else if found.subject_transform.is_some() {
         "its subject_transform can store records where no host finds them"
     } else {
@@ -125,6 +138,10 @@ pub(crate) fn weaknesses(found: &Config, server: &async_nats::ServerInfo) -> Vec
         (
             server.cluster.is_some() && found.num_replicas < REPLICAS,
             "has fewer than three replicas, so the loss of one server can stop the ledger or lose records",
+        ),
+        (
+            found.allow_rollup,
+            "has allow_rollup_hdrs, so one message of another program can delete all records",
         ),
         (
             !found.deny_delete,

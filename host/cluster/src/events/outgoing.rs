@@ -6,6 +6,7 @@
 use super::{HEADERS_BYTES, failed, open, settings};
 use crate::nats::NatsServer;
 use crate::server::{RECORD_HEADER, ServerError};
+use crate::settings::{is_modern, modern};
 use async_nats::jetstream::context::{PublishAckFuture, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::stream::{
@@ -35,6 +36,8 @@ pub struct OutgoingEvents {
     /// True if the server has stored the last message. Otherwise a batch has only one, because `last` may be out of date, and because
     /// plain subscribers also get the messages that the stream refuses.
     is_in_step: bool,
+    /// False for an older stream, whose readers may pass all headers on to a stream that would obey them.
+    may_batch: bool,
 }
 
 impl OutgoingEvents {
@@ -52,6 +55,7 @@ impl OutgoingEvents {
             discard: DiscardPolicy::Old,
             max_bytes: PUBLISHED_BYTES_MAX,
             republish: republish.clone(),
+            metadata: modern(),
             ..settings(&server, &name, "out")
         };
         let stream = open(&server, config).await?;
@@ -72,6 +76,7 @@ impl OutgoingEvents {
             batch: Vec::new(),
             bytes: 0,
             is_in_step: false,
+            may_batch: is_modern(found),
         };
         Ok((outgoing, next))
     }
@@ -79,7 +84,11 @@ impl OutgoingEvents {
     /// True if the batch must be [finished](Self::finish_batch) before the next event.
     #[must_use]
     pub const fn is_batch_full(&self) -> bool {
-        let events = if self.is_in_step { BATCH_EVENTS } else { 1 };
+        let events = if self.may_batch && self.is_in_step {
+            BATCH_EVENTS
+        } else {
+            1
+        };
         self.batch.len() >= events || self.bytes >= BATCH_BYTES
     }
 
@@ -107,8 +116,10 @@ impl OutgoingEvents {
             .payload(event.into())
             .message_id(id)
             .header("Content-Type", "application/cloudevents+json")
-            .header(RECORD_HEADER, record.to_string().as_str())
-            .expected_last_sequence(self.last + self.batch.len() as u64);
+            .header(RECORD_HEADER, record.to_string().as_str());
+        if self.may_batch {
+            message = message.expected_last_sequence(self.last + self.batch.len() as u64);
+        }
         if let Some(number) = &self.partition {
             message = message.header("Manes-Partition", number.as_str());
         }

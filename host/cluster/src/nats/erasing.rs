@@ -13,7 +13,7 @@ use crate::settings::{self, filler_subject, stream_of};
 use async_nats::jetstream::ErrorCode;
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::response::Response;
-use async_nats::jetstream::stream::{Compression, LastRawMessageErrorKind};
+use async_nats::jetstream::stream::LastRawMessageErrorKind;
 use bytes::Bytes;
 use manes_format::ids::Digest;
 use manes_ledger::RecordRanges;
@@ -241,7 +241,7 @@ impl ErasingServer for NatsServer {
     }
 
     fn compresses(&self) -> Result<bool, ServerError> {
-        Ok(self.log_info()?.config.compression == Some(Compression::S2)
+        Ok(settings::is_modern(&self.log_info()?.config)
             && self.hosts()?.iter().all(|status| status.decompresses))
     }
 

@@ -230,3 +230,21 @@ fn publishing_continues_after_deleted_and_foreign_messages() {
     exchange.send("a.out", 4..8, &[]);
     assert_eq!(exchange.published(7), [0, 1, 4, 5, 6, 7]);
 }
+
+#[test]
+fn an_older_stream_keeps_its_headers() {
+    let server = NatsServer::start("");
+    let old = json!({ "name": "MANES_orders_out", "subjects": ["manes.orders.out.>"] });
+    server
+        .client()
+        .request("$JS.API.STREAM.CREATE.MANES_orders_out", &old);
+    let mut reader = server.client();
+    reader.subscribe("manes.orders.out.>");
+    reader.await_server();
+    let (mut exchange, _up) = Exchange::start(&server, server.ledger("", "orders"), "");
+    exchange.send("a.out", 0..20, &[]);
+    exchange.assert_each_once_and_in_order(20);
+    for _ in 0..20 {
+        assert!(!reader.message().headers.contains("Nats-Expected"));
+    }
+}

@@ -74,8 +74,6 @@ fn streams_that_would_lose_records_are_refused() {
         refuses(json!({ "retention": "interest" }), "retention");
         refuses(json!({ "retention": "workqueue" }), "retention");
         refuses(json!({ "storage": "memory" }), "in memory");
-        refuses(json!({ "allow_rollup_hdrs": true }), "rollup");
-        refuses(json!({ "subject_delete_marker_ttl": HOUR_NS }), "rollup");
         let transform = json!({ "src": "manes.orders.log", "dest": "other" });
         refuses(json!({ "subject_transform": transform }), "transform");
     }
@@ -90,13 +88,14 @@ fn harmless_settings_are_accepted_and_weak_ones_get_a_warning() {
         );
         let settings = json!({
             "max_msgs": 1_000, "max_msgs_per_subject": 1_000, "discard_new_per_subject": true,
-            "allow_msg_ttl": true, "first_seq": 100, "persist_mode": "async",
+            "allow_msg_ttl": true, "allow_rollup_hdrs": true, "first_seq": 100, "persist_mode": "async",
         });
         create(&server, &settings);
         let ran = Up::ready(manes(&desk, &server.ledger("", "orders")).arg("up")).terminate();
         for (word, count) in [
             ("persist_mode", 1),
             ("deny_delete", 1),
+            ("allow_rollup_hdrs", 1),
             ("replicas", 0),
             (DELETED, 0),
         ] {
