@@ -266,7 +266,9 @@ async fn start(
             Arc::new,
         );
         // The agents of the last leader continue, also if the files on this machine differ.
-        manifest = Arc::new(own.with_recorded(&ledger, |digest| shared.artifact_file(digest))?);
+        let mut recorded = own.with_recorded(&ledger, |digest| shared.artifact_file(digest))?;
+        recorded.partitions = None;
+        manifest = Arc::new(recorded);
     }
     let partition = manes_partitions::of_ledger(&ledger)?;
     // Such a host would know nothing of the other partitions. Only a version that cannot start has to be replaced in this way.

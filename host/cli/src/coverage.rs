@@ -26,6 +26,8 @@ enum Coverage {
     Host,
     /// It sends requests, which the leader of any partition routes.
     Routed,
+    /// Like `Routed`, but it can also replace the version of a single partition that no host leads.
+    Version,
     /// It goes through [`service::parts`] by itself.
     Each,
     /// The partition of this user. What belongs to no user is in partition 0.
@@ -67,11 +69,10 @@ impl Coverage {
             | C::Completion(_)
             | C::Dashboard { file: Some(_) } => Self::Nothing,
             C::Up(_) => Self::Host,
+            C::Deploy | C::Rollback(_) => Self::Version,
             C::Run(_)
             | C::Emit(_)
             | C::Mcp
-            | C::Deploy
-            | C::Rollback(_)
             | C::Pause(_)
             | C::Resume(_)
             | C::Forget(_)
@@ -148,7 +149,14 @@ impl Coverage {
 pub(crate) fn narrow(global: Global, command: &CliCommand) -> anyhow::Result<Global> {
     let coverage = Coverage::of(command);
     match (&coverage, global.partition) {
-        (Coverage::Host, _) | (Coverage::Nothing | Coverage::Routed, None) => return Ok(global),
+        (Coverage::Host, _) | (Coverage::Nothing | Coverage::Routed | Coverage::Version, None) => {
+            return Ok(global);
+        }
+        (Coverage::Routed, Some(_)) => {
+            return Err(usage(
+                "this command cannot be limited to one partition; repeat it without --partition",
+            ));
+        }
         (_, Some(number)) => return check_exists(&global, number).map(|()| global),
         (_, None) => {}
     }

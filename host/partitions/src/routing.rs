@@ -208,7 +208,10 @@ async fn forget(
         }
         Ok(best.1)
     };
-    let tried = everywhere(true).await?;
+    let tried = everywhere(true).await.map_err(|error| match error.code {
+        ErrorCode::Stopping => unavailable(format!("nothing was erased, because {error}")),
+        _ => error,
+    })?;
     if request.dry_run {
         return Ok(tried);
     }

@@ -122,6 +122,11 @@ impl HostClient {
     /// Connects to the running host. Without one, opens an idle host from the files, because the active version may be unable to start.
     pub(crate) async fn for_versions(global: &Global) -> anyhow::Result<Self> {
         if let Some(running) = Self::running(global, Changing::Version).await? {
+            if global.partition.is_some() {
+                return Err(usage(
+                    "all running partitions have the same version; repeat this command without --partition",
+                ));
+            }
             return Ok(running);
         }
         match global.partition {

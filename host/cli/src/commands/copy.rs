@@ -174,8 +174,9 @@ fn move_folder(
     // Keys from a backup name a folder of the lost machine.
     if written.as_deref().is_some_and(Path::exists) && !is_used(&from) && !has_moved {
         return Err(usage(format!(
-            "{} is only a backup: this machine writes this ledger elsewhere",
-            from.display()
+            "{} is only a backup: this machine writes this ledger elsewhere, in {}",
+            from.display(),
+            written.clone().unwrap_or_default().display()
         )));
     }
     let lock = keystore.lock(&id)?;

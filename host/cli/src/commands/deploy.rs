@@ -5,7 +5,7 @@ use crate::client::{HostClient, warn_of};
 use crate::exit::{CommandExit, usage};
 use crate::output::{print_line, print_note};
 use crate::progress::Progress;
-use crate::{build, context, render};
+use crate::{build, context, paths, render};
 use anyhow::Context as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use manes_api::{DeployRequest, RollbackRequest, UploadRequest, VersionReply};
@@ -20,6 +20,12 @@ const PIECE_BYTES: usize = 512 << 10;
 pub(crate) async fn deploy(global: &Global) -> anyhow::Result<CommandExit> {
     let manifest = context::manifest(global)?;
     build::refresh(&manifest).await?;
+    if manifest.partitions > Some(1) && paths::service(global)?.is_none() {
+        print_note!(
+            "deploying to the folder {}; for a service with partitions, add --ledger nats://HOST/NAME",
+            paths::ledger(global).display()
+        );
+    }
     let host = HostClient::for_versions(global).await?;
     let deployed = send(&host, &manifest).await;
     finish(global, host, deployed).await
@@ -49,7 +55,7 @@ async fn finish(
         && let Some(own) = own.manifest().partition.filter(|own| own.is_divided())
     {
         let next = match own.number {
-            0 => "the others keep their version until a host leads it",
+            0 => "the others take no new work until a host leads it",
             _ => "its next host starts with it, and then takes the version of partition 0",
         };
         print_note!(

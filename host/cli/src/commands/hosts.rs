@@ -34,7 +34,8 @@ pub(crate) fn hosts(global: &Global) -> anyhow::Result<CommandExit> {
             .unwrap_or_default();
         match partition {
             Some(number) if hosts.is_empty() => print_note!(
-                "partition {number} has no host; start one with `manes up --partition {number}`"
+                "partition {number} has no host that has finished its start; `manes{} up --partition {number}` starts one",
+                paths::options(global)
             ),
             _ if global.json => all.extend(
                 hosts

@@ -25,11 +25,15 @@ const REQUESTS_MAX: Duration = Duration::from_secs(10);
 pub(crate) async fn up(global: &Global, args: UpArgs) -> anyhow::Result<CommandExit> {
     if HostClient::find_here(global).await?.is_some() {
         let ledger = paths::ledger(global);
+        let more = match paths::partition(global).is_divided() {
+            true => ". Another partition needs --partition, and a standby needs its own MANES_HOME",
+            false => "",
+        };
         return Err(coded(
             CommandExit::Failed,
             format!(
                 "a host is already running on the ledger in {}; stop it first, or use another \
-                 ledger with --ledger",
+                 ledger with --ledger{more}",
                 ledger.display()
             ),
         ));

@@ -78,11 +78,19 @@ fn a_change_reaches_all_partitions_or_none() {
     let model = parrot();
     let service = Service::new(2, &[CLERK, &model.section("# key")]);
     let desk = &service.desks[0];
+    for command in ["deploy", "pause clerk", "forget ada --yes"] {
+        service
+            .manes(0, &format!("{command} --partition 1"))
+            .refuses(2, &["without --partition"]);
+    }
     service.manes(0, "apply").refuses(2, &["manes deploy"]);
     service
         .manes(0, "up --partition 2")
         .refuses(2, &["no partition 2"]);
     edit(desk, "partitions = 2", "partitions = 3");
+    service
+        .manes(0, "up --partition 2")
+        .refuses(2, &["2 in this service and 3 in the manifest"]);
     service
         .manes(0, "deploy")
         .refuses(1, &["fixed", "partitions = 2"]);

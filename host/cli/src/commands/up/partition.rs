@@ -6,7 +6,7 @@ use crate::client::{self, HostClient};
 use crate::commands::deploy;
 use crate::exit::usage;
 use crate::output::print_note;
-use crate::{context, paths};
+use crate::{context, paths, service};
 use manes_cluster::SharedLedger;
 use manes_partitions::Member;
 use manes_runtime::host::Host;
@@ -26,6 +26,14 @@ pub(super) fn check(global: &Global, args: &UpArgs) -> anyhow::Result<()> {
             "there is no partition {}: they count from 0, and `partitions` in the manifest is {}",
             own.number, own.count
         )));
+    }
+    // Partition 0 may not exist yet, and its server may be starting.
+    if own.number > 0
+        && let Ok(Some(first)) = service::on_server(&service::part(global, 0))
+    {
+        context::manifest(global)?
+            .for_partition(first)
+            .map_err(usage)?;
     }
     if own.is_divided() && !is_shared {
         print_note!("this host serves all users, because a ledger in a folder has no partitions");
