@@ -21,6 +21,7 @@ GROUPS = {
     "sim": ("binary(sim)", "host/(format|system|ledger|engine|runtime|cluster|memory)/"),
     "hostile": ("test(/^(hostile|divergence)::/)", "host/(engine|policy)/|guests/|Cargo.lock|tests/.*/divergence/"),
     "shared": ("test(/^shared::/)", "host/(cluster|ledger)/|host/.*/(workers|standby|peers|shared)|tests/nats/"),
+    "partitions": ("test(/^partitions::/)", "host/(partitions|cluster)/|host/.*/(partition|coverage|service|passing)"),
     "dashboard": ("test(/^dashboard::/)", "host/(server|api)/"),
     "conversations": ("test(/^(conversations|front_door)::/)", "host/(server|llm)/|tests/(front-ends|.*/front_door)/"),
     "programs": (
