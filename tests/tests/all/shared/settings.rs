@@ -58,6 +58,8 @@ fn streams_that_would_lose_records_are_refused() {
         manes(&desk, &ledger)
             .arg("flows")
             .refuses(1, &["there is no ledger at", "manes up"]);
+        // After its last stream, the server removes the account's folder, and the next creation can then fail.
+        ask(&server, "CREATE", "other", &json!({ "name": "other" }));
         let refuses = |changes: Value, word: &str| {
             create(&server, &changes);
             let words = [LOG, UNFIT, word, "nats stream edit"];
