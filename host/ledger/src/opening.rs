@@ -614,6 +614,8 @@ impl LedgerOpener {
             waiting: VecDeque::new(),
             room_checked_ns: 0,
             log_checked_ns: 0,
+            appended_ns: 0,
+            frees_when_quiet: false,
             pace: BlockPace::default(),
             packs: self.packs,
             bytes_since_snapshot: 0,

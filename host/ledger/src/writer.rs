@@ -46,6 +46,8 @@ const SNAPSHOT_EVERY_BYTES: u64 = 32 << 20;
 const ROOM_EVERY: Duration = Duration::from_millis(500);
 /// How often a host that has nothing to write checks whether it still leads a shared ledger.
 const CHECK_LOG_EVERY: Duration = Duration::from_secs(1);
+/// A ledger without an append for this time frees its caches. The readers of a busier one would decode the same blocks again.
+const QUIET: Duration = Duration::from_millis(100);
 /// Messages to the writer, in order. The queue is unbounded: a sender either waits for an answer,
 /// or is limited by [`crate::positions`].
 pub(super) type WriterInbox = UnboundedReceiver<WriterMessage>;
@@ -117,6 +119,9 @@ pub(super) struct LedgerWriter {
     pub(super) room_checked_ns: u64,
     /// When the shared log was last checked, on the monotonic clock.
     pub(super) log_checked_ns: u64,
+    pub(super) appended_ns: u64,
+    /// True if the caches are freed as soon as the ledger is [`QUIET`].
+    pub(super) frees_when_quiet: bool,
     /// Bytes of blocks that were written since the state for the next start was stored.
     pub(super) bytes_since_snapshot: u64,
     /// Dropped when the ledger accepts no more appends. This notifies all readers that wait for
@@ -194,6 +199,7 @@ impl LedgerWriter {
                     self.commit(group)
                 }
                 self.sign_if_due();
+                self.appended_ns = self.clock.monotonic_ns();
             }
             WriterMessage::Checkpoint(reply) => answer(reply, self.sign_checkpoint()),
             WriterMessage::Keys(change, reply) => {
@@ -280,21 +286,21 @@ impl LedgerWriter {
             .check()
             .ok()
             .and_then(|()| self.heads.due_in(&self.chain));
-        let room = (!self.waiting.is_empty()).then(|| {
-            let waited = self
-                .clock
-                .monotonic_ns()
-                .saturating_sub(self.room_checked_ns);
-            ROOM_EVERY.saturating_sub(Duration::from_nanos(waited))
-        });
-        let log = self.log.as_ref().map(|_| {
-            let waited = self
-                .clock
-                .monotonic_ns()
-                .saturating_sub(self.log_checked_ns);
-            CHECK_LOG_EVERY.saturating_sub(Duration::from_nanos(waited))
-        });
-        head.into_iter().chain(room).chain(log).min()
+        let room = (!self.waiting.is_empty()).then(|| self.rest(ROOM_EVERY, self.room_checked_ns));
+        let log = self
+            .log
+            .as_ref()
+            .map(|_| self.rest(CHECK_LOG_EVERY, self.log_checked_ns));
+        let quiet = self
+            .frees_when_quiet
+            .then(|| self.rest(QUIET, self.appended_ns));
+        [head, room, log, quiet].into_iter().flatten().min()
+    }
+
+    /// What is left of a `time` that began at `since_ns`.
+    fn rest(&self, time: Duration, since_ns: u64) -> Duration {
+        let waited = self.clock.monotonic_ns().saturating_sub(since_ns);
+        time.saturating_sub(Duration::from_nanos(waited))
     }
 
     /// Periodic work. Signs a checkpoint, so that it covers all blocks of an idle ledger, checks the
@@ -302,7 +308,10 @@ impl LedgerWriter {
     fn idle(&mut self) {
         self.check_log();
         self.sign_if_due();
-        self.store.free_memory();
+        self.frees_when_quiet = !self.rest(QUIET, self.appended_ns).is_zero();
+        if !self.frees_when_quiet {
+            self.store.free_memory();
+        }
         if !self.waiting.is_empty() {
             self.commit(Vec::new());
         }

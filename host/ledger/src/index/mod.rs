@@ -8,29 +8,22 @@
 //! Invariant: the index contains only durable blocks. It is extended after the sync and before the
 //! new length is published. So a reader that sees a length can read up to it.
 
+mod cache;
 mod growing;
 mod segment;
 
 use crate::api::{FlowRecords, RecordQuery};
-use crate::decoded::DecodedBlock;
 use crate::derived::DerivedFiles;
-use crate::error::LedgerError;
+pub(super) use cache::BlockCache;
 use growing::GrowingIndex;
 use manes_format::ids::{ActivationId, Digest, FlowId};
 use manes_format::record::Envelope;
 use segment::SegmentIndex;
-pub(super) use segment::{BlockTable, moved_name};
+pub(super) use segment::moved_name;
 use serde::{Deserialize, Serialize};
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
-
-/// Memory for decoded blocks: a few windows of an inbox, for several readers at different
-/// positions.
-const CACHE_BYTES_MAX: usize = 4 << 20;
-/// Number of block tables of full segments that are kept in memory. Each takes up to a few
-/// megabytes.
-const TABLES_MAX: usize = 2;
 
 /// Location of a block's frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -237,72 +230,5 @@ impl LedgerIndex {
     /// The parts of full segments, and the hashes of the blocks in the last part.
     pub(super) fn hashes(&self) -> (Vec<Arc<SegmentIndex>>, Vec<Digest>) {
         (self.closed.clone(), self.last.part.hashes().collect())
-    }
-}
-
-/// A cache of decoded blocks, first in, first out. Readers follow the writer, so they read the
-/// newest blocks next.
-#[derive(Debug, Default)]
-pub(super) struct BlockCache {
-    blocks: HashMap<u64, Arc<DecodedBlock>>,
-    /// Block numbers in insertion order, with the memory that each block takes.
-    order: VecDeque<(u64, usize)>,
-    bytes: usize,
-    /// Block locations of full segments.
-    tables: VecDeque<Arc<BlockTable>>,
-}
-
-impl BlockCache {
-    pub(super) fn get(&self, number: u64) -> Option<Arc<DecodedBlock>> {
-        self.blocks.get(&number).cloned()
-    }
-
-    /// Adds a block, and returns the blocks that it displaces. Freeing them takes time, so the caller
-    /// should unlock the cache first.
-    pub(super) fn put(&mut self, number: u64, block: Arc<DecodedBlock>) -> Vec<Arc<DecodedBlock>> {
-        let cost = block.cost_bytes();
-        if let Some(same) = self.blocks.insert(number, block) {
-            return vec![same];
-        }
-        let mut displaced = Vec::new();
-        self.order.push_back((number, cost));
-        self.bytes += cost;
-        // The newest block stays, even if it is too large. Otherwise a reader would decode it again
-        // for each window.
-        while self.bytes > CACHE_BYTES_MAX
-            && self.order.len() > 1
-            && let Some((oldest, cost)) = self.order.pop_front()
-        {
-            displaced.extend(self.blocks.remove(&oldest));
-            self.bytes -= cost;
-        }
-        displaced
-    }
-
-    /// Adds a table and replaces the previous table of the same segment.
-    pub(super) fn put_places(&mut self, table: BlockTable) {
-        self.tables.retain(|other| other.segment != table.segment);
-        self.tables.push_back(Arc::new(table));
-    }
-
-    /// The location of the block that contains `record`, in the segment of `part`.
-    pub(super) fn locate(
-        &mut self,
-        part: &SegmentIndex,
-        record: u64,
-    ) -> Result<Option<LocatedBlock>, LedgerError> {
-        if let Some(table) = self
-            .tables
-            .iter()
-            .find(|table| table.segment == part.segment())
-        {
-            return Ok(table.find(record));
-        }
-        let table = Arc::new(part.blocks()?);
-        self.tables.push_back(table.clone());
-        if self.tables.len() > TABLES_MAX {
-            self.tables.pop_front();
-        }
-        Ok(table.find(record))
     }
 }

@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 
 /// Number of entries that are read at a time.
 const WINDOW: usize = 1024;
+/// A queue often lacks only a few events, and further entries would be read in vain.
+const REFILL: usize = 64;
 /// Name of the stored snapshot.
 const NAME: &str = "router";
 
@@ -142,7 +144,7 @@ impl RouterSnapshot {
                     .get(&name)
                     .and_then(|agent| agent.queue.wants_any())
                 {
-                    if !self.state.refill(&name, &records.window(from, WINDOW)?) {
+                    if !self.state.refill(&name, &records.window(from, REFILL)?) {
                         break;
                     }
                 }
