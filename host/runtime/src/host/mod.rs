@@ -25,6 +25,7 @@ mod retry;
 mod rollback;
 mod run;
 mod service;
+mod snapshots;
 mod submissions;
 mod tokens;
 mod tool_names;

@@ -14,9 +14,7 @@ use crate::manifest::{Manifest, NativeCapabilities};
 use crate::native;
 use crate::proving::TaskReplayer;
 use crate::replaced::ActiveGrants;
-use crate::router::{
-    self, AgentView, FullQueue, RouterCommand, RouterError, RouterSnapshot, Routes,
-};
+use crate::router::{self, AgentView, FullQueue, RouterCommand, RouterError, Routes};
 use crate::workers::WorkerSessions;
 use manes_engine::content::event::{Event, EventContent};
 use manes_engine::content::turn::TURN;
@@ -27,7 +25,7 @@ use manes_engine::providers::host_providers;
 use manes_engine::providers::script::StubScript;
 use manes_engine::sandbox::engine::LoadError;
 use manes_engine::sandbox::engine::{EngineError, WasmEngine};
-use manes_engine::scheduling::threads::{AgentThreads, use_agent_priority};
+use manes_engine::scheduling::threads::AgentThreads;
 use manes_engine::shared::live_text::LiveText;
 use manes_engine::shared::spending::SharedSpending;
 use manes_format::ids::{ActivationId, Digest, EventKey, FlowId, UserId};
@@ -39,15 +37,12 @@ use manes_workspace::Workspaces;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use thiserror::Error;
-use tokio::sync::{Mutex, mpsc, oneshot, watch};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::task::JoinHandle;
 
-/// Number of records after which the host stores a new snapshot for its next start. After a crash,
-/// a start reads at most this many records, which takes a fraction of a second.
-const SNAPSHOT_INTERVAL: u64 = 100_000;
 /// Interval in which a waiting client learns that a flow needs an answer of people.
 const ANSWER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -431,7 +426,7 @@ impl Host {
         if host.context.ledger.derived().is_some() {
             let ledger = &host.context.ledger;
             let is_simulated = host.context.system.clock.is_simulated();
-            tokio::spawn(store_snapshots(
+            tokio::spawn(super::snapshots::store_regularly(
                 ledger.durable(),
                 Arc::downgrade(ledger),
                 is_simulated,
@@ -783,7 +778,9 @@ impl Host {
     /// # Errors
     /// The error with which the router or the ledger ended.
     pub async fn stop(&self) -> Result<(), HostError> {
-        self.stop_with(store_snapshot).await
+        let is_simulated = self.context.system.clock.is_simulated();
+        let snapshot = super::snapshots::store_at_stop(self.context.ledger.clone(), is_simulated);
+        self.stop_with(snapshot).await
     }
 
     /// Like [`Host::stop`], but stores no snapshot, because another host waits for the ledger.
@@ -791,10 +788,10 @@ impl Host {
     /// # Errors
     /// Like [`Host::stop`].
     pub async fn stop_for_successor(&self) -> Result<(), HostError> {
-        self.stop_with(|_| ()).await
+        self.stop_with(async {}).await
     }
 
-    async fn stop_with(&self, before_closing: fn(&Arc<dyn Ledger>)) -> Result<(), HostError> {
+    async fn stop_with(&self, before_closing: impl Future<Output = ()>) -> Result<(), HostError> {
         // If the router has ended already, its result tells why.
         let _ = self.commands.send(RouterCommand::Stop).await;
         let Some(router) = self.router.lock().await.take() else {
@@ -803,12 +800,7 @@ impl Host {
         let routed = router
             .await
             .unwrap_or_else(|panic| Err(RouterError::Panicked(panic.to_string())));
-        let ledger = self.context.ledger.clone();
-        if self.context.system.clock.is_simulated() {
-            before_closing(&ledger);
-        } else {
-            let _stored = spawn_blocking(move || before_closing(&ledger)).await;
-        }
+        before_closing.await;
         let closed = self.context.ledger.close().await;
         routed?;
         Ok(closed?)
@@ -822,49 +814,6 @@ impl Host {
     /// The ledger failed.
     pub async fn leave(&self) -> Result<(), HostError> {
         Ok(self.context.ledger.close().await?)
-    }
-}
-
-/// Stores a snapshot for the next start from time to time, until the ledger is closed.
-async fn store_snapshots(
-    mut durable: watch::Receiver<u64>,
-    ledger: Weak<dyn Ledger>,
-    is_simulated: bool,
-) {
-    loop {
-        let next = *durable.borrow() + SNAPSHOT_INTERVAL;
-        if durable.wait_for(|durable| *durable >= next).await.is_err() {
-            return;
-        }
-        let Some(ledger) = ledger.upgrade() else {
-            return;
-        };
-        if is_simulated {
-            store_snapshot(&ledger);
-            continue;
-        }
-        // A snapshot reads all new records again, and must not displace agents. It needs a thread of
-        // its own, because a thread cannot raise its priority afterwards.
-        let thread = std::thread::Builder::new().name("manes-snapshot".to_owned());
-        let stored = thread.spawn(move || {
-            use_agent_priority();
-            store_snapshot(&ledger);
-        });
-        match stored {
-            Ok(thread) => drop(spawn_blocking(|| thread.join()).await),
-            Err(error) => tracing::debug!(%error, "cannot start the thread for a snapshot"),
-        }
-    }
-}
-
-/// Stores a snapshot for the next start. If this fails, the next start reads the records instead.
-fn store_snapshot(ledger: &Arc<dyn Ledger>) {
-    if ledger.derived().is_none() {
-        return;
-    }
-    match RouterSnapshot::read(ledger) {
-        Ok(past) => past.store(ledger),
-        Err(error) => tracing::debug!(%error, "cannot store the snapshot for the next start"),
     }
 }
 
