@@ -23,7 +23,7 @@ pub(super) fn read(text: &str, separator: Option<u8>, outline: &mut Outline) {
     }
     outline.table(Table {
         rows,
-        header_rows: 0,
+        ..Table::default()
     });
 }
 
@@ -34,10 +34,20 @@ fn rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
         .delimiter(separator)
         .from_reader(text.as_bytes());
     // With these settings, nothing can fail.
-    reader.into_byte_records().flatten().map(|row| {
-        row.iter()
+    reader.into_byte_records().flatten().flat_map(|row| {
+        // The library skips empty lines, which separate tables.
+        let start = row
+            .position()
+            .and_then(|start| text.get(start.byte() as usize..));
+        let gap = start
+            .unwrap_or_default()
+            .bytes()
+            .take_while(|byte| *byte == b'\n')
+            .map(|_| Row::new());
+        gap.chain([row
+            .iter()
             .map(|field| String::from_utf8_lossy(field).into_owned())
-            .collect()
+            .collect()])
     })
 }
 

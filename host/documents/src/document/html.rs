@@ -206,7 +206,7 @@ impl Page<'_> {
         if let Some(Grid { rows, .. }) = self.grid.take() {
             self.outline.table(Table {
                 rows,
-                header_rows: 0,
+                ..Table::default()
             });
         }
     }

@@ -27,6 +27,7 @@ pub(super) fn read(text: &str, outline: &mut Outline) {
                 outline.table(Table {
                     rows: lines.map(cells).collect(),
                     header_rows: 1,
+                    ..Table::default()
                 });
             }
             Tag::HtmlBlock if source.starts_with("<table") && source.contains("</table>") => {

@@ -135,6 +135,7 @@ impl Reader<'_> {
             } else {
                 0
             },
+            ..Table::default()
         }
     }
 
