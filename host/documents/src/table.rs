@@ -105,11 +105,3 @@ pub(crate) fn pack<'a>(top: &str, lines: impl Iterator<Item = &'a str>) -> Vec<S
     }
     texts
 }
-
-/// Whether a cell is an amount, a date or the like. A year is none, because it often names a column.
-pub(crate) fn is_figure(cell: &str) -> bool {
-    let is_year = cell
-        .parse()
-        .is_ok_and(|year: u16| (1950..2100).contains(&year));
-    !is_year && cell.matches(char::is_numeric).count() > cell.matches(char::is_alphabetic).count()
-}

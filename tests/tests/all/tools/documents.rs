@@ -1,5 +1,6 @@
 mod formats;
 mod passages;
+mod pdfs;
 
 use super::{call, caller, replay_without};
 use crate::cli::desk::Desk;

@@ -1,5 +1,6 @@
 //! Undoes the ways of printing that a reader of the page does not notice.
 
+use pdfrum_common::kurbo::Affine;
 use pdfrum_text::{CharBox, CharType};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,29 @@ pub(super) fn size(c: &CharBox) -> f64 {
 pub(super) fn is_upright(c: &CharBox) -> bool {
     let [along_x, along_y, ..] = c.matrix.as_coeffs();
     along_x.abs() >= along_y.abs()
+}
+
+/// Turns the characters so that most of them stand upright, and returns that turn.
+pub(super) fn straighten(chars: &mut [CharBox]) -> Affine {
+    let turns = [(-1.0, 0.0), (0.0, 1.0), (0.0, -1.0), (1.0, 0.0)];
+    let (cos, sin) = turns
+        .into_iter()
+        .max_by_key(|(cos, sin)| {
+            let follows = |c: &&CharBox| {
+                let [x, y, ..] = c.matrix.as_coeffs();
+                !c.is_generated()
+                    && (x * cos + y * sin) * f64::from(c.font_size.signum())
+                        > (y * cos - x * sin).abs()
+            };
+            chars.iter().filter(follows).count()
+        })
+        .unwrap_or((1.0, 0.0));
+    let turn = Affine::new([cos, -sin, sin, cos, 0.0, 0.0]);
+    for c in chars {
+        (c.origin, c.matrix) = (turn * c.origin, turn * c.matrix);
+        c.loose_char_box = turn.transform_rect_bbox(c.loose_char_box);
+    }
+    turn
 }
 
 fn is_twin(a: &CharBox, b: &CharBox) -> bool {

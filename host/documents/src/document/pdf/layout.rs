@@ -1,58 +1,33 @@
-//! Infers the structure of a PDF: large type makes a heading, and lines with several cells make a table.
+//! Divides the pages of a PDF into headings, texts and tables. Large type makes a heading.
 
-use super::line::{Extent, GAP, Line};
+use super::drawing::Drawing;
+use super::grid::Grid;
+use super::phrase::{Phrase, bounds, gap, overlap, rows};
+use super::{aligned, blocks, ruled};
 use crate::outline::Outline;
-use crate::table::{is_figure, pack};
-use manes_search::PASSAGE_BYTES_MAX;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-const TABLE_ROWS_MIN: usize = 3;
-const HEADER_ROWS_MAX: usize = 5;
-/// The most that one line of a wrapped cell usually holds.
-const NAME_BYTES_MAX: usize = 32;
 const HEADING_BYTES_MAX: usize = 200;
-const ROW_BYTES_MAX: usize = PASSAGE_BYTES_MAX / 2;
+const TITLE_BYTES_MAX: usize = 120;
+const TITLE_LINES_MAX: usize = 3;
 
-fn is_row(line: &Line) -> bool {
-    line.cells.len() > 1 && line.text().len() < ROW_BYTES_MAX
-}
-
-fn is_partial(line: &Line, columns: &[Extent]) -> bool {
-    line.cells.len() * 2 < columns.len()
-}
-
-fn has_figure(line: &Line) -> bool {
-    line.cells.iter().skip(1).any(|(_, text)| is_figure(text))
-}
-
-/// Whether a table can go on after these lines, as it does after wrapped cells or the footer of a page.
-fn is_interlude(lines: &[Line]) -> bool {
-    let bytes_max = if lines.len() <= 2 {
-        100
-    } else {
-        NAME_BYTES_MAX
-    };
-    lines.iter().all(|line| line.text().len() <= bytes_max)
-}
-
-fn joined(lines: &[Line]) -> String {
-    lines.iter().map(|line| line.text() + "\n").collect()
-}
-
-fn widest(lines: &[Line]) -> Vec<Extent> {
-    let line = lines.iter().max_by_key(|line| line.cells.len());
-    line.iter()
-        .flat_map(|line| &line.cells)
-        .map(|(extent, _)| *extent)
-        .collect()
+#[derive(Default)]
+pub(super) struct Page {
+    pub(super) phrases: Vec<Phrase>,
+    pub(super) drawing: Drawing,
+    /// The texts of its annotations.
+    pub(super) notes: Vec<String>,
+    pub(super) lacks_note: bool,
+    /// Whether the phrases are all the text that a viewer shows.
+    pub(super) is_whole: bool,
 }
 
 /// The size in which most of the text is set.
-fn usual_size(pages: &[Vec<Line>]) -> u8 {
+fn usual_size(pages: &[Page]) -> u8 {
     let mut bytes = BTreeMap::<u8, usize>::new();
-    for line in pages.iter().flatten() {
-        if let Some(size) = line.size {
-            *bytes.entry(size).or_default() += line.text().len();
+    for phrase in pages.iter().flat_map(|page| &page.phrases) {
+        if let Some(size) = phrase.size {
+            *bytes.entry(size).or_default() += phrase.text.len();
         }
     }
     bytes
@@ -61,146 +36,206 @@ fn usual_size(pages: &[Vec<Line>]) -> u8 {
         .map_or(0, |(size, _)| size)
 }
 
-pub(super) fn arrange(pages: &[Vec<Line>], outline: &mut Outline) {
+/// The size of a line that can be a heading.
+fn large(line: &[&Phrase], usual: u8) -> Option<u8> {
+    let size = line.iter().filter_map(|phrase| phrase.size).min();
+    size.filter(|size| f32::from(*size) > f32::from(usual) * 1.15 && line.len() < 3)
+}
+
+fn joined(line: &[&Phrase], gap: &str) -> String {
+    Vec::from_iter(line.iter().map(|phrase| phrase.text.as_str())).join(gap)
+}
+
+pub(super) fn arrange(pages: &[Page], outline: &mut Outline) {
     let usual = usual_size(pages);
-    let large = |line: &Line| {
-        line.size
-            .filter(|size| f32::from(*size) > f32::from(usual) * 1.15 && line.cells.len() < 3)
-    };
-    let mut open = OpenTable::default();
-    for (number, lines) in (1..).zip(pages) {
+    let mut before = None::<(&Page, Vec<Grid>)>;
+    for (number, page) in (1..).zip(pages) {
         outline.page(number);
-        for run in lines.chunk_by(|a, b| large(a) == large(b)) {
-            let text = joined(run).replace(GAP, " ");
-            let is_title =
-                text.len() <= HEADING_BYTES_MAX && text.matches(char::is_alphabetic).count() > 1;
-            if let Some(size) = run.first().and_then(large).filter(|_| is_title) {
-                outline.heading(u8::MAX - size, &text, &text);
-                open = OpenTable::default();
-                continue;
-            }
-            let mut rest = run;
-            while !rest.is_empty() {
-                let (block, after) = rest.split_at(block_length(rest));
-                open.add(run.split_at(run.len() - after.len()).0, block, outline);
-                rest = after;
-            }
-        }
-    }
-}
-
-/// The number of lines up to the next table, or up to the end of the table with which they begin.
-fn block_length(lines: &[Line]) -> usize {
-    let mut runs = lines.chunk_by(|a, b| is_row(a) == is_row(b));
-    let first = runs.next().unwrap_or_default();
-    let (mut length, mut has_data) = (first.len(), first.iter().any(has_figure));
-    while first.first().is_some_and(is_row)
-        && let (Some(between), Some(rows @ [next, ..])) = (runs.next(), runs.next())
-        && is_interlude(between)
-        // Names after figures are the header of another table.
-        && (!has_data || has_figure(next))
-    {
-        length += between.len() + rows.len();
-        has_data |= rows.iter().any(has_figure);
-    }
-    length
-}
-
-/// The last table, which the next page may continue.
-#[derive(Default)]
-struct OpenTable {
-    header: String,
-    width: usize,
-}
-
-impl OpenTable {
-    /// `until` holds all lines since the last heading, and ends with the block.
-    fn add(&mut self, until: &[Line], block: &[Line], outline: &mut Outline) {
-        let rows_in = |lines: &[Line]| lines.iter().filter(|line| is_row(line)).count();
-        let columns = widest(block);
-        let continues = columns.len() == self.width
-            && block
-                .first()
-                .is_some_and(|line| is_row(line) && has_figure(line));
-        if rows_in(block) < TABLE_ROWS_MIN && !continues {
-            outline.text(&joined(block));
-            if block.len() > 2 || columns.len() == self.width {
-                *self = Self::default();
-            }
-            return;
-        }
-        let is_wide = |line: &&Line| !is_partial(line, &columns);
-        let fits = |names: &[Line]| {
-            names.iter().filter(is_wide).count() <= HEADER_ROWS_MAX
-                && joined(names).len() <= ROW_BYTES_MAX
+        let mut free = Vec::from_iter(&page.phrases);
+        let mut grids = ruled::find(&mut free, &page.drawing);
+        let is_heading = |row: &[&Phrase]| {
+            large(row, usual).is_some()
+                && (row.len() == 1 || row.first().is_some_and(|number| number.is_amount()))
         };
-        let count = block
-            .iter()
-            .position(|line| is_wide(&line) && has_figure(line))
-            .filter(|count| fits(block.split_at(*count).0));
-        let (mut names, rows) = block.split_at(count.unwrap_or(1));
-        if !continues {
-            // A header whose names wrap comes as many short lines.
-            let above = until.split_at(until.len() - rows.len()).0;
-            while names.iter().all(|line| line.cells.len() < columns.len())
-                && let Some(more @ [first, ..]) = above
-                    .len()
-                    .checked_sub(names.len() + 1)
-                    .and_then(|start| above.get(start..))
-                && first
-                    .cells
-                    .iter()
-                    .all(|(_, text)| text.len() <= NAME_BYTES_MAX)
-                && !(is_wide(&first) && has_figure(first))
-                && fits(more)
-            {
-                names = more;
-            }
-            *self = Self {
-                header: header(names, &columns),
-                width: columns.len(),
-            };
-        }
-        let rows = Vec::from_iter(rows.chunks(1).map(|line| aligned(line, &columns)));
-        outline.unbroken(pack(&self.header, rows.iter().map(String::as_str)));
-    }
-}
-
-/// The lines of wrapped names become one. Complete lines stay apart, because they may be data.
-fn header(names: &[Line], columns: &[Extent]) -> String {
-    let rows = names.chunk_by(|a, b| {
-        [a, b]
-            .iter()
-            .all(|line| is_partial(line, columns) && !has_figure(line))
-    });
-    rows.map(|lines| aligned(lines, columns) + "\n").collect()
-}
-
-/// A row with its empty cells, so that no value moves into another column.
-fn aligned(lines: &[Line], columns: &[Extent]) -> String {
-    if let [line] = lines
-        && line.cells.len() == columns.len()
-    {
-        return line.text();
-    }
-    let mut cells = vec![String::new(); columns.len()];
-    for ((start, end), text) in lines.iter().flat_map(|line| &line.cells) {
-        let distance = |(left, right): &Extent| (start.max(*left) - end.min(*right)).max(0.0);
-        let mut places = Vec::from_iter(cells.iter_mut().zip(columns));
-        places.sort_by(|(_, a), (_, b)| distance(a).total_cmp(&distance(b)));
-        // Long figures can stand as close as words.
-        let covered = places
-            .iter()
-            .filter(|(_, column)| distance(column) == 0.0)
-            .count();
-        let is_crowded = text.split(' ').all(is_figure) && text.split(' ').count() == covered;
-        for ((cell, _), part) in places
+        let neighbour = before
+            .as_ref()
+            .map(|(earlier, _)| *earlier)
+            .or(pages.get(1));
+        let margins = page.margins(neighbour.unwrap_or(&Page::default()));
+        free.retain(|phrase| !margins.contains(&phrase.id));
+        let frames = Vec::from_iter(grids.iter().map(|grid| grid.area));
+        for block in blocks::find(&free, is_heading)
             .into_iter()
-            .zip(text.splitn(if is_crowded { covered } else { 1 }, ' '))
+            .flat_map(|block| blocks::beside(block, &page.drawing))
         {
-            cell.extend([if cell.is_empty() { "" } else { " " }, part]);
+            for rows in block.chunk_by(|a, b| {
+                !frames
+                    .iter()
+                    .any(|frame| bounds(a).union(bounds(b)).contains(frame.center()))
+            }) {
+                grids.extend(aligned::grids(rows, &page.drawing));
+            }
+        }
+        if let Some((earlier, old)) = &before {
+            for grid in grids
+                .iter_mut()
+                .filter(|grid| page.begins_with(grid, earlier))
+            {
+                let mut open = old.iter().filter(|last| earlier.ends_with(last, page));
+                if let Some(continued) = open.find_map(|last| grid.continuing(last)) {
+                    *grid = continued;
+                }
+            }
+        }
+        grids.retain(|grid| grid.height() > 1);
+        page.write(&mut grids, usual, outline);
+        before = Some((page, grids));
+    }
+}
+
+impl Page {
+    /// Whether a phrase of a neighbouring page is a page number, a running head or a note that a table goes on.
+    fn is_furniture(&self, phrase: &Phrase) -> bool {
+        let words = |phrase: &Phrase| {
+            let words = phrase
+                .text
+                .split([' ', '/'])
+                .filter(|word| word.len() > 3 || word.contains(char::is_alphabetic));
+            String::from_iter(words).to_lowercase()
+        };
+        let own = words(phrase);
+        let is_twin = |other: &Phrase| {
+            (other.area.y0 - phrase.area.y0).abs() < 3.0
+                && (other.text == phrase.text || own.contains("page") && words(other) == own)
+        };
+        ["", "page", "pageof"].contains(&&*own)
+            || own.contains("continued")
+            || own.contains("(cont")
+            || self.phrases.iter().any(is_twin)
+    }
+
+    /// The ids of the running head and the footer, which could pass for rows of a table.
+    fn margins(&self, neighbour: &Self) -> Vec<usize> {
+        let rows = rows(&self.phrases);
+        let ends = [
+            rows.first().zip(rows.get(1)),
+            rows.last().zip(rows.iter().nth_back(1)),
+        ];
+        let margins = ends.into_iter().flatten().filter(|(outer, inner)| {
+            let is_numbered = outer.iter().any(|phrase| phrase.text.starts_with("Page "));
+            gap(outer, inner) > 1.2
+                && outer.len() <= 3
+                && (is_numbered
+                    || outer.len() < inner.len()
+                        && outer.iter().all(|phrase| neighbour.is_furniture(phrase)))
+        });
+        margins
+            .flat_map(|(outer, _)| outer.iter().map(|phrase| phrase.id))
+            .collect()
+    }
+
+    fn begins_with(&self, grid: &Grid, earlier: &Self) -> bool {
+        self.phrases
+            .iter()
+            .all(|phrase| phrase.area.center().y > grid.area.y0 || earlier.is_furniture(phrase))
+    }
+
+    fn ends_with(&self, grid: &Grid, next: &Self) -> bool {
+        let letters = |phrase: &Phrase| phrase.text.replace(char::is_numeric, "");
+        let is_footer = |own: &Phrase| {
+            next.phrases.iter().any(|other| {
+                (other.area.y0 - own.area.y0).abs() < 3.0 && letters(other) == letters(own)
+            })
+        };
+        self.phrases.iter().all(|phrase| {
+            phrase.area.center().y < grid.area.y1 || next.is_furniture(phrase) || is_footer(phrase)
+        })
+    }
+
+    /// Gives a grid the short lines directly above it. Returns the id of the phrase behind which it is read.
+    fn entitle(&self, grid: &mut Grid, taken: &mut BTreeSet<usize>, usual: u8) -> usize {
+        let area = grid.area;
+        let above = rows(self.phrases.iter().filter(|phrase| {
+            phrase.area.center().y < area.y0 && overlap(phrase.extent(), (area.x0, area.x1)) > 0.0
+        }));
+        let (mut top, mut place) = (
+            area.y0,
+            grid.phrases.iter().copied().min().unwrap_or_default(),
+        );
+        for lines in above
+            .chunk_by(|a, b| {
+                gap(a, b) < 0.6
+                    && large(a, usual) == large(b, usual)
+                    && a.first().map(|a| a.style.is_bold) == b.first().map(|b| b.style.is_bold)
+            })
+            .rev()
+        {
+            let phrases = lines.concat();
+            if top - bounds(&phrases).y1 > 3.0 * f64::from(usual)
+                || phrases.iter().any(|phrase| taken.contains(&phrase.id))
+            {
+                break;
+            }
+            place = phrases
+                .iter()
+                .map(|phrase| phrase.id)
+                .max()
+                .unwrap_or(place);
+            let text = joined(&phrases, " ");
+            if lines
+                .iter()
+                .any(|line| large(line, usual).is_some() || line.len() > 2)
+                || text.len() > TITLE_BYTES_MAX
+                || text.ends_with('.')
+                || grid.titles.len() + lines.len() > TITLE_LINES_MAX
+            {
+                break;
+            }
+            grid.titles.insert(0, text);
+            taken.extend(phrases.iter().map(|phrase| phrase.id));
+            top = bounds(&phrases).y0;
+        }
+        place
+    }
+
+    fn write(&self, grids: &mut [Grid], usual: u8, outline: &mut Outline) {
+        let mut taken =
+            BTreeSet::from_iter(grids.iter().flat_map(|grid| grid.phrases.iter().copied()));
+        let mut placed = Vec::from_iter(
+            grids
+                .iter_mut()
+                .map(|grid| (self.entitle(grid, &mut taken, usual), grid.table())),
+        );
+        placed.sort_by_key(|(place, _)| *place);
+        let free = Vec::from_iter(
+            self.phrases
+                .iter()
+                .filter(|phrase| !taken.contains(&phrase.id)),
+        );
+        let mut rest = free.as_slice();
+        for (place, table) in placed {
+            let before;
+            (before, rest) = rest.split_at(rest.partition_point(|phrase| phrase.id <= place));
+            write_text(before, usual, outline);
+            outline.table(table);
+        }
+        write_text(rest, usual, outline);
+        for note in &self.notes {
+            outline.text(&(note.replace('\r', "\n") + "\n"));
         }
     }
-    while cells.pop_if(|cell| cell.is_empty()).is_some() {}
-    cells.join(GAP)
+}
+
+fn write_text(phrases: &[&Phrase], usual: u8, outline: &mut Outline) {
+    let lines = Vec::from_iter(phrases.chunk_by(|a, b| a.line == b.line));
+    for run in lines.chunk_by(|a, b| large(a, usual) == large(b, usual)) {
+        let text = |gap| String::from_iter(run.iter().map(|line| joined(line, gap) + "\n"));
+        let title = text(" ");
+        let is_title =
+            title.len() <= HEADING_BYTES_MAX && title.matches(char::is_alphabetic).count() > 1;
+        match run.first().and_then(|line| large(line, usual)) {
+            Some(size) if is_title => outline.heading(u8::MAX - size, &title, &title),
+            _ => outline.text(&text(" | ")),
+        }
+    }
 }

@@ -1,60 +1,88 @@
-//! Joins the characters of a page into lines, which wide gaps divide into cells.
+//! Joins the characters of a page into lines, which wide gaps and rules divide into phrases.
 
+use super::drawing::Drawing;
 use super::glyphs::{in_visible_order, is_upright, printed_once, size};
+use super::phrase::{Extent, Phrase, mended, union};
+use crate::table::kind;
+use pdfrum_common::kurbo::{Affine, Rect};
 use pdfrum_text::{CharBox, CharType};
 
-pub(super) const GAP: &str = " | ";
+const CURRENCIES: [char; 5] = ['$', '€', '£', '¥', '₹'];
+/// This many dots in a row only lead the eye to the next column.
+const LEADER_MIN: usize = 5;
 
-/// Where something begins and ends, in the direction of most text on its page.
-pub(super) type Extent = (f64, f64);
+/// A visible character, and whether a space precedes it.
+type Letter<'a> = (char, &'a CharBox, bool);
 
-#[derive(Debug, Default)]
-pub(super) struct Line {
-    pub(super) cells: Vec<(Extent, String)>,
-    /// The size of its smallest letter, in points.
-    pub(super) size: Option<u8>,
+fn letters<'a>(line: &[(char, &'a CharBox)]) -> Vec<Letter<'a>> {
+    let before = [' '].into_iter().chain(line.iter().map(|(own, _)| *own));
+    let inked = line
+        .iter()
+        .zip(before)
+        .filter(|((own, _), _)| !own.is_whitespace());
+    let letters = Vec::from_iter(inked.map(|(&(own, c), before)| (own, c, before.is_whitespace())));
+    let runs = letters
+        .chunk_by(|a, b| a.0 == '.' && b.0 == '.' && area(b.1).x0 - area(a.1).x1 < size(a.1));
+    let mut kept: Vec<Letter<'_>> = Vec::new();
+    let mut runs = runs.peekable();
+    while let Some(run) = runs.next() {
+        // The last dot may be the point of `.5`.
+        let touches = runs
+            .peek()
+            .and_then(|next| next.first())
+            .is_some_and(|next| !next.2);
+        match run {
+            _ if run.len() < LEADER_MIN => kept.extend(run),
+            [.., before, point] if touches && point.2 && !before.2 => kept.push(*point),
+            _ => {}
+        }
+    }
+    kept
 }
 
-impl Line {
-    pub(super) fn plain(text: String) -> Self {
-        Self {
-            cells: vec![(Extent::default(), text.replace('\r', "\n"))],
-            size: None,
+fn phrase(letters: &[Letter<'_>], id: usize, line: usize, drawing: &Drawing) -> Option<Phrase> {
+    let (mut text, mut words) = (String::new(), Vec::<Extent>::new());
+    let (mut last, mut was_struck) = (None, false);
+    for &(own, c, is_spaced) in letters {
+        let (space, start) = (
+            if is_spaced && last.is_some() { " " } else { "" },
+            text.len(),
+        );
+        let is_struck = drawing.is_struck(c);
+        match last {
+            _ if is_struck && !was_struck => text += &format!("{space}~~{own}"),
+            _ if was_struck && !is_struck => text += &format!("~~{space}{own}"),
+            Some(last) => append(&mut text, last, space, (own, c)),
+            None => text.push(own),
         }
-    }
-
-    pub(super) fn text(&self) -> String {
-        Vec::from_iter(self.cells.iter().map(|(_, text)| text.as_str())).join(GAP)
-    }
-
-    fn new(chars: &[(char, &CharBox)], is_turned: bool) -> Self {
-        let inked = chars.iter().filter(|(own, _)| !own.is_whitespace());
-        let extents = clusters(inked.clone().map(|(_, c)| *c).collect(), is_turned);
-        let letters = inked.filter(|(own, _)| own.is_alphabetic());
-        let mut line = Self {
-            cells: Vec::new(),
-            size: letters.map(|(_, c)| size(c).round() as u8).min(),
-        };
-        let (mut last, mut space) = (None, "");
-        for &(own, c) in chars {
-            if own.is_whitespace() {
-                space = " ";
-                continue;
+        let Rect { x0, x1, .. } = area(c);
+        match words.last_mut() {
+            Some(word) if text.get(start..).is_none_or(|new| !new.contains(' ')) => {
+                *word = union(*word, (x0, x1))
             }
-            let place = extents
-                .get(extents.partition_point(|(_, end)| *end < extent(c, is_turned).0))
-                .copied()
-                .unwrap_or_default();
-            match (line.cells.last_mut(), last) {
-                (Some((cell, text)), Some((previous, before))) if *cell == place => {
-                    append(text, (previous, before), space, (own, c))
-                }
-                _ => line.cells.push((place, own.to_string())),
-            }
-            (last, space) = (Some((own, c)), "");
+            _ => words.push((x0, x1)),
         }
-        line
+        (last, was_struck) = (Some((own, c)), is_struck);
     }
+    text += if was_struck { "~~" } else { "" };
+    let sizes = letters
+        .iter()
+        .filter(|(own, ..)| own.is_alphabetic())
+        .map(|(_, c, _)| size(c).round() as u8);
+    Some(Phrase {
+        id,
+        line,
+        words,
+        area: letters
+            .iter()
+            .map(|(_, c, _)| area(c))
+            .reduce(|a, b| a.union(b))
+            .filter(Rect::is_finite)?,
+        size: sizes.min(),
+        style: drawing.style(letters.first()?.1),
+        kind: kind(&text),
+        text,
+    })
 }
 
 fn append(
@@ -90,29 +118,43 @@ fn append(
     text.push(own);
 }
 
-fn extent(c: &CharBox, is_turned: bool) -> Extent {
-    let area = c.loose_char_box.abs();
-    if is_turned {
-        (area.y0, area.y1)
-    } else {
-        (area.x0, area.x1)
+/// The place of a character, with y growing downwards. Fonts often overstate their height.
+fn area(c: &CharBox) -> Rect {
+    let area = Affine::FLIP_Y.transform_rect_bbox(c.loose_char_box);
+    match is_upright(c) {
+        true => Rect {
+            y0: -c.origin.y - size(c) * 0.8,
+            y1: -c.origin.y + size(c) * 0.2,
+            ..area
+        },
+        false => area,
     }
 }
 
-/// The stretches of a line between those gaps that are wider than the type is high.
-fn clusters(mut chars: Vec<&CharBox>, is_turned: bool) -> Vec<Extent> {
-    chars.sort_by(|a, b| extent(a, is_turned).0.total_cmp(&extent(b, is_turned).0));
-    let mut clusters: Vec<Extent> = Vec::new();
-    for c in chars {
-        let (start, end) = extent(c, is_turned);
-        match clusters.last_mut() {
-            Some((_, reached)) if start - *reached <= size(c).max(end - start) => {
-                *reached = reached.max(end)
-            }
-            _ => clusters.push((start, end)),
-        }
+/// Where the phrases of a line begin: after a rule, or a gap that is wider than the type is high.
+fn starts(letters: &[Letter<'_>], drawing: &Drawing) -> Vec<f64> {
+    let mut letters = Vec::from_iter(letters.iter().map(|&(own, c, _)| (own, size(c), area(c))));
+    letters.sort_by(|a, b| a.2.x0.total_cmp(&b.2.x0));
+    let (mut starts, mut reached, mut is_first) = (Vec::new(), f64::MIN, true);
+    let following = letters.iter().skip(2).map(Some).chain([None]);
+    for (&[(previous, _, before), (own, size, area)], next) in
+        letters.array_windows().zip(following)
+    {
+        reached = reached.max(before.x1);
+        let gap = area.x0 - reached;
+        let begins_amount = |c: char| c.is_ascii_digit() || "(-–—".contains(c);
+        // Accounts set the currency at the far left of its cell, close to the amount before it.
+        let is_next_currency = own == '$'
+            && (")%".contains(previous) || begins_amount(previous))
+            && next.is_some_and(|next| {
+                begins_amount(next.0) && gap.max(next.2.x0 - area.x1) > size * 0.36
+            });
+        let is_currency = is_first && CURRENCIES.contains(&previous) && begins_amount(own);
+        is_first = !is_currency && (gap > size.max(area.width()) || is_next_currency)
+            || gap > size * 0.1 && drawing.divides(before, area);
+        starts.extend(is_first.then_some(area.x0));
     }
-    clusters
+    starts
 }
 
 /// If a font has no mapping to Unicode, the library takes its codes for characters. That is right only if they read like ASCII text.
@@ -130,10 +172,15 @@ fn has_readable_codes(chars: &[CharBox]) -> bool {
         && percent(|code| !(' '..='z').contains(&code) || "!\"#&".contains(code)) < 5
 }
 
-pub(super) fn lines(chars: &[CharBox]) -> Vec<Line> {
+pub(super) fn phrases(chars: &[CharBox], drawing: &Drawing) -> Vec<Phrase> {
     let trusts_codes = has_readable_codes(chars);
     let character = |c: &CharBox| match (c.char_type, char::from_u32(c.unicode)) {
         (CharType::Hyphen, _) => '-',
+        _ if drawing.style(c).is_wingdings
+            && let Some(mark) = tick(c.unicode) =>
+        {
+            mark
+        }
         (CharType::NotUnicode, _) if !trusts_codes => char::REPLACEMENT_CHARACTER,
         (_, Some(own))
             if own.is_whitespace()
@@ -144,14 +191,36 @@ pub(super) fn lines(chars: &[CharBox]) -> Vec<Line> {
         _ => char::REPLACEMENT_CHARACTER,
     };
     let once = Vec::from_iter(printed_once(chars).map(|c| (character(c), c)));
-    let is_turned = once.iter().filter(|(_, c)| !is_upright(c)).count() * 2
-        > once.iter().filter(|(_, c)| !c.is_generated()).count();
-    split(&once)
+    let mut phrases = Vec::new();
+    for (line, chars) in split(&once)
         .into_iter()
         .flat_map(in_visible_order)
-        .map(|chars| Line::new(&chars, is_turned))
-        .filter(|line| !line.cells.is_empty())
-        .collect()
+        .enumerate()
+    {
+        let letters = letters(&chars);
+        let starts = starts(&letters, drawing);
+        let place = |c| starts.partition_point(|start| *start <= area(c).x0);
+        let is_close = |a: &CharBox, b: &CharBox| {
+            is_upright(a) == is_upright(b)
+                && (a.origin.y - b.origin.y).abs() < size(a).max(size(b)) * 2.0
+        };
+        for part in letters.chunk_by(|a, b| place(a.1) == place(b.1) && is_close(a.1, b.1)) {
+            phrases.extend(phrase(part, phrases.len(), line, drawing));
+        }
+    }
+    mended(&phrases, drawing)
+}
+
+/// The boxes and ticks of the font Wingdings.
+fn tick(code: u32) -> Option<char> {
+    match code.checked_sub(0xf000).unwrap_or(code) {
+        0x6f | 0xa8 => Some('☐'),
+        0x78 | 0xfd => Some('☒'),
+        0xfb => Some('✗'),
+        0xfc => Some('✓'),
+        0xfe => Some('☑'),
+        _ => None,
+    }
 }
 
 /// The library's line ends count only where positions cannot tell, because it misjudges the rows of tables.

@@ -4,14 +4,14 @@ use super::{caller, desk, manes, pdf, pdf_with, save, search};
 use std::io::{Cursor, Write as _};
 
 const BASE: &str = "http://schemas.openxmlformats.org";
-const HELVETICA: &str = "/Subtype/Type1/BaseFont/Helvetica";
+pub(super) const HELVETICA: &str = "/Subtype/Type1/BaseFont/Helvetica";
 
-fn at(x: usize, y: usize, text: &str) -> String {
+pub(super) fn at(x: usize, y: usize, text: &str) -> String {
     format!("BT /F 11 Tf {x} {y} Td ({text}) Tj ET\n")
 }
 
 /// Searches for the name of each file, and expects the text in the best passage or in the warnings.
-fn shows(files: &[(&str, impl AsRef<[u8]>, &[&str])]) {
+pub(super) fn shows(files: &[(&str, impl AsRef<[u8]>, &[&str])]) {
     let model = caller();
     let desk = desk(&model, "", "");
     for (name, content, _) in files {
@@ -104,7 +104,7 @@ fn a_pdf_keeps_its_words_and_numbers() {
             ]
             .map(|(x, y, text)| at(x, y, text))
             .concat()]),
-            &["Zone | Air | Sea\nEast |  | 4\nWest | 7"],
+            &["| Zone | Air | Sea |\n| East |  | 4 |\n| West | 7 |  |"],
         ),
         (
             "point.pdf",
@@ -156,7 +156,7 @@ fn a_table_in_a_pdf_keeps_its_header_and_heading_on_the_next_page() {
     shows(&[(
         "rates.pdf",
         pdf(&[&top, &rows(10)]),
-        &["[rates.pdf, page 2, Postage]\nArea | Price\nZone10 | 4.50"],
+        &["[rates.pdf, page 2, Postage]\n| Area | Price |\n| Zone10 | 4.50 |"],
     )]);
 }
 

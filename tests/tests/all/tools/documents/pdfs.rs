@@ -1,0 +1,259 @@
+//! The tables, strikes and forms of a PDF keep the meaning that they have on the page.
+
+use super::formats::{HELVETICA, at, shows};
+use super::{pdf, pdf_with};
+
+/// Rows from `top` downwards, with a column every 90 points. A star makes a row bold.
+fn table(left: usize, top: usize, rows: &str) -> String {
+    let mut content = String::new();
+    for (row, cells) in rows.lines().enumerate() {
+        content += if cells.starts_with('*') {
+            "2 Tr "
+        } else {
+            "0 Tr "
+        };
+        for (column, cell) in cells.trim_start_matches('*').split('|').enumerate() {
+            content += &at(left + 90 * column, top - 15 * row, cell);
+        }
+    }
+    content
+}
+
+fn rule(from: (usize, usize), to: (usize, usize)) -> String {
+    format!("{} {} m {} {} l S\n", from.0, from.1, to.0, to.1)
+}
+
+/// A table that goes on at the top of a second page.
+fn continued(first: &str, second: &str) -> String {
+    let footer = |page| at(50, 20, "Acme") + &at(230, 20, &format!("Page {page}"));
+    pdf(&[
+        &(table(50, 90, first) + &footer(1)),
+        &(table(50, 750, second) + &footer(2)),
+    ])
+}
+
+#[test]
+fn a_header_of_several_lines_names_each_column() {
+    let values = "Tea|1.5|2.5|3.5|4.5\nRice||6.5||8.5";
+    let underlined = at(170, 716, "Home")
+        + &rule((135, 712), (290, 712))
+        + &at(350, 716, "Abroad")
+        + &rule((315, 712), (470, 712));
+    let frame = [
+        rule((45, 711), (315, 711)),
+        rule((135, 696), (315, 696)),
+        rule((45, 681), (315, 681)),
+        rule((45, 651), (315, 651)),
+        rule((135, 711), (135, 651)),
+        rule((225, 696), (225, 651)),
+    ]
+    .concat();
+    shows(&[
+        (
+            "series.pdf",
+            pdf(&[&table(
+                50,
+                700,
+                &format!("|2022||2023\nItem|Plan|Actual|Plan|Actual\n{values}"),
+            )]),
+            &[
+                "| Item | 2022 / Plan | 2022 / Actual | 2023 / Plan | 2023 / Actual |",
+                "| Rice |  | 6.5 |  | 8.5 |",
+            ],
+        ),
+        (
+            "underlined.pdf",
+            pdf(&[&(underlined + &table(50, 700, &format!("Item|Road|Rail|Sea|Air\n{values}")))]),
+            &["| Item | Home / Road | Home / Rail | Abroad / Sea | Abroad / Air |"],
+        ),
+        (
+            "wrapped.pdf",
+            pdf(&[&table(
+                50,
+                700,
+                "|Net||Gross\nItem|price|Tax|price\nTea|1.5||1.5\nRice|2.5||2.5",
+            )]),
+            &["| Item | Net price | Tax | Gross price |\n| Tea | 1.5 |  | 1.5 |"],
+        ),
+        (
+            "framed.pdf",
+            pdf(&[&(frame + &table(50, 700, "Zone|Price\n|Air|Sea\nEast|7.5|4.5\nWest|8.5"))]),
+            &["| Zone | Price / Air | Price / Sea |\n| East | 7.5 | 4.5 |\n| West | 8.5 |  |"],
+        ),
+    ]);
+}
+
+#[test]
+fn each_table_on_a_page_has_its_own_header() {
+    let (income, costs) = (
+        "Income|2022\nWage|900\nTips|50",
+        "Cost|2023\nRent|400\nFood|200",
+    );
+    let both: &[&str] = &[
+        "| Income | 2022 |\n| Wage | 900 |\n| Tips | 50 |",
+        "]\n| Cost | 2023 |\n| Rent | 400 |",
+    ];
+    shows(&[
+        (
+            "stacked.pdf",
+            pdf(&[&table(50, 700, &format!("{income}\n\n{costs}"))]),
+            both,
+        ),
+        (
+            "beside.pdf",
+            pdf(&[&(table(50, 700, income) + &table(300, 700, costs))]),
+            both,
+        ),
+        (
+            "interleaved.pdf",
+            pdf(&[&table(
+                50,
+                700,
+                "Income|2022\nWage|900||Cost|2023\nTips|50||Rent|400\n|||Food|200",
+            )]),
+            both,
+        ),
+        (
+            "steps.pdf",
+            pdf(&[&table(
+                50,
+                700,
+                "*Zone|1 kg|5 kg\nEast|1.5|2.5\nWest|3.5|4.5\n\n*Zone|20 kg|30 kg\nEast|5.5|6.5",
+            )]),
+            &["]\n| Zone | 20 kg | 30 kg |\n| East | 5.5 | 6.5 |"],
+        ),
+        (
+            "bare.pdf",
+            pdf(&[&(table(50, 700, income) + &table(50, 600, "Rent|400\nFood|200"))]),
+            &["]\n| Rent | 400 |"],
+        ),
+    ]);
+}
+
+#[test]
+fn only_the_same_table_keeps_its_header_on_the_next_page() {
+    let first = "Town|1991-2001|2001-2011\nAden|1.5|2.5\nBern|3.5|4.5";
+    shows(&[
+        (
+            "periods.pdf",
+            continued(first, "Cork|5.5|6.5"),
+            &["2]\n| Town | 1991-2001 | 2001-2011 |\n| Cork | 5.5 | 6.5 |"],
+        ),
+        (
+            "headed.pdf",
+            continued(first, "Town|2021|2022\nCork|5.5|6.5\nDoha|7.5|8.5"),
+            &["2]\n| Town | 2021 | 2022 |\n| Cork"],
+        ),
+        (
+            "titled.pdf",
+            continued(first, "Rainfall\nCork|5.5|6.5\nDoha|7.5|8.5"),
+            &["2]\nRainfall\n| Cork"],
+        ),
+        (
+            "unlike.pdf",
+            continued(first, "Cork|wet|6%\nDoha|dry|8%"),
+            &["2]\n| Cork"],
+        ),
+    ]);
+}
+
+#[test]
+fn words_are_a_header_only_if_the_file_marks_them() {
+    let (names, rows) = (
+        table(50, 90, "Name|Team"),
+        table(50, 75, "Ann|Sales\nBob|Legal"),
+    );
+    let file = |top: String| {
+        pdf_with(
+            &[&(top + &rows), &table(50, 750, "Cy|Audit\nDi|Press")],
+            HELVETICA,
+            "/StructParents 0",
+            "",
+        )
+    };
+    let tree = "/Catalog/StructTreeRoot<</ParentTree<</Nums[0[<</S/TH/P<</S/TR/K[<</S/TH>><</S/TH>>]>>>>]]>>>>";
+    let kept: &[&str] = &["2]\n| Name | Team |\n| Cy | Audit |"];
+    shows(&[
+        ("bold.pdf", file(table(50, 90, "*Name|Team")), kept),
+        (
+            "filled.pdf",
+            file(format!("0.8 g 45 86 180 15 re f 0 g {names}")),
+            kept,
+        ),
+        ("ruled.pdf", file(rule((45, 86), (225, 86)) + &names), kept),
+        (
+            "tagged.pdf",
+            file(format!("/TH <</MCID 0>> BDC {names} EMC ")).replace("/Catalog", tree),
+            kept,
+        ),
+        ("plain.pdf", file(names), &["2]\n| Cy | Audit |"]),
+        (
+            "long.pdf",
+            pdf(&[&table(
+                50,
+                750,
+                &String::from_iter((10..55).map(|n| format!("District {n}|{n}.25|{n}.50\n"))),
+            )]),
+            &["row 45: | District 54 | 54.25 | 54.50 |"],
+        ),
+    ]);
+}
+
+#[test]
+fn struck_text_is_marked_and_other_lines_are_not() {
+    let file = |drawn: &str, keys| {
+        pdf_with(
+            &[&(at(50, 700, "100120 euros") + drawn)],
+            HELVETICA,
+            keys,
+            "",
+        )
+    };
+    let (struck, plain): (&[&str], &[&str]) = (&["\n~~100~~120 euros"], &["\n100120 euros"]);
+    shows(&[
+        ("line.pdf", file(&rule((50, 703), (68, 703)), ""), struck),
+        ("bar.pdf", file("50 703 18 0.6 re f", ""), struck),
+        ("slanted.pdf", file(&rule((50, 700), (68, 708)), ""), struck),
+        (
+            "annotated.pdf",
+            file(
+                "",
+                "/Annots[<</Subtype/StrikeOut/QuadPoints[50 710 68 710 50 697 68 697]>>]",
+            ),
+            struck,
+        ),
+        (
+            "underlined.pdf",
+            file(&rule((50, 699), (68, 699)), ""),
+            plain,
+        ),
+        ("gridded.pdf", file(&rule((20, 703), (500, 703)), ""), plain),
+    ]);
+}
+
+#[test]
+fn boxes_choices_and_notes_arrive_or_are_named() {
+    let annotations = "/Annots[<</Subtype/Widget/FT/Btn/T(Insured)/AS/Yes>><</Subtype/Widget/FT/Btn/T(Gift)/AS/Off>>
+        <</Subtype/Widget/Parent<</FT/Btn/T(Speed)/V/1>>/AS/1/Rect[35 698 47 710]>>
+        <</Subtype/Widget/FT/Ch/T(Days)/V[(a)(b)]/Opt[[(a)(Monday)][(b)(Friday)]]>>
+        <</Subtype/Widget/FT/Tx/T(PIN)/Ff 8192/V(canary)>><</Subtype/FreeText/Contents(Ring twice)>><</Subtype/Stamp>>]";
+    shows(&[(
+        "order.pdf",
+        pdf_with(&[&at(50, 700, "Express")], HELVETICA, annotations, ""),
+        &[
+            "Insured: ☒\nGift: ☐\nSpeed: ☒ 1 (before \"Express\")\nDays: Monday, Friday\nRing twice",
+            "a stamp or a note on page 1 is left out",
+        ],
+    )]);
+}
+
+#[test]
+fn the_columns_of_an_article_are_no_table() {
+    let column = |side| {
+        String::from_iter((0..12).map(|n| format!("Line {n} of the text on the {side} side\n")))
+    };
+    let (left, right) = (column("left"), column("right"));
+    let page =
+        table(50, 715, "Journal|||Spring") + &table(50, 700, &left) + &table(320, 700, &right);
+    shows(&[("article.pdf", pdf(&[&page]), &[left.trim_end()])]);
+}
