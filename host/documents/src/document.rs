@@ -5,12 +5,8 @@ mod encoding;
 mod html;
 mod markdown;
 mod office;
-mod package;
 mod pdf;
 pub(crate) mod process;
-mod runs;
-mod sheet;
-mod xml;
 
 use crate::outline::{Document, Outline};
 use anyhow::{Context as _, Result, ensure};

@@ -1,14 +1,18 @@
 //! Reads the text, headings and tables of HTML.
 
+mod css;
+mod shown;
+
 use crate::outline::Outline;
 use crate::table::{NAME_BYTES_MAX, Row, Table};
 use html5gum::{StartTag, State, Token, Tokenizer};
-use std::collections::BTreeMap;
+use shown::Shown;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The elements that can begin inside a word.
-const INLINE: [&str; 15] = [
-    "a", "abbr", "b", "code", "em", "font", "i", "mark", "small", "span", "strong", "sub", "sup",
-    "u", "wbr",
+const INLINE: [&str; 21] = [
+    "a", "abbr", "b", "bdi", "code", "del", "em", "font", "i", "input", "ins", "mark", "s",
+    "small", "span", "strike", "strong", "sub", "sup", "u", "wbr",
 ];
 
 pub(super) fn read(source: &str, outline: &mut Outline) {
@@ -21,30 +25,41 @@ pub(super) fn read(source: &str, outline: &mut Outline) {
         grid: None,
         room: source.len(),
     };
-    let mut is_code = false;
+    let (mut is_code, mut shown) = (false, Shown::new(source));
     while let Some(Ok(token)) = tokens.next() {
         match token {
-            Token::String(part) if !is_code => page.write(&String::from_utf8_lossy(&part)),
+            Token::String(part) if !is_code => {
+                page.write(&shown.text(&String::from_utf8_lossy(&part)))
+            }
             Token::StartTag(tag) => {
-                // As in a browser without scripts, `<noscript>` has markup. As in XHTML, `<script/>` has no content.
-                match tag.name.as_slice() {
-                    _ if tag.self_closing => {}
-                    b"script" => tokens.set_state(State::ScriptData),
-                    b"style" | b"xmp" => tokens.set_state(State::RawText),
-                    b"textarea" | b"title" => tokens.set_state(State::RcData),
-                    _ => {}
+                if let Some(state) = state_after(&tag) {
+                    tokens.set_state(state);
                 }
                 is_code = !tag.self_closing && matches!(tag.name.as_slice(), b"script" | b"style");
                 page.tag(&String::from_utf8_lossy(&tag.name), Some(&tag));
+                let own = shown.start(&tag, page.outline);
+                page.write(&own);
             }
             Token::EndTag(tag) => {
                 is_code = false;
+                shown.end(&String::from_utf8_lossy(&tag.name));
                 page.tag(&String::from_utf8_lossy(&tag.name), None);
             }
             _ => {}
         }
     }
     page.end_table();
+}
+
+/// As in a browser without scripts, `<noscript>` has markup. As in XHTML, `<script/>` has no content.
+fn state_after(tag: &StartTag<()>) -> Option<State> {
+    match tag.name.as_slice() {
+        _ if tag.self_closing => None,
+        b"script" => Some(State::ScriptData),
+        b"style" | b"xmp" => Some(State::RawText),
+        b"textarea" | b"title" => Some(State::RcData),
+        _ => None,
+    }
 }
 
 struct Page<'a> {
@@ -65,6 +80,11 @@ struct Grid {
     rows: Vec<Row>,
     /// Whether the table has a `<th>`.
     is_labelled: bool,
+    is_in_head: bool,
+    /// Whether the open cell is a `<th>`, or begins in bold.
+    is_bold: bool,
+    declared: BTreeSet<(usize, usize)>,
+    emphasized: BTreeSet<(usize, usize)>,
     /// The columns and rows that the open cell spans.
     open: Option<(usize, usize)>,
     /// The text of cells above, by the row and the column that they reach into.
@@ -89,6 +109,15 @@ impl Grid {
         } else {
             "…"
         };
+        let places = (0..columns * rows).map(|place| {
+            (
+                self.rows.len() + place / columns,
+                row.len() + place % columns,
+            )
+        });
+        self.declared
+            .extend(places.clone().filter(|_| self.is_in_head));
+        self.emphasized.extend(places.filter(|_| self.is_bold));
         for place in 1..columns * rows {
             self.covered.insert(
                 (
@@ -106,6 +135,14 @@ impl Grid {
 
 impl Page<'_> {
     fn write(&mut self, part: &str) {
+        // Two struck pieces become one.
+        let part = match part.strip_prefix("~~") {
+            Some(rest) if self.text.ends_with("~~") => {
+                self.text.truncate(self.text.len() - 2);
+                rest
+            }
+            _ => part,
+        };
         for c in part.chars() {
             if !c.is_whitespace() {
                 self.text.push(c);
@@ -146,9 +183,21 @@ impl Page<'_> {
                     Some(grid) => {
                         grid.open = span;
                         grid.is_labelled |= name == "th";
+                        grid.is_bold = name == "th";
                     }
                     None => {}
                 }
+            }
+            "thead" | "tbody" | "tfoot" | "caption" if self.nested == 0 && self.grid.is_some() => {
+                self.end_text();
+                if let Some(grid) = &mut self.grid {
+                    grid.is_in_head = name == "thead" && start.is_some();
+                    grid.open = (name == "caption" && start.is_some() && grid.rows.is_empty())
+                        .then_some((1, 1));
+                }
+            }
+            "b" | "strong" if self.text.is_empty() => {
+                self.grid.iter_mut().for_each(|grid| grid.is_bold = true)
             }
             "td" | "th" => self.text.push_str(if start.is_some() { "| " } else { " " }),
             "sub" if start.is_some() && self.text.ends_with(char::is_numeric) => {
@@ -156,7 +205,7 @@ impl Page<'_> {
             }
             "sup" if start.is_some() => self.text.push('^'),
             "sup" => self.write(" "),
-            "s" | "del" | "strike" => self.text.push_str("~~"),
+            "label" => self.write(" "),
             name if INLINE.contains(&name) || self.text.is_empty() || self.text.ends_with('\n') => {
             }
             _ => self.text.push('\n'),
@@ -203,9 +252,17 @@ impl Page<'_> {
 
     fn end_table(&mut self) {
         self.end_text();
-        if let Some(Grid { rows, .. }) = self.grid.take() {
+        if let Some(Grid {
+            rows,
+            declared,
+            emphasized,
+            ..
+        }) = self.grid.take()
+        {
             self.outline.table(Table {
                 rows,
+                declared,
+                emphasized,
                 ..Table::default()
             });
         }

@@ -1,28 +1,62 @@
 //! Reads the files of office programs with `anydoc`.
 
-use super::package::{self, SLIDE};
+mod chart;
+mod drawing;
+mod figure;
+mod grid;
+mod legacy;
+mod odf;
+mod order;
+mod package;
+mod part;
+mod runs;
+mod sheet;
+mod slide;
+pub(super) mod visible;
+mod word;
+mod workbook;
+mod xml;
+
 use crate::outline::Outline;
-use crate::table::{NAME_BYTES_MAX, Table};
+use crate::table::Table;
 use anydoc::model::{
     self, Block, CellSlot, Inline, LinkTarget, List, Note, TableKind, inlines_to_plain_text,
 };
 use anydoc::{ConvertError, Format};
 use anyhow::{Result, anyhow};
+use figure::Figures;
+use package::SLIDE;
+use std::collections::VecDeque;
 use std::sync::OnceLock;
+use workbook::Sheet;
 
-pub(super) fn read(bytes: Vec<u8>, by_ending: Format, outline: &mut Outline) -> Result<()> {
+pub(super) fn read(mut bytes: Vec<u8>, by_ending: Format, outline: &mut Outline) -> Result<()> {
     let format = Format::from_bytes(&bytes).unwrap_or(by_ending);
-    if !matches!(format, Format::Docx | Format::Pptx | Format::Excel) || !bytes.starts_with(b"PK") {
-        return convert(&bytes, format, outline);
+    if format == Format::Epub || !bytes.starts_with(b"PK") {
+        legacy::prepare(&mut bytes, format, outline);
+        return convert(&bytes, format, Vec::new(), &mut Figures::default(), outline);
     }
-    let package = package::prepare(bytes, outline)?;
-    convert(&package.bytes, format, outline)?;
+    let mut package = package::prepare(bytes, outline)?;
+    convert(
+        &package.bytes,
+        format,
+        package.sheets,
+        &mut package.figures,
+        outline,
+    )?;
+    package.figures.finish(outline);
     outline.part("header and footer");
     outline.text(&Vec::from_iter(package.margins).join("\n"));
     Ok(())
 }
 
-fn convert(bytes: &[u8], format: Format, outline: &mut Outline) -> Result<()> {
+fn convert(
+    bytes: &[u8],
+    format: Format,
+    sheets: Vec<Sheet>,
+    figures: &mut Figures,
+    outline: &mut Outline,
+) -> Result<()> {
     static SKIPPED: Skipped = Skipped(OnceLock::new());
     log::set_logger(&SKIPPED).map_err(|why| anyhow!("{why}"))?;
     log::set_max_level(log::LevelFilter::Debug);
@@ -36,16 +70,25 @@ fn convert(bytes: &[u8], format: Format, outline: &mut Outline) -> Result<()> {
             "a part of it was not understood ({what:.120}); save it again, or as a PDF"
         ));
     }
-    // In a sheet, the library only guesses the header.
-    let marks_headers = !matches!(format, Format::Excel | Format::Ods);
     Reader {
         outline,
         notes: document.notes,
+        figures,
         slides: 0,
-        marks_headers,
+        sheets: sheets.into(),
     }
     .blocks(&document.blocks);
     Ok(())
+}
+
+/// The words of a heading, without its links and notes.
+fn title(inlines: &[Inline]) -> String {
+    let parts = inlines.iter().map(|inline| match inline {
+        Inline::Text { text, style } if style.strike => format!("~~{text}~~"),
+        Inline::Link { content, .. } => title(content),
+        _ => inlines_to_plain_text(std::slice::from_ref(inline)),
+    });
+    String::from_iter(parts).replace("~~~~", "")
 }
 
 /// The first thing that the library has skipped, which it tells only its log. A process reads a single file.
@@ -69,8 +112,10 @@ struct Reader<'a> {
     outline: &'a mut Outline,
     /// The footnotes that no text has referred to yet.
     notes: Vec<Note>,
+    figures: &'a mut Figures,
     slides: usize,
-    marks_headers: bool,
+    /// The current sheet of a workbook, and those after it.
+    sheets: VecDeque<Sheet>,
 }
 
 impl Reader<'_> {
@@ -78,12 +123,19 @@ impl Reader<'_> {
         for block in blocks {
             match block {
                 Block::Heading { level, content, .. } => {
-                    let source = self.inlines(content) + "\n";
-                    self.outline
-                        .heading(*level, &inlines_to_plain_text(content), &source);
+                    let name = inlines_to_plain_text(content);
+                    let skipped = self
+                        .sheets
+                        .iter()
+                        .take_while(|sheet| sheet.name != name)
+                        .count();
+                    self.sheets.drain(..skipped);
+                    let source = self.inlines(content).trim_start().to_owned() + "\n";
+                    self.outline.heading(*level, &title(content), &source);
                 }
                 Block::Table(table)
-                    if table.kind == TableKind::Layout || table.is_single_cell() =>
+                    if self.sheets.is_empty()
+                        && (table.kind == TableKind::Layout || table.is_single_cell()) =>
                 {
                     for slot in table.grid.iter().flatten() {
                         if let CellSlot::Origin(cell) = slot {
@@ -104,39 +156,12 @@ impl Reader<'_> {
                     text => self.outline.text(&(text + "\n\n")),
                 },
             }
+            self.figures.write(self.outline);
         }
     }
 
     fn table(&mut self, table: &model::Table) -> Table {
-        let mut rows: Vec<Vec<String>> = Vec::new();
-        for slots in &table.grid {
-            let mut row = Vec::new();
-            for slot in slots {
-                row.push(match slot {
-                    CellSlot::Origin(cell) => self.texts(&cell.blocks),
-                    CellSlot::Covered {
-                        origin_row,
-                        origin_col,
-                    } => {
-                        let origin = rows.get(*origin_row).unwrap_or(&row).get(*origin_col);
-                        origin
-                            .filter(|text| text.len() <= NAME_BYTES_MAX)
-                            .map_or("…", String::as_str)
-                            .to_owned()
-                    }
-                });
-            }
-            rows.push(row);
-        }
-        Table {
-            rows,
-            header_rows: if self.marks_headers {
-                table.header_rows
-            } else {
-                0
-            },
-            ..Table::default()
-        }
+        grid::table(table, self.sheets.pop_front(), |blocks| self.texts(blocks))
     }
 
     fn texts(&mut self, blocks: &[Block]) -> String {
@@ -145,7 +170,11 @@ impl Reader<'_> {
 
     fn text(&mut self, block: &Block) -> String {
         match block {
-            Block::Heading { content, .. } | Block::Paragraph(content) => self.inlines(content),
+            _ if grid::mark_of(block).is_some() => String::new(),
+            Block::Heading { content, .. } | Block::Paragraph(content) => {
+                let text = self.inlines(content);
+                self.figures.pass(text)
+            }
             Block::List(list) => self.list(list),
             Block::Table(table) => self.table(table).pieces().join("\n"),
             Block::BlockQuote(blocks) => format!("> {}", self.texts(blocks)),

@@ -1,6 +1,8 @@
 mod formats;
 mod passages;
 mod pdfs;
+mod tables;
+mod visible;
 
 use super::{call, caller, replay_without};
 use crate::cli::desk::Desk;

@@ -160,8 +160,8 @@ fn a_table_in_a_pdf_keeps_its_header_and_heading_on_the_next_page() {
     )]);
 }
 
-/// A package whose first part is the main one. It refers to each other part by the id `rN`.
-fn package(folder: &str, language: &str, parts: &[(&str, &str, &str)]) -> Vec<u8> {
+/// A package whose first part is the main one. Each part refers to each other one by the id `rN`.
+pub(crate) fn package(folder: &str, language: &str, parts: &[(&str, &str, &str)]) -> Vec<u8> {
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
     let mut add = |name: &str, text: String| {
         archive
@@ -182,24 +182,21 @@ fn package(folder: &str, language: &str, parts: &[(&str, &str, &str)]) -> Vec<u8
         "_rels/.rels",
         links(link(0, "officeDocument", &format!("{folder}/{main}"))),
     );
-    add(
-        &format!("{folder}/_rels/{main}.xml.rels"),
-        links(
-            parts
-                .iter()
-                .enumerate()
-                .map(|(id, (name, ..))| link(id, name, name))
-                .collect(),
-        ),
-    );
     for (name, root, xml) in parts {
+        let targets = parts.iter().enumerate();
+        let targets = targets.map(|(id, (name, ..))| link(id, name, name));
+        add(
+            &format!("{folder}/_rels/{name}.xml.rels"),
+            links(targets.collect()),
+        );
+        let tag = root.split(' ').next().unwrap();
         let own = format!("{BASE}/{language}/2006/main");
         let others = format!(
             r#"xmlns:a="{BASE}/drawingml/2006/main" xmlns:r="{BASE}/officeDocument/2006/relationships""#
         );
         add(
             &format!("{folder}/{name}.xml"),
-            format!(r#"<{root} xmlns="{own}" xmlns:w="{own}" {others}>{xml}</{root}>"#),
+            format!(r#"<{root} xmlns="{own}" xmlns:w="{own}" {others}>{xml}</{tag}>"#),
         );
     }
     archive.finish().unwrap().into_inner()

@@ -1,6 +1,6 @@
-//! Spells out what the formatting of a run of text means: hidden text, raised and lowered numbers, and symbols.
+//! Spells out what the formatting of a run of text means: hidden and struck text, raised and lowered numbers, and symbols.
 
-use super::xml::{Edit, attribute, child, escaped};
+use super::xml::{Edit, at, attribute, child, escaped, is_on, value};
 use roxmltree::{Document, Node};
 use std::collections::BTreeMap;
 
@@ -29,25 +29,42 @@ impl<'a> Runs<'a> {
         }
     }
 
-    /// A property of a run, of its style, or of the style of its paragraph.
-    fn property(&self, run: Node<'a, 'a>, name: &str) -> Option<Node<'a, 'a>> {
-        let style = |holder, key| {
-            self.styles
-                .get(attribute(child(holder, key)?, "val")?)
-                .copied()
-        };
-        let own = child(run, "rPr").and_then(|properties| style(properties, "rStyle"));
+    /// A style, and those on which it is based.
+    pub(super) fn styles(&self, id: Option<&'a str>) -> impl Iterator<Item = Node<'a, 'a>> {
+        let style = |id: Option<&str>| self.styles.get(id?).copied();
+        std::iter::successors(style(id), move |node| style(value(*node, "basedOn")))
+            .take(INHERITANCE_MAX)
+    }
+
+    /// A property in a run, in its style, and in the style of its paragraph.
+    fn layers(&self, run: Node<'a, 'a>, name: &str) -> [Option<Node<'a, 'a>>; 3] {
+        let own = child(run, "rPr").and_then(|properties| value(properties, "rStyle"));
         let paragraph = run.ancestors().find(|node| node.has_tag_name("p"));
         let outer =
-            paragraph.and_then(|paragraph| style(paragraph.first_element_child()?, "pStyle"));
-        let inherited = |first| {
-            std::iter::successors(first, |node| style(*node, "basedOn")).take(INHERITANCE_MAX)
-        };
-        [run]
-            .into_iter()
-            .chain(inherited(own))
-            .chain(inherited(outer))
-            .find_map(|holder| child(child(holder, "rPr")?, name))
+            paragraph.and_then(|paragraph| value(paragraph.first_element_child()?, "pStyle"));
+        let find = |holder| at(holder, &["rPr", name]);
+        [
+            find(run),
+            self.styles(own).find_map(find),
+            self.styles(outer).find_map(find),
+        ]
+    }
+
+    fn property(&self, run: Node<'a, 'a>, name: &str) -> Option<Node<'a, 'a>> {
+        self.layers(run, name).into_iter().flatten().next()
+    }
+
+    pub(super) fn has(&self, run: Node<'a, 'a>, switch: &str) -> bool {
+        self.property(run, switch).is_some_and(is_on)
+    }
+
+    pub(super) fn is_struck(&self, run: Node<'a, 'a>) -> bool {
+        let drawn = child(run, "rPr").and_then(|properties| properties.attribute("strike"));
+        // In Word, the single lines of two styles cancel each other.
+        let [direct, own, outer] = self.layers(run, "strike");
+        direct.map_or(own.is_some_and(is_on) != outer.is_some_and(is_on), is_on)
+            || self.has(run, "dstrike")
+            || drawn.is_some_and(|line| line != "noStrike")
     }
 
     /// The mark for a number at the height of this run.
@@ -76,23 +93,27 @@ impl<'a> Runs<'a> {
             "t" if font() == Some("Symbol") => {
                 node.text()?.chars().map(|c| symbol(c.into())).collect()
             }
-            "t" => node.text()?.to_owned(),
+            "t" => {
+                let font = font().unwrap_or_default();
+                node.text()?
+                    .chars()
+                    .map(|c| sign(font, c.into()).unwrap_or(c))
+                    .collect()
+            }
             "sym" if attribute(node, "font") == Some("Symbol") => {
                 symbol(u32::from_str_radix(attribute(node, "char")?, 16).ok()?).to_string()
             }
-            "sym" => match attribute(node, "font").zip(attribute(node, "char"))? {
-                ("Wingdings", "F0FC" | "F0FE") => '✓',
-                ("Wingdings", "F0FB") => '✗',
-                _ => char::REPLACEMENT_CHARACTER,
-            }
+            "sym" => sign(
+                attribute(node, "font")?,
+                u32::from_str_radix(attribute(node, "char")?, 16).ok()?,
+            )
+            .unwrap_or(char::REPLACEMENT_CHARACTER)
             .to_string(),
             "noBreakHyphen" => "-".to_owned(),
             "ruby" => self.plain(child(node, "rubyBase")?),
             _ => return None,
         };
-        if self.property(run, "vanish").is_some_and(|hidden| {
-            matches!(attribute(hidden, "val"), None | Some("1" | "true" | "on"))
-        }) {
+        if self.has(run, "vanish") {
             return Some(String::new());
         }
         if !text.starts_with(|c: char| c.is_numeric() || "-−+".contains(c)) {
@@ -116,7 +137,11 @@ impl<'a> Runs<'a> {
 
     /// The replacement for a child of a run, if it needs one.
     pub(super) fn edit(&self, node: Node<'a, 'a>) -> Option<Edit> {
-        let text = escaped(&self.shown(node).filter(|text| node.text() != Some(text))?);
+        let (run, mut text) = (node.parent()?, self.shown(node)?);
+        if !self.styles.is_empty() && self.is_struck(run) && !Self::new(None).is_struck(run) {
+            text = format!("~~{text}~~");
+        }
+        let text = (node.text() != Some(&text)).then(|| escaped(&text))?;
         Some((
             node.range(),
             format!(
@@ -126,28 +151,31 @@ impl<'a> Runs<'a> {
         ))
     }
 
-    /// Gives a paragraph the level of numbering that its style names, without which section 1.1 may become section 2.
-    pub(super) fn numbering(&self, reference: Node<'a, 'a>) -> Option<Edit> {
-        let style = child(*self.styles.get(attribute(reference, "val")?)?, "pPr")?;
-        let level: u8 = attribute(child(child(style, "numPr")?, "ilvl")?, "val")?
-            .parse()
-            .ok()?;
-        let (space, end) = (reference.tag_name().namespace()?, reference.range().end);
-        let own = format!(r#"<w:numPr xmlns:w="{space}"><w:ilvl w:val="{level}"/></w:numPr>"#);
-        child(reference.parent()?, "numPr")
-            .is_none()
-            .then_some((end..end, own))
-    }
-
     pub(super) fn plain(&self, paragraph: Node<'a, 'a>) -> String {
         let parts = paragraph
             .descendants()
             .filter_map(|node| match node.tag_name().name() {
                 "p" | "tab" | "ptab" | "br" => Some(" ".to_owned()),
+                "t" if node.parent()?.has_tag_name("rPh") => None,
+                "t" if self.is_struck(node.parent()?) => Some(format!("~~{}~~", self.shown(node)?)),
                 _ => self.shown(node),
             });
-        String::from_iter(parts).trim().to_owned()
+        String::from_iter(parts)
+            .replace("~~~~", "")
+            .trim()
+            .to_owned()
     }
+}
+
+/// The ticks and boxes in fonts of signs.
+fn sign(font: &str, code: u32) -> Option<char> {
+    Some(match (font, code.checked_sub(PRIVATE).unwrap_or(code)) {
+        ("Wingdings", 0xfc | 0xfe) | ("Wingdings 2", 0x50 | 0x52) => '✓',
+        ("Wingdings", 0xfb) | ("Wingdings 2", 0x4f) => '✗',
+        ("Wingdings", 0x78 | 0xfd) | ("Wingdings 2", 0x51 | 0x53 | 0x54) => '☒',
+        ("Wingdings", 0x6f..=0x72 | 0xa8) | ("Wingdings 2", 0x2a | 0xa3) => '☐',
+        _ => return None,
+    })
 }
 
 fn symbol(code: u32) -> char {

@@ -1,12 +1,17 @@
-//! Prepares a `.docx`, `.pptx` or `.xlsx` for `anydoc`, whose model lacks some things that change what a text says. They are written
+//! Prepares an office file in a ZIP archive for `anydoc`, whose model lacks some things that change what a text says. They are written
 //! into the text itself. Otherwise ten to the sixth would become 106, and a slide would get the title of the one before it.
 
+use super::figure::Figures;
+use super::grid;
+use super::part::Parts;
 use super::runs::Runs;
 use super::sheet::{self, Dates};
-use super::xml::{Edit, parse};
+use super::visible;
+use super::workbook::{self, Sheet};
+use super::xml::parse;
 use crate::outline::Outline;
 use anyhow::{Context as _, Result, ensure};
-use roxmltree::{Document, Node};
+use roxmltree::Document;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Cursor, Read as _, Write as _};
 use zip::write::SimpleFileOptions;
@@ -22,10 +27,13 @@ pub(super) struct Package {
     pub(super) bytes: Vec<u8>,
     /// The lines in the headers and footers of pages.
     pub(super) margins: BTreeSet<String>,
+    pub(super) sheets: Vec<Sheet>,
+    pub(super) figures: Figures,
 }
 
 pub(super) fn prepare(bytes: Vec<u8>, outline: &mut Outline) -> Result<Package> {
-    let parts = unpack(bytes)?;
+    let mut parts = unpack(bytes)?;
+    let figures = visible::rewrite(&mut parts, outline);
     let [styles, workbook] =
         ["xl/styles.xml", "xl/workbook.xml"].map(|name| parse(parts.get(name)?));
     let dates = styles
@@ -47,13 +55,18 @@ pub(super) fn prepare(bytes: Vec<u8>, outline: &mut Outline) -> Result<Package> 
                 node.document().root_element().tag_name().name(),
                 node.tag_name().name(),
             ) {
-                ("hdr" | "ftr", "p") => {
+                ("hdr" | "ftr", "p")
+                    if !node
+                        .ancestors()
+                        .any(|outer| outer.has_tag_name("txbxContent")) =>
+                {
                     margins.insert(runs.plain(node));
                     None
                 }
-                ("chartSpace", "pt") => sheet::point(node),
-                ("document", "pStyle") => runs.numbering(node),
-                ("sld", "spTree") => slide(node),
+                // `Runs` marks what a style strikes, which the library omits in headings.
+                ("styles", "strike" | "dstrike") => Some((node.range(), String::new())),
+                ("document" | "sld", "p") => grid::mark(node, styles.as_ref()),
+                ("worksheet", "sheetData") => workbook::anchor(node),
                 _ if node.parent().is_some_and(|parent| parent.has_tag_name("r")) => {
                     runs.edit(node)
                 }
@@ -73,18 +86,23 @@ pub(super) fn prepare(bytes: Vec<u8>, outline: &mut Outline) -> Result<Package> 
     margins.retain(|line| line.contains(char::is_alphabetic));
     Ok(Package {
         bytes: archive.finish()?.into_inner(),
+        sheets: workbook::sheets(&parts, outline),
         margins,
+        figures,
     })
 }
 
 /// The parts by their names. Pictures and films are left empty.
-fn unpack(bytes: Vec<u8>) -> Result<BTreeMap<String, Vec<u8>>> {
+pub(super) fn unpack(bytes: Vec<u8>) -> Result<Parts> {
     let mut archive = ZipArchive::new(Cursor::new(bytes)).context(DAMAGED)?;
     let (mut parts, mut room) = (BTreeMap::new(), UNPACKED_BYTES_MAX);
     for index in 0..archive.len() {
         let part = archive.by_index(index).context(DAMAGED)?;
         let (name, mut bytes) = (part.name().to_owned(), Vec::new());
-        if !name.contains("/media/") {
+        if !(name.contains("/media/")
+            || name.starts_with("Pictures/")
+            || name.starts_with("Media/"))
+        {
             ensure!(part.size() < room, TOO_LARGE);
             room -= part.take(room).read_to_end(&mut bytes).context(DAMAGED)? as u64;
             ensure!(room > 0, TOO_LARGE);
@@ -92,16 +110,4 @@ fn unpack(bytes: Vec<u8>) -> Result<BTreeMap<String, Vec<u8>>> {
         parts.insert(name, bytes);
     }
     Ok(parts)
-}
-
-fn slide(shapes: Node<'_, '_>) -> Option<Edit> {
-    let start = shapes.first_child()?.range().start;
-    let base = "http://schemas.openxmlformats.org";
-    let paragraph = format!(
-        r#"<p xmlns="{base}/drawingml/2006/main"><pPr><buNone/></pPr><r><t>{SLIDE}</t></r></p>"#
-    );
-    Some((
-        start..start,
-        format!(r#"<sp xmlns="{base}/presentationml/2006/main"><txBody>{paragraph}</txBody></sp>"#),
-    ))
 }

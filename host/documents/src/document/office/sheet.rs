@@ -1,13 +1,16 @@
 //! Edits the XML of a workbook, so that each cell is read as the sheet shows it. Also names what the sheet does not show.
 
-use super::xml::{Edit, child, escaped};
+use super::xml::{Edit, escaped};
 use crate::outline::Outline;
+use crate::table::NOT_CALCULATED;
 use roxmltree::{Document, Node};
 use ssfmt::ast::{DatePart, FormatPart};
 use ssfmt::{DateSystem, FormatOptions, NumberFormat};
 use std::collections::BTreeMap;
 
-const ISO_DATE: &str = "yyyy-mm-dd";
+pub(super) const NO_RESULTS: &str =
+    "some formulas have no saved result; open the file and save it again";
+pub(super) const ISO_DATE: &str = "yyyy-mm-dd";
 
 /// The formats of dates and times, all of which `anydoc` would replace by ISO 8601.
 #[derive(Default)]
@@ -16,7 +19,7 @@ pub(super) struct Dates {
     options: FormatOptions,
 }
 
-fn is_set(node: Node<'_, '_>, name: &str) -> bool {
+pub(super) fn is_set(node: Node<'_, '_>, name: &str) -> bool {
     matches!(node.attribute(name), Some("1" | "true"))
 }
 
@@ -109,10 +112,8 @@ pub(super) fn edit(node: Node<'_, '_>, dates: &Dates, outline: &mut Outline) -> 
             let text = match inner("v").and_then(|value| value.text()) {
                 Some(value) => escaped(&dates.shown(node, value)?),
                 None if inner("f").is_some() && node.attribute("t") != Some("str") => {
-                    outline.lose(
-                        "some formulas have no saved result; open the file and save it again",
-                    );
-                    "(not calculated)".to_owned()
+                    outline.lose(NO_RESULTS);
+                    NOT_CALCULATED.to_owned()
                 }
                 None => return None,
             };
@@ -153,34 +154,8 @@ pub(super) fn edit(node: Node<'_, '_>, dates: &Dates, outline: &mut Outline) -> 
     None
 }
 
-/// A point of a chart in its format. The empty points before it are spelled out, because `anydoc` ignores the positions.
-pub(super) fn point(node: Node<'_, '_>) -> Option<Edit> {
-    const GAP_MAX: usize = 10_000;
-    let index = |point: Node<'_, '_>| point.attribute("idx")?.parse::<usize>().ok();
-    let expected = node
-        .prev_sibling_element()
-        .and_then(index)
-        .map_or(0, |before| before.saturating_add(1));
-    let value = child(node, "v")?.text().unwrap_or_default();
-    let code = node
-        .parent()?
-        .first_element_child()
-        .filter(|first| first.has_tag_name("formatCode"))
-        .and_then(|code| code.text());
-    let shown = code
-        .filter(|code| *code != "General")
-        .and_then(|code| ssfmt::format_default(value.parse().ok()?, &portable(code)).ok());
-    let space = node.tag_name().namespace()?;
-    let point = |text: &str| format!(r#"<pt xmlns="{space}"><v>{}</v></pt>"#, escaped(text));
-    let gap = point("").repeat(index(node)?.saturating_sub(expected).min(GAP_MAX));
-    Some((
-        node.range(),
-        gap + &point(shown.as_deref().unwrap_or(value)),
-    ))
-}
-
 /// The same format for plain text, and for parsers that are stricter than Excel.
-fn portable(code: &str) -> String {
+pub(super) fn portable(code: &str) -> String {
     let (mut strict, mut symbols, mut closer) = (String::new(), String::new(), None);
     let mut rest = code.chars();
     while let Some(c) = rest.next() {

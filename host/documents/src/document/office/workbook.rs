@@ -1,0 +1,392 @@
+//! Reads what `anydoc` drops from the sheets of an `.xlsx`: declared tables, emphasis, struck text, and whether a formula was calculated.
+
+use super::grid::ANCHOR;
+use super::part::{Part, Parts};
+use super::sheet::is_set;
+use super::xml::{Edit, child, parse};
+use crate::outline::Outline;
+use crate::table::{Area, Table};
+use roxmltree::{Document, Node};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+const COLUMNS_MAX: usize = 16_384;
+
+/// A row and a column, counted from 0.
+type Place = (usize, usize);
+
+#[derive(Default)]
+pub(super) struct Sheet {
+    pub(super) name: String,
+    hidden: Hidden,
+    tables: Vec<Area>,
+    headers: Vec<Area>,
+    /// The rows that stay in view, or are printed on each page. The last one is often a header.
+    fixed_rows: usize,
+    emphasized: BTreeSet<Place>,
+    /// The struck cells, each with its marked text if it consists of runs.
+    struck: BTreeMap<Place, Option<String>>,
+    /// The formulas with the result 0, which programs that cannot calculate write for all of them.
+    zeros: Vec<Place>,
+    has_results: bool,
+    asks_for_calculation: bool,
+}
+
+#[derive(Default)]
+struct Hidden {
+    rows: BTreeSet<usize>,
+    columns: BTreeSet<usize>,
+}
+
+#[derive(Default, Clone, Copy)]
+struct Style {
+    is_emphasized: bool,
+    is_struck: bool,
+}
+
+fn all<'a, 'b>(node: Node<'a, 'b>, list: &str) -> impl Iterator<Item = Node<'a, 'b>> + use<'a, 'b> {
+    child(node, list)
+        .into_iter()
+        .flat_map(|list| list.children())
+        .filter(Node::is_element)
+}
+
+fn number(node: Node<'_, '_>, name: &str) -> Option<usize> {
+    node.attribute(name)?
+        .parse::<u32>()
+        .ok()
+        .map(|number| number as usize)
+}
+
+fn is_on(font: Node<'_, '_>, name: &str) -> bool {
+    child(font, name).is_some_and(|flag| !matches!(flag.attribute("val"), Some("0" | "false")))
+}
+
+/// Parses a reference such as `B7`.
+pub(super) fn place(text: &str) -> Option<Place> {
+    let (letters, digits) = text.split_at(
+        text.find(|c: char| !c.is_ascii_uppercase())
+            .filter(|count| *count < 4)?,
+    );
+    let column = letters
+        .bytes()
+        .fold(0, |sum, letter| sum * 26 + usize::from(letter - b'@'));
+    (digits.parse::<u32>().ok()? as usize)
+        .checked_sub(1)
+        .zip(column.checked_sub(1))
+}
+
+fn area(node: Node<'_, '_>) -> Option<Area> {
+    let text = node.attribute("ref")?.replace('$', "");
+    let (first, last) = text.split_once(':').unwrap_or((&text, &text));
+    let ((top, left), (bottom, right)) = place(first).zip(place(last))?;
+    Some(Area {
+        rows: top..bottom + 1,
+        columns: left..right + 1,
+    })
+}
+
+/// Numbers rows or cells. One without a reference follows the one before it.
+fn numbered<'a, 'b>(
+    nodes: impl Iterator<Item = Node<'a, 'b>>,
+    own: fn(Node<'a, 'b>) -> Option<usize>,
+) -> impl Iterator<Item = (usize, Node<'a, 'b>)> {
+    nodes.scan(0, move |next, node| {
+        *next = own(node).unwrap_or(*next) + 1;
+        Some((*next - 1, node))
+    })
+}
+
+fn rows<'a, 'b>(sheet: Node<'a, 'b>) -> impl Iterator<Item = (usize, Node<'a, 'b>)> {
+    numbered(all(sheet, "sheetData"), |row| {
+        number(row, "r")?.checked_sub(1)
+    })
+}
+
+/// The name of the part to which `node` in the part `from` refers.
+fn target(parts: &Parts, from: &str, node: Node<'_, '_>) -> Option<String> {
+    Some(Part::new(parts, from)?.linked(node, "id")?.name.to_owned())
+}
+
+fn styles(root: Node<'_, '_>) -> Vec<Style> {
+    let [fonts, fills] = ["fonts", "fills"].map(|list| Vec::from_iter(all(root, list)));
+    let is_white = |colour: Node<'_, '_>| {
+        colour
+            .attribute("rgb")
+            .is_some_and(|rgb| rgb.ends_with("FFFFFF"))
+            || matches!(number(colour, "indexed"), Some(1 | 9 | 64 | 65))
+            || number(colour, "theme") == Some(0) && !colour.has_attribute("tint")
+    };
+    let style = |style| {
+        let font = number(style, "fontId").and_then(|id| fonts.get(id).copied());
+        let fill = number(style, "fillId")
+            .and_then(|id| child(child(*fills.get(id)?, "patternFill")?, "fgColor"));
+        Style {
+            is_emphasized: font.is_some_and(|font| is_on(font, "b"))
+                || fill.is_some_and(|colour| !is_white(colour)),
+            is_struck: font.is_some_and(|font| is_on(font, "strike")),
+        }
+    };
+    all(root, "cellXfs").map(style).collect()
+}
+
+/// The visible sheets, if the package is a workbook.
+pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
+    const BOOK: &str = "xl/workbook.xml";
+    let documents =
+        [BOOK, "xl/styles.xml", "xl/sharedStrings.xml"].map(|name| parse(parts.get(name)?));
+    let [Some(book), formats, strings] = documents
+        .each_ref()
+        .map(|part| part.as_ref().map(Document::root_element))
+    else {
+        return Vec::new();
+    };
+    let styles = formats.map(styles).unwrap_or_default();
+    let conditional = Vec::from_iter(formats.into_iter().flat_map(|root| all(root, "dxfs")));
+    let strings = Vec::from_iter(
+        strings
+            .iter()
+            .flat_map(Node::children)
+            .filter(Node::is_element),
+    );
+    let read = |(position, entry): (usize, Node<'_, '_>)| {
+        let part = target(parts, BOOK, entry)
+            .filter(|_| matches!(entry.attribute("state"), None | Some("visible")))?;
+        let document = parse(parts.get(&part)?)?;
+        let root = document.root_element();
+        let mut sheet = Sheet {
+            name: entry.attribute("name")?.to_owned(),
+            hidden: Hidden::of(root),
+            ..Sheet::default()
+        };
+        sheet.read_cells(root, &styles, &strings);
+        for link in all(root, "tableParts") {
+            if let Some(table) =
+                target(parts, &part, link).and_then(|name| parse(parts.get(&name)?))
+            {
+                sheet.declare(table.root_element());
+            }
+        }
+        let printed = all(book, "definedNames").find(|name| {
+            name.attribute("name") == Some("_xlnm.Print_Titles")
+                && number(*name, "localSheetId") == Some(position)
+        });
+        let frozen =
+            all(root, "sheetViews").find_map(|view| number(child(view, "pane")?, "ySplit"));
+        sheet.fixed_rows = printed
+            .and_then(|name| name.text()?.rsplit('$').next()?.parse().ok())
+            .or(frozen)
+            .unwrap_or_default();
+        child(root, "autoFilter")
+            .into_iter()
+            .for_each(|filter| sheet.declare(filter));
+        sheet.asks_for_calculation = [child(book, "calcPr"), child(root, "sheetCalcPr")]
+            .into_iter()
+            .flatten()
+            .any(|node| is_set(node, "fullCalcOnLoad"));
+        let rules = root
+            .children()
+            .filter(|node| node.has_tag_name("conditionalFormatting"))
+            .flat_map(|rules| rules.children());
+        if rules
+            .filter_map(|rule| child(*conditional.get(number(rule, "dxfId")?)?, "font"))
+            .any(|font| is_on(font, "strike"))
+        {
+            outline.lose("cells that a conditional format strikes through are not marked");
+        }
+        Some(sheet)
+    };
+    let mut sheets = Vec::from_iter(all(book, "sheets").enumerate().filter_map(read));
+    // Spreadsheet programs name their version.
+    let is_calculated =
+        child(book, "fileVersion").is_some() || sheets.iter().any(|sheet| sheet.has_results);
+    for sheet in &mut sheets {
+        if is_calculated && !sheet.asks_for_calculation {
+            sheet.zeros.clear();
+        } else if !sheet.zeros.is_empty() {
+            outline.lose(super::sheet::NO_RESULTS);
+        }
+    }
+    sheets
+}
+
+impl Hidden {
+    fn of(sheet: Node<'_, '_>) -> Self {
+        let columns = all(sheet, "cols").filter(|columns| is_set(*columns, "hidden"));
+        let range = |columns| {
+            Some(number(columns, "min")?.checked_sub(1)?..number(columns, "max")?.min(COLUMNS_MAX))
+        };
+        Self {
+            rows: rows(sheet)
+                .filter(|(_, row)| is_set(*row, "hidden"))
+                .map(|(row, _)| row)
+                .collect(),
+            columns: columns.filter_map(range).flatten().collect(),
+        }
+    }
+}
+
+fn visible(hidden: &BTreeSet<usize>) -> impl Iterator<Item = usize> {
+    (0..).filter(|index| !hidden.contains(index))
+}
+
+/// Writes [`ANCHOR`] before the first cell of a sheet's data. A real text in its place replaces it.
+pub(super) fn anchor(data: Node<'_, '_>) -> Option<Edit> {
+    let hidden = Hidden::of(data.parent()?);
+    let (row, column) = visible(&hidden.rows)
+        .next()
+        .zip(visible(&hidden.columns).next())?;
+    data.descendants()
+        .find(|node| node.has_tag_name("v") || node.has_tag_name("is"))?;
+    let steps = std::iter::successors(Some(column), |rest| (rest / 26).checked_sub(1));
+    let letters = steps.fold(String::new(), |end, step| {
+        format!("{}{end}", char::from(b'A' + (step % 26) as u8))
+    });
+    let (space, first) = (data.tag_name().namespace()?, data.first_element_child()?);
+    let anchor = format!(
+        r#"<row xmlns="{space}"><c r="{letters}{}" t="str"><v>{ANCHOR}</v></c></row>"#,
+        row + 1
+    );
+    // The first row must not count on from the new one.
+    let start = first.range().start;
+    let tag = data
+        .document()
+        .input_text()
+        .get(start..)?
+        .split_inclusive("row")
+        .next()?;
+    let own = if first.has_attribute("r") {
+        ""
+    } else {
+        r#" r="1""#
+    };
+    Some((start..start + tag.len(), anchor + tag + own))
+}
+
+/// The text of runs with marks, if one is struck. A run without properties uses the font of its cell.
+fn struck_runs(text: Node<'_, '_>, style: Style) -> Option<String> {
+    let runs = text.children().filter(|run| run.has_tag_name("r"));
+    let is_struck = |run| child(run, "rPr").map_or(style.is_struck, |font| is_on(font, "strike"));
+    let marked = runs.clone().filter_map(|run| {
+        let mark = if is_struck(run) { "~~" } else { "" };
+        let is_raised = run
+            .descendants()
+            .any(|node| node.attribute("val") == Some("superscript"));
+        Some(
+            [
+                mark,
+                if is_raised { "^" } else { "" },
+                child(run, "t")?.text()?,
+                mark,
+            ]
+            .concat(),
+        )
+    });
+    runs.clone()
+        .any(is_struck)
+        .then(|| String::from_iter(marked).replace("~~~~", ""))
+}
+
+impl Sheet {
+    fn read_cells(&mut self, root: Node<'_, '_>, styles: &[Style], strings: &[Node<'_, '_>]) {
+        let mut arrays: Vec<Area> = Vec::new();
+        for (row, cells) in rows(root) {
+            arrays.retain(|array| row < array.rows.end);
+            let cells = cells.children().filter(Node::is_element);
+            for (column, cell) in numbered(cells, |cell| Some(place(cell.attribute("r")?)?.1)) {
+                let style = styles
+                    .get(number(cell, "s").unwrap_or_default())
+                    .copied()
+                    .unwrap_or_default();
+                let (value, formula) = (
+                    child(cell, "v").and_then(|value| value.text()),
+                    child(cell, "f"),
+                );
+                let shared = value
+                    .filter(|_| cell.attribute("t") == Some("s"))
+                    .and_then(|id| strings.get(id.parse::<usize>().ok()?));
+                let runs = shared
+                    .copied()
+                    .or_else(|| child(cell, "is"))
+                    .filter(|text| child(*text, "r").is_some());
+                let struck = runs.map_or(style.is_struck.then_some(None), |runs| {
+                    struck_runs(runs, style).map(Some)
+                });
+                self.struck.extend(struck.map(|text| ((row, column), text)));
+                self.emphasized
+                    .extend((style.is_emphasized && cell.has_children()).then_some((row, column)));
+                arrays.extend(
+                    formula
+                        .filter(|formula| formula.attribute("t") == Some("array"))
+                        .and_then(area),
+                );
+                if formula.is_some() || arrays.iter().any(|array| array.columns.contains(&column)) {
+                    match value {
+                        Some("0" | "0.0") if shared.is_none() => self.zeros.push((row, column)),
+                        _ => self.has_results |= value.is_some(),
+                    }
+                }
+            }
+        }
+    }
+
+    /// Notes a table or a filter. People append rows below a filter, so only its header counts.
+    fn declare(&mut self, node: Node<'_, '_>) {
+        let Some(area) = area(node) else { return };
+        if number(node, "headerRowCount") != Some(0) {
+            self.headers.push(Area {
+                rows: area.rows.start..area.rows.start + 1,
+                ..area.clone()
+            });
+        }
+        self.tables
+            .extend(node.has_tag_name("table").then_some(area));
+    }
+
+    /// Completes the library's grid of the visible cells.
+    pub(super) fn complete(self, table: &mut Table) {
+        let rows = Vec::from_iter(visible(&self.hidden.rows).take(table.rows.len()));
+        let width = table.rows.iter().map(Vec::len).max().unwrap_or_default();
+        let columns = Vec::from_iter(visible(&self.hidden.columns).take(width));
+        for (line, (&row, cells)) in rows.iter().zip(&mut table.rows).enumerate() {
+            for (position, (&column, text)) in columns
+                .iter()
+                .zip(cells)
+                .enumerate()
+                .filter(|(_, (_, text))| !text.is_empty())
+            {
+                let place = (row, column);
+                match self.struck.get(&place) {
+                    _ if self.zeros.binary_search(&place).is_ok() => {
+                        *text = crate::table::NOT_CALCULATED.to_owned()
+                    }
+                    Some(runs) => {
+                        *text = runs
+                            .clone()
+                            .unwrap_or_else(|| format!("~~{}~~", text.trim()))
+                    }
+                    None => {}
+                }
+                if self
+                    .headers
+                    .iter()
+                    .any(|area| area.rows.contains(&row) && area.columns.contains(&column))
+                {
+                    table.declared.insert((line, position));
+                }
+                if self.emphasized.contains(&place) || row + 1 == self.fixed_rows {
+                    table.emphasized.insert((line, position));
+                }
+            }
+        }
+        let shown = |all: &[usize], range: Range<usize>| {
+            all.partition_point(|index| *index < range.start)
+                ..all.partition_point(|index| *index < range.end)
+        };
+        table.areas.extend(self.tables.into_iter().map(|area| Area {
+            rows: shown(&rows, area.rows),
+            columns: shown(&columns, area.columns),
+        }));
+        table.numbers = rows.iter().map(|row| row + 1).collect();
+    }
+}
