@@ -11,7 +11,9 @@ mod program;
 
 pub use attended::{Attendant, HOME, Inside, WORKSPACE};
 pub use cell::{Arrival, BUBBLEWRAP_CURE, Cell, Layout, Life, Method, RUNNER, Usage};
-pub use confine::{Cells, Confinement, Network, check_addresses, environment, method, run_cell};
+pub use confine::{
+    Cells, Confinement, Network, check_addresses, confine_to_pipes, environment, method, run_cell,
+};
 pub use credentials::conceal;
 pub use installed::{installed, private_folder, unpack};
 pub use own_folders::OwnFolders;

@@ -38,7 +38,7 @@ const X32: i64 = 0x4000_0000;
 /// The numbers that only this second set has.
 const ONLY_X32: std::ops::Range<i64> = 512..548;
 
-/// A call without rules is always refused.
+/// A call without rules always matches.
 type Rules = BTreeMap<i64, Vec<SeccompRule>>;
 
 /// For a program in the host's network. It gets no local sockets, because those of Docker or D-Bus would run anything.
@@ -102,6 +102,58 @@ pub(super) fn without_processes() -> Result<[BpfProgram; 2], Failure> {
     ])
 }
 
+/// For a parser. Unlike the other filters, this one lists what is allowed.
+pub(super) fn only_pipes() -> Result<BpfProgram, Failure> {
+    let computing = always([
+        libc::SYS_brk,
+        libc::SYS_clock_gettime,
+        libc::SYS_exit,
+        libc::SYS_exit_group,
+        libc::SYS_futex,
+        libc::SYS_getrandom,
+        libc::SYS_gettimeofday,
+        libc::SYS_madvise,
+        libc::SYS_mprotect,
+        libc::SYS_mremap,
+        libc::SYS_munmap,
+        libc::SYS_restart_syscall,
+        libc::SYS_rt_sigaction,
+        libc::SYS_rt_sigprocmask,
+        libc::SYS_rt_sigreturn,
+        libc::SYS_sched_yield,
+        libc::SYS_sigaltstack,
+        // A thread of the allocator may still be starting.
+        libc::SYS_rseq,
+        libc::SYS_set_robust_list,
+    ]);
+    let anonymous = SeccompCmpOp::MaskedEq(libc::MAP_ANONYMOUS.unsigned_abs().into());
+    let mut rules: Rules = computing.collect();
+    for (call, only) in [
+        (
+            libc::SYS_read,
+            condition(0, SeccompCmpOp::Eq, libc::STDIN_FILENO)?,
+        ),
+        (
+            libc::SYS_write,
+            condition(0, SeccompCmpOp::Eq, libc::STDOUT_FILENO)?,
+        ),
+        (
+            libc::SYS_mmap,
+            condition(3, anonymous, libc::MAP_ANONYMOUS)?,
+        ),
+    ] {
+        rules.insert(call, vec![SeccompRule::new(vec![only])?]);
+    }
+    let refusal = SeccompAction::Errno(libc::EPERM.unsigned_abs());
+    Ok(SeccompFilter::new(
+        rules,
+        refusal,
+        SeccompAction::Allow,
+        std::env::consts::ARCH.try_into()?,
+    )?
+    .try_into()?)
+}
+
 fn always(calls: impl IntoIterator<Item = i64>) -> impl Iterator<Item = (i64, Vec<SeccompRule>)> {
     calls.into_iter().map(|number| (number, Vec::new()))
 }
@@ -139,4 +191,30 @@ fn refusing(mut rules: Rules, error: i32) -> Result<BpfProgram, Failure> {
         std::env::consts::ARCH.try_into()?,
     )?
     .try_into()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+    use std::io::Read as _;
+
+    #[test]
+    fn a_parser_gets_no_file_socket_or_process() {
+        let path = std::env::current_exe().unwrap();
+        let mut inherited = File::open(&path).unwrap();
+        let confined = || {
+            seccompiler::apply_filter(&super::only_pipes().unwrap()).unwrap();
+            [
+                File::open(&path).err(),
+                inherited.read_exact(&mut [0]).err(),
+                std::net::TcpListener::bind("127.0.0.1:0").err(),
+                std::process::Command::new("true").status().err(),
+            ]
+        };
+        let errors = std::thread::scope(|scope| scope.spawn(confined).join().unwrap());
+        assert_eq!(
+            errors.map(|error| error?.raw_os_error()),
+            [Some(libc::EPERM); 4]
+        );
+    }
 }

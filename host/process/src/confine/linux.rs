@@ -203,6 +203,16 @@ impl Confinement {
     }
 }
 
+/// From now on, this process can only compute, read its standard input, and write its standard output. This needs no Landlock.
+///
+/// # Errors
+/// The kernel lacks seccomp.
+pub fn confine_to_pipes() -> Result<(), String> {
+    filter::only_pipes()
+        .and_then(|calls| Ok(seccompiler::apply_filter_all_threads(&calls)?))
+        .map_err(|why| format!("the host's kernel cannot confine a process with seccomp ({why})"))
+}
+
 /// Limits the memory of a process, and of each process that it starts from now on.
 pub(crate) fn limit_memory(process: Pid, bytes: u64) -> std::io::Result<()> {
     let limit = Rlimit {

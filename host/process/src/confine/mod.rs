@@ -10,10 +10,10 @@ mod native;
 #[cfg(target_os = "linux")]
 mod needs;
 
-pub use native::Confinement;
 #[cfg(not(target_os = "linux"))]
 pub use native::{Cells, check_addresses, environment, method, run_cell};
 pub(crate) use native::{Confined, limit_memory};
+pub use native::{Confinement, confine_to_pipes};
 #[cfg(target_os = "linux")]
 pub use {
     cells::{Cells, check_addresses, method, run_cell},

@@ -69,6 +69,10 @@ impl Cells {
     }
 }
 
+pub fn confine_to_pipes() -> Result<(), String> {
+    Err(UNAVAILABLE.to_owned())
+}
+
 pub fn method() -> Result<Method, String> {
     Err(UNAVAILABLE.to_owned())
 }
