@@ -1,7 +1,7 @@
 //! Turns a file into passages, with a reader for each format.
 
 mod csv;
-mod encoding;
+pub(crate) mod encoding;
 mod html;
 mod markdown;
 mod office;
@@ -20,7 +20,7 @@ const FILE_MIB_MAX: u64 = 128;
 const HARMLESS_BYTES_MAX: u64 = 16 << 10;
 
 #[derive(Debug, Clone, Copy)]
-enum Kind {
+pub(crate) enum Kind {
     Text,
     Markdown,
     Html,
@@ -31,7 +31,7 @@ enum Kind {
 }
 
 impl Kind {
-    fn of(ending: &str) -> Result<Self> {
+    pub(crate) fn of(ending: &str) -> Result<Self> {
         Ok(match ending {
             "txt" | "text" | "rst" | "adoc" => Self::Text,
             "md" | "markdown" | "mdx" => Self::Markdown,
@@ -42,7 +42,7 @@ impl Kind {
         })
     }
 
-    fn read(self, file: impl Read) -> Result<Document> {
+    pub(crate) fn read(self, file: impl Read) -> Result<Document> {
         let (mut bytes, mut outline) = (Vec::new(), Outline::default());
         file.take(FILE_MIB_MAX << 20).read_to_end(&mut bytes)?;
         let into = &mut outline;
@@ -59,7 +59,10 @@ impl Kind {
 }
 
 /// Reads a file, if necessary in a process of `program`.
-pub(crate) fn read(name: &str, file: File, program: &Path) -> Result<Document> {
+///
+/// # Errors
+/// Why nothing of it can be read.
+pub fn read(name: &str, file: File, program: &Path) -> Result<Document> {
     let size = file.metadata()?.len();
     ensure!(
         size <= FILE_MIB_MAX << 20,
@@ -75,6 +78,22 @@ pub(crate) fn read(name: &str, file: File, program: &Path) -> Result<Document> {
         kind @ (Kind::Text | Kind::Markdown) if size <= HARMLESS_BYTES_MAX => {
             kind.read(file.take(size))
         }
-        _ => process::read(program, &ending, file),
+        _ => LIMITS.read(program, &["read-document", &ending], file),
     }
+}
+
+const LIMITS: process::Limits = process::Limits {
+    processor_seconds: 60,
+    seconds: 600,
+    memory_bytes: 2 << 30,
+    output_bytes: 256 << 20,
+    needs_confinement: false,
+};
+
+/// Confines this process, and prints the passages of the file on its standard input.
+///
+/// # Errors
+/// The limits cannot be set, or the output is closed.
+pub fn serve(ending: &str) -> std::io::Result<()> {
+    LIMITS.serve(|input| Kind::of(ending)?.read(input))
 }

@@ -1,9 +1,12 @@
 //! Creates a capability that exports `manes:tools/toolbox` for each `[documents.NAME]`.
 
+use crate::attachment;
 use crate::folder::{Folder, Omission};
 use crate::index::{Index, SharedIndex};
 use crate::tool::{SearchTool, TOOL, warning};
 use anyhow::{Context as _, Result, ensure};
+use manes_engine::content::attached::Reading;
+use manes_engine::content::pictures::Picture;
 use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{BoxFuture, NativeCapability, ProviderFactory};
 use manes_engine::providers::tool_source::{reading_tools, tool_server};
@@ -22,7 +25,8 @@ use std::sync::Arc;
 pub struct DocumentsFactory {
     /// `MANES_HOME`, which has the indexes.
     pub home: Option<PathBuf>,
-    /// A program that calls [`serve_reader`](crate::serve_reader) if its first argument is `read-document`.
+    /// A program that calls [`serve_reader`](crate::serve_reader) if its first argument is `read-document`, and
+    /// [`serve_attachment_reader`](crate::serve_attachment_reader) if it is `read-attachment`.
     pub program: PathBuf,
 }
 
@@ -113,6 +117,16 @@ fn warn_of_budgets(manifest: &Manifest, name: &str, model: &str) {
 }
 
 impl NativeCapabilities for DocumentsFactory {
+    fn read_attachment<'a>(
+        &'a self,
+        file: &'a Picture,
+    ) -> Option<BoxFuture<'a, Result<Option<Reading>, String>>> {
+        let read = attachment::read(&self.program, file);
+        Some(Box::pin(async {
+            read.await.map_err(|why| why.to_string())
+        }))
+    }
+
     fn create<'a>(
         &'a self,
         manifest: &'a Manifest,

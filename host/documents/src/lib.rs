@@ -5,6 +5,7 @@
 //! | `factory` | creates a capability for each section |
 //! | `tool` | answers a search |
 //! | `folder` | lists and opens the files |
+//! | `attachment` | reads a file of a chat, within smaller limits |
 //! | `document` | reads a file, with a module for each format |
 //! | `outline`, `table` | cut what was read into passages |
 //! | `index` | keeps the passages in SQLite |
@@ -14,6 +15,7 @@
 //!
 //! Invariant: each file of a folder is in the index, or has an [`Omission`] that says why not.
 
+mod attachment;
 mod document;
 mod factory;
 mod folder;
@@ -22,7 +24,9 @@ mod outline;
 mod table;
 mod tool;
 
-pub use document::process::serve as serve_reader;
+pub use attachment::{read as read_attachment, serve as serve_attachment_reader};
+pub use document::{read, serve as serve_reader};
 pub use factory::DocumentsFactory;
 pub use folder::Omission;
+pub use outline::{Document, Passage};
 pub use tool::{TOOL, description, parameters};

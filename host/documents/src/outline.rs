@@ -8,13 +8,24 @@ use std::collections::BTreeSet;
 
 const HEADING_CHARS_MAX: usize = 100;
 
+/// A piece of a file that stands by itself.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Passage {
+pub struct Passage {
     /// The page or the slide, or else the nearest heading.
-    pub(crate) section: String,
+    pub section: String,
     /// All headings above the text, the highest first.
-    pub(crate) headings: Vec<String>,
-    pub(crate) text: String,
+    pub headings: Vec<String>,
+    pub text: String,
+}
+
+impl From<String> for Passage {
+    fn from(text: String) -> Self {
+        Self {
+            section: String::new(),
+            headings: Vec::new(),
+            text,
+        }
+    }
 }
 
 impl Passage {
@@ -24,6 +35,15 @@ impl Passage {
             None => self.section.clone(),
             Some(nearest) if *nearest == self.section => self.headings.join(" > "),
             Some(_) => format!("{}, {}", self.section, self.headings.join(" > ")),
+        }
+    }
+
+    /// The text below its place.
+    #[must_use]
+    pub fn placed(&self) -> String {
+        match self.place() {
+            place if place.is_empty() => self.text.clone(),
+            place => format!("[{place}]\n{}", self.text),
         }
     }
 
@@ -39,10 +59,10 @@ impl Passage {
 
 /// The text of a file.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Document {
-    pub(crate) passages: Vec<Passage>,
+pub struct Document {
+    pub passages: Vec<Passage>,
     /// What is missing.
-    pub(crate) loss: Option<String>,
+    pub loss: Option<String>,
 }
 
 /// A document while it is read.

@@ -1,6 +1,7 @@
 //! Finds the files to which the messages of a request refer.
 
 use crate::types::{Attachment, FileContent, Message, Request, UserFile};
+use manes_engine::content::attached::is_text_type;
 use manes_engine::content::pictures::{Picture, Pictures, SAVES_ATTACHMENT, references};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -12,12 +13,7 @@ const BEGINNING_BYTES: usize = 2 << 10;
 
 /// Adds the files of the user, and the pictures of tools.
 pub(crate) fn add(request: &mut Request, known: &Pictures) {
-    let find = |id: &str| {
-        known
-            .in_text(&format!("(a file, #{id})"))
-            .pop()
-            .map(|Picture { media_type, data }| Attachment { media_type, data })
-    };
+    let find = |id: &str| known.in_text(&format!("(a file, #{id})")).pop();
     let can_save = request
         .tools
         .iter()
@@ -36,17 +32,19 @@ pub(crate) fn add(request: &mut Request, known: &Pictures) {
             .into_iter()
             .filter(|id| is_id(id) && seen.insert((*id).to_owned()))
         {
-            let content = match find(id) {
-                Some(file) if can_save && let Some(note) = for_workspace(&file) => {
-                    FileContent::Text(note.into())
-                }
-                Some(file) if let Some(text) = file.text() => FileContent::Text(text.into()),
-                Some(file) => FileContent::Binary(Arc::new(file)),
-                None => FileContent::Missing(GONE),
-            };
-            request
-                .files
-                .insert(id.to_owned(), UserFile { age, content });
+            let file = find(id);
+            let warning = file
+                .as_ref()
+                .and_then(|file| file.reading.as_ref()?.warning.clone());
+            let content = file.map_or(FileContent::Missing(GONE), |file| content(file, can_save));
+            request.files.insert(
+                id.to_owned(),
+                UserFile {
+                    age,
+                    content,
+                    warning,
+                },
+            );
         }
     }
     for message in &mut request.messages {
@@ -62,7 +60,7 @@ pub(crate) fn add(request: &mut Request, known: &Pictures) {
             match find(id) {
                 Some(file) => result
                     .pictures
-                    .extend(Some(file).filter(Attachment::is_picture)),
+                    .extend(Some(binary(file)).filter(Attachment::is_picture)),
                 None => notes += &missing(id, GONE),
             }
         }
@@ -70,13 +68,58 @@ pub(crate) fn add(request: &mut Request, known: &Pictures) {
     }
 }
 
+/// What the reader has left out of the files of a request, for the operator.
+pub(crate) fn warning(request: &Request) -> Option<String> {
+    let warnings = request
+        .files
+        .iter()
+        .filter_map(|(id, file)| Some(format!("Attachment #{id}: {}.", file.warning.as_ref()?)));
+    warnings.reduce(|all, next| all + " " + &next)
+}
+
+fn binary(file: Picture) -> Attachment {
+    Attachment {
+        media_type: file.real_type().to_owned(),
+        data: file.data,
+    }
+}
+
+fn content(mut file: Picture, can_save: bool) -> FileContent {
+    let reading = file.reading.take();
+    let is_converted = reading.is_some();
+    // Without a reading, the source of a text is better than nothing.
+    let source = || {
+        let claimed = || is_text_type(&file.media_type).then(|| binary(file.clone()).text())?;
+        file.plain_text()
+            .or_else(|| claimed().filter(|text| !is_converted || !text.contains('\0')))
+    };
+    let text = match reading {
+        Some(mut reading) => {
+            if reading.text.is_empty() {
+                reading.text = source().unwrap_or_default();
+            }
+            Some(reading.for_model())
+        }
+        None => source(),
+    };
+    let file = binary(file);
+    let note = can_save.then(|| for_workspace(&file, text.as_deref(), is_converted));
+    note.flatten().or(text).map_or_else(
+        || FileContent::Binary(Arc::new(file)),
+        |text| FileContent::Text(text.into()),
+    )
+}
+
 /// The text in the place of a file that servers would refuse, or that would use up a context or a budget.
-fn for_workspace(file: &Attachment) -> Option<String> {
+fn for_workspace(file: &Attachment, text: Option<&str>, is_converted: bool) -> Option<String> {
     let bytes = file.data.trim_end_matches('=').len() * 3 / 4;
     let advice = format!(
         "The file has {bytes} bytes. Save it with your tool for attachments to work with it."
     );
-    match file.text() {
+    match text {
+        Some(text) if is_converted && text.len() <= WHOLE_BYTES_MAX => {
+            Some(format!("{text}\n[{advice}]"))
+        }
         Some(text) => (text.len() > WHOLE_BYTES_MAX).then(|| {
             let (beginning, _) = text.split_at(text.floor_char_boundary(BEGINNING_BYTES));
             format!("{beginning}\n[This is only the beginning. {advice}]")

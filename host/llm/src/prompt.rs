@@ -7,6 +7,7 @@ use crate::schema::{self, Strict};
 use crate::types::{Attachment, Message, Request, ToolCall, Turn};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use manes_engine::content::attached::{Reading, is_text_type};
 use manes_engine::content::tool_schema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
@@ -333,15 +334,16 @@ impl Attachment {
         self.media_type.split(';').next().unwrap_or_default()
     }
 
-    /// Its content, if that is text.
+    /// Its content, if its type is that of a text. No reader has seen a file that a program supplies itself.
     pub(crate) fn text(&self) -> Option<String> {
-        let kind = self.kind();
-        let is_text = kind.starts_with("text/")
-            || ["json", "xml", "yaml", "toml", "javascript"]
-                .iter()
-                .any(|end| kind.ends_with(end));
-        let bytes = is_text.then(|| STANDARD.decode(&self.data))?.ok()?;
-        Some(String::from_utf8_lossy(&bytes).into_owned())
+        let bytes = is_text_type(&self.media_type)
+            .then(|| STANDARD.decode(&self.data))?
+            .ok()?;
+        let warning = str::from_utf8(&bytes)
+            .is_err()
+            .then(|| "some characters are not valid UTF-8".to_owned());
+        let text = String::from_utf8_lossy(&bytes).into_owned();
+        Some(Reading { text, warning }.for_model())
     }
 
     pub(crate) fn is_picture(&self) -> bool {

@@ -320,6 +320,9 @@ impl ModelInstance {
         if tries.is_content_refused && reply.is_err() {
             note(CONTENT_REFUSED, true.into());
         }
+        if let Some(warning) = files::warning(&request) {
+            note("warning", warning.into());
+        }
         if let Some(losses) = tries.losses {
             note("shortened", losses);
         }

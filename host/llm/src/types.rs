@@ -81,6 +81,8 @@ pub(crate) struct UserFile {
     /// The number of the user's messages after the last one that refers to it.
     pub(crate) age: usize,
     pub(crate) content: FileContent,
+    /// What its reader has left out.
+    pub(crate) warning: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,6 +1,8 @@
 //! The interface between a host and the native capabilities that depend on its manifest.
 
 use crate::Manifest;
+use manes_engine::content::attached::Reading;
+use manes_engine::content::pictures::Picture;
 use manes_engine::provider::embedding::Embedder;
 use manes_engine::provider::{BoxFuture, ProviderFactory};
 use manes_engine::shared::live_text::LiveText;
@@ -8,6 +10,9 @@ use manes_policy::grants::Grants;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
+
+/// `None` if the file is no document. After an error, another try may succeed.
+type ReadAttachment = Result<Option<Reading>, String>;
 
 /// Creates native capabilities for a manifest. A host asks for them each time it applies a manifest, so a
 /// change takes effect without a restart.
@@ -44,6 +49,11 @@ pub trait NativeCapabilities: Send + Sync + Debug {
                 .into_iter()
                 .find(|created| created.name() == name))
         })
+    }
+
+    /// Reads an attached file. `None` for capabilities without a reader.
+    fn read_attachment<'a>(&'a self, _file: &'a Picture) -> Option<BoxFuture<'a, ReadAttachment>> {
+        None
     }
 
     /// The text of models, while it arrives. `None` for capabilities without models.

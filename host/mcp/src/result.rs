@@ -96,10 +96,7 @@ impl ToolResult {
                 data.trim_end_matches('=').len() * 3 / 4
             );
         };
-        let picture = Picture {
-            media_type: (*media_type).to_owned(),
-            data: data.to_owned(),
-        };
+        let picture = Picture::new(media_type, data);
         let reference = picture.reference();
         if !self.pictures.contains(&picture) {
             self.pictures.push(picture);

@@ -28,7 +28,7 @@ pub struct Turn {
     pub has_files: bool,
 }
 
-fn event_in(entry: &Entry) -> Option<Event> {
+pub(crate) fn event_in(entry: &Entry) -> Option<Event> {
     Event::from_record(&entry.envelope, entry.body.as_deref()?)
 }
 
@@ -121,7 +121,9 @@ impl Turn {
                 attached.remove(place);
             }
             for file in attached {
-                bytes += file.data.len();
+                // The turn's own files always have room.
+                let reading = file.reading.as_ref().filter(|_| position != self.position);
+                bytes += file.data.len() + reading.map_or(0, |reading| reading.text.len());
                 if bytes > FILES_BYTES_MAX {
                     return Ok(files);
                 }

@@ -86,7 +86,7 @@ pub async fn submit_turn(
     submission: Submission,
 ) -> Result<SubmissionReceipt, HostError> {
     let has_thread = submission.content.extensions.contains_key(THREAD);
-    let receipt = host.submit_turn(submission).await?;
+    let receipt = host.submit_message(submission).await?;
     if has_thread && host.manifest().chat.withdraw {
         host.withdraw_before(receipt.flow).await?;
         tokio::spawn(withdraw_later(host.clone(), receipt));

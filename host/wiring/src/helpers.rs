@@ -25,6 +25,9 @@ pub fn run() -> Option<ExitCode> {
         (lines::COMMAND, addresses) => {
             lines::serve(&addresses.iter().map(number).collect::<Option<Vec<_>>>()?).map_err(text)
         }
+        ("read-attachment", [ending]) => {
+            manes_documents::serve_attachment_reader(ending.to_str()?).map_err(text)
+        }
         ("read-document" | "read-pdf", []) => manes_documents::serve_reader("pdf").map_err(text),
         ("read-document" | "read-pdf", [ending]) => {
             manes_documents::serve_reader(ending.to_str()?).map_err(text)

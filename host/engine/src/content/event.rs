@@ -1,6 +1,6 @@
 //! Events, in the form that agents receive and emit, and in the form that records hold.
 
-use super::turn::{FILES, Follows, GRAPH, TURN, TurnMark, without_modes};
+use super::turn::{FILES, Follows, GRAPH, TURN, TurnMark, without_modes, without_readings};
 use manes_format::cbor::Item;
 use manes_format::cbor::{CborReader, CborWriter};
 use manes_format::ids::{Digest, EventKey, FlowId, ThreadId, UserId};
@@ -205,6 +205,7 @@ impl EventContent {
             .iter()
             .filter(|(name, _)| !derived.contains(&name.as_str()))
             .map(|(name, value)| match name.as_str() {
+                FILES if let Some(files) = without_readings(value) => (name, files.into()),
                 GRAPH if let Some(options) = without_modes(value) => (name, options.into()),
                 _ => (name, value.into()),
             })

@@ -1,5 +1,6 @@
 //! What agents, tools and models exchange, in the forms that the host reads and writes. Nothing here does I/O.
 
+pub mod attached;
 pub mod event;
 pub mod http;
 pub mod inquiry;

@@ -4,6 +4,7 @@
 //! notes of the call. If the agent passes the text to a model, the host adds the picture. So agents need no code for
 //! pictures, and their memory and their limits do not have to hold them.
 
+use super::attached::Reading;
 use manes_format::ids::Digest;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -23,9 +24,26 @@ pub struct Picture {
     pub media_type: String,
     /// The content in Base64.
     pub data: String,
+    /// The ending of an attachment's name, in lower case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ending: Option<String>,
+    /// What the host has read in an attached document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reading: Option<Reading>,
 }
 
 impl Picture {
+    /// A file with its content in Base64.
+    #[must_use]
+    pub fn new(media_type: &str, data: impl Into<String>) -> Self {
+        Self {
+            media_type: media_type.to_owned(),
+            data: data.into(),
+            ending: None,
+            reading: None,
+        }
+    }
+
     fn id(&self) -> String {
         let mut id = Digest::of(self.data.as_bytes()).to_string();
         id.truncate(16);
@@ -56,11 +74,15 @@ impl Pictures {
         self.extend(listed.and_then(Result::ok).unwrap_or_default());
     }
 
-    /// Adds pictures or attachments.
+    /// Adds pictures or attachments. Of equal files, the first one with a text counts, because reading can fail for a while.
     pub fn extend(&self, pictures: Vec<Picture>) {
         for picture in pictures {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            known.insert(picture.id(), picture);
+            let id = picture.id();
+            let reading = known.get(&id).and_then(|file| file.reading.as_ref());
+            if reading.is_none_or(|reading| reading.text.is_empty()) {
+                known.insert(id, picture);
+            }
         }
     }
 

@@ -92,6 +92,16 @@ pub fn files(extensions: &BTreeMap<String, String>) -> Vec<Picture> {
         .unwrap_or_default()
 }
 
+/// The attachments with only their types and contents, which are equal on hosts of all versions.
+pub(super) fn without_readings(files: &str) -> Option<String> {
+    (files.contains("\"reading\":") || files.contains("\"ending\":")).then_some(())?;
+    let mut files: Vec<Picture> = serde_json::from_str(files).ok()?;
+    for file in &mut files {
+        (file.ending, file.reading) = (None, None);
+    }
+    serde_json::to_string(&files).ok()
+}
+
 /// The options for a graph without the kinds of steps that it records, which depend on the route of the request.
 pub(super) fn without_modes(options: &str) -> Option<String> {
     let mut options: serde_json::Value = serde_json::from_str(options).ok()?;

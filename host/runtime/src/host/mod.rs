@@ -1,6 +1,7 @@
 //! The host: combines a ledger, an engine, the deployments, and the router.
 
 mod approvals;
+mod attachments;
 mod chats;
 mod components;
 mod dependencies;

@@ -294,6 +294,7 @@ pub struct Host {
     pub(super) rule_problems: tokio::sync::watch::Sender<Vec<String>>,
     /// Shared from the lookup of an event's user until the event is durable. So no event follows the record that forgets its user.
     pub(super) arrivals: Arc<tokio::sync::RwLock<()>>,
+    pub(super) attachments: super::attachments::Attachments,
     pub(super) threads: super::chats::ThreadLocks,
     /// Locked while a user is erased.
     pub(super) forgetting: Mutex<()>,
@@ -415,6 +416,7 @@ impl Host {
             decisions: Mutex::default(),
             rule_problems: Default::default(),
             arrivals: Arc::default(),
+            attachments: super::attachments::Attachments::default(),
             threads: super::chats::ThreadLocks::default(),
             forgetting: Mutex::default(),
             commands,

@@ -5,15 +5,14 @@ use crate::error::RouteError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use manes_api::{ApiError, ErrorCode};
+use manes_engine::content::attached::FILES_MIB_MAX;
 use manes_engine::content::pictures::Picture;
 use manes_format::ids::{Digest, hash};
 use serde_json::{Value as Json, json};
 
 /// The size of the newest earlier messages that an event gets.
 const HISTORY_BYTES_MAX: usize = 256 << 10;
-/// The size of the attachments of one event.
-const FILES_MIB_MAX: usize = 20;
-/// The same size in Base64.
+/// The size of the attachments of one event, in Base64.
 const FILES_BYTES_MAX: usize = (FILES_MIB_MAX << 20).div_ceil(3) * 4;
 /// The number of messages in a row among which the host looks for those that a thread lacks.
 const UNANSWERED_MAX: usize = 8;
@@ -85,14 +84,17 @@ fn file(part: &Json) -> Option<Picture> {
         Some(url) => url.split_once(";base64,")?,
         None => (first_text(part, &MEDIA_TYPE)?, content),
     };
+    // A browser gives no type to a file whose ending it does not know.
+    let media_type = match media_type {
+        "" => "application/octet-stream",
+        claimed => claimed,
+    };
     let is_type = media_type.len() < 128 && media_type.contains('/');
     // The caller refuses a larger file, without the time for decoding it.
     let is_valid =
         data.len() > FILES_BYTES_MAX || (!data.is_empty() && STANDARD.decode(data).is_ok());
-    (is_type && is_valid).then(|| Picture {
-        media_type: media_type.to_owned(),
-        data: data.to_owned(),
-    })
+    let name = first_text(part, &NAME).unwrap_or_default();
+    (is_type && is_valid).then(|| Picture::new(media_type, data).with_name(name))
 }
 
 impl Message {
@@ -237,10 +239,7 @@ impl Chat {
 
     pub(super) fn attach_text(&mut self, label: &str, text: &str) {
         if !text.trim().is_empty() {
-            let file = Picture {
-                media_type: "text/plain".to_owned(),
-                data: STANDARD.encode(text),
-            };
+            let file = Picture::new("text/plain", STANDARD.encode(text));
             self.references.extend([label, &file.reference()]);
             self.files.push(file);
         }

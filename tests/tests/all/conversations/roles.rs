@@ -302,10 +302,7 @@ fn conversations(question: &str, result: &str) -> [(&'static str, Value, &'stati
 
 #[test]
 fn a_program_sends_a_picture_once_in_each_format_and_can_be_shortened() {
-    let picture = Picture {
-        media_type: "image/png".to_owned(),
-        data: "GOOD".to_owned(),
-    };
+    let picture = Picture::new("image/png", "GOOD");
     let camera = Mock::tools(&["look"], |_| {
         json!({ "content": [{ "type": "image", "mimeType": "image/png", "data": "GOOD" }] })
             .to_string()

@@ -184,7 +184,7 @@ fn everything_that_the_index_lacks_is_named() {
         ("word.pages", "its type"),
         ("wrong.pdf", "it is damaged"),
         ("binary.txt", "it has binary"),
-        ("russian.txt", "some characters"),
+        ("russian.txt", "its encoding was guessed"),
         ("scan.pdf", "text is missing on page 1, 2;"),
         ("endless.pdf", "text is missing on page 1;"),
         ("link.txt", "it is a link out"),

@@ -321,10 +321,7 @@ fn attachments_of_any_type_arrive_without_using_up_a_budget() {
             "your tool for attachments",
         ),
     ] {
-        let file = Picture {
-            media_type: media_type.to_owned(),
-            data: STANDARD.encode(&content),
-        };
+        let file = Picture::new(media_type, STANDARD.encode(&content));
         let plan = coder.plan(json!([["attach", { "attachment": file.reference(), "path": "in/file" }], "sha256sum in/file"]));
         let part = json!({ "filename": name, "file_data": format!("data:{media_type};base64,{}", file.data) });
         let message = json!({ "role": "user", "content": [{ "type": "text", "text": plan }, { "type": "file", "file": part }] });
