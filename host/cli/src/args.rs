@@ -380,6 +380,9 @@ pub(crate) enum CliCommand {
     #[command(after_help = "Example: manes tools\n         \
             manes tools --accept jira")]
     Tools(ToolsArgs),
+    /// Print the passages of a document as models get them, with its warnings
+    #[command(after_help = "Example: manes passages README.md")]
+    Passages(PassagesArgs),
     /// Draw the workflows of the manifest
     #[command(after_help = "Example: manes workflow refund")]
     Workflow(WorkflowArgs),

@@ -64,6 +64,7 @@ impl Coverage {
             | C::Wit(_)
             | C::Schema
             | C::Tools(_)
+            | C::Passages(_)
             | C::Workflow(_)
             | C::Reference(_)
             | C::Completion(_)

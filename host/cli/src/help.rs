@@ -11,7 +11,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
     ),
     (
         "Building agents",
-        "setup build tools workflow grants inspect wit push pull",
+        "setup build tools passages workflow grants inspect wit push pull",
     ),
     (
         "Running a host",

@@ -133,6 +133,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<CommandExit> {
         CliCommand::Reference(args) => commands::reference::reference(global, &args),
         CliCommand::Schema => Ok(commands::completion::schema()),
         CliCommand::Mcp => commands::mcp::mcp(global).await,
+        CliCommand::Passages(args) => commands::passages::passages(global, &args).await,
         CliCommand::Tools(args) => commands::tools::tools(global, args).await,
         CliCommand::Workspace { command } => commands::workspace::workspace(global, &command),
         CliCommand::Workflow(args) => commands::workflow::workflow(global, &args),

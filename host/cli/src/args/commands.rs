@@ -501,6 +501,15 @@ pub(crate) struct ReplayArgs {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct PassagesArgs {
+    /// The document; it need not be in a project
+    pub(crate) file: PathBuf,
+    /// Read it as an attachment of a chat, and not as a file in a folder of documents
+    #[arg(long)]
+    pub(crate) attached: bool,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct ToolsArgs {
     /// Accept the current tools of this MCP server
     #[arg(long, value_name = "SERVER")]

@@ -28,6 +28,7 @@ mod new_from;
 pub(crate) mod operator;
 pub(crate) mod package;
 mod partitions;
+pub(crate) mod passages;
 pub(crate) mod quality;
 pub(crate) mod receipt;
 pub(crate) mod reference;

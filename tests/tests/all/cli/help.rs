@@ -3,7 +3,7 @@
 use super::cmd::Cmd;
 use super::desk::Desk;
 
-const COMMANDS: [&str; 43] = [
+const COMMANDS: [&str; 44] = [
     "token",
     "new",
     "setup",
@@ -44,6 +44,7 @@ const COMMANDS: [&str; 43] = [
     "test",
     "schema",
     "tools",
+    "passages",
     "mcp",
     "grants",
     "completion",

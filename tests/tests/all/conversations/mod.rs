@@ -1,6 +1,7 @@
 //! Whole conversations at the front door.
 
 mod attachments;
+mod documents;
 mod caching;
 mod credentials;
 mod customers;

@@ -169,6 +169,8 @@ fn every_shape_is_as_it_is_documented() {
     let manes = |args: &[&str]| Cmd::manes(&desk).args(args);
     let bank = component("bank");
     let tools = Desk::new(&format!("[capability.bank]\ncomponent = {bank:?}\n"));
+    std::fs::write(desk.folder().join("a.md"), "# Tea\nGreen").expect("a document");
+    shown("manes passages", 0, manes(&["passages", "a.md"]));
     shown("manes tools", 0, Cmd::manes(&tools).arg("tools"));
     let question = question_data("mean body_mass_g by species?", "penguins.csv");
     let ran = shown("manes run", 0, manes(&["run", "csv.question", &question]));

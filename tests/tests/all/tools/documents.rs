@@ -1,4 +1,5 @@
-mod formats;
+mod command;
+pub(crate) mod formats;
 mod passages;
 mod pdfs;
 mod tables;
