@@ -43,6 +43,9 @@ pub struct TurnView {
     pub message: Option<String>,
     /// True if a later edit has taken this turn out of the conversation.
     pub replaced: bool,
+    /// The ways in which its agents may have seen another conversation than the chat page showed. A chat token gets none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// The events of its run. A client that reads all flows also gets HTTP requests, calls of capabilities and denied calls as `tool`.
     pub events: Vec<RunEvent>,
     /// The arguments that people have set in an approval, as JSON text by the id of the question. They need `--read`.

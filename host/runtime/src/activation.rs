@@ -196,7 +196,7 @@ impl AttemptTask {
             (None, Some(fork)) => fork.attempt.first().and_then(unfinished::in_start),
             (None, None) => unfinished::describe(
                 ledger,
-                (&deployment.name, work.id),
+                (deployment, work.id),
                 &order.failed_turns,
                 turn.as_ref(),
             )?,

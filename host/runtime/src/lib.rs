@@ -26,6 +26,7 @@ mod once;
 pub mod open_activations;
 mod open_handles;
 mod outages;
+pub mod page;
 mod people;
 mod prior_attempts;
 pub mod proof;

@@ -1,6 +1,6 @@
 //! The turns of a thread, from the first events of its flows. Edits make them a tree, of which one line counts.
 
-use manes_engine::content::event::Event;
+use manes_engine::content::event::{Event, EventContent};
 use manes_engine::content::pictures::Picture;
 use manes_engine::content::turn::{self, FILES, INSTRUCTIONS, TurnMark};
 use manes_engine::recorded::bodies::MemoryBody;
@@ -30,6 +30,18 @@ pub struct Turn {
 
 pub(crate) fn event_in(entry: &Entry) -> Option<Event> {
     Event::from_record(&entry.envelope, entry.body.as_deref()?)
+}
+
+/// A result as a text for people.
+pub(crate) fn result_text(result: &Entry) -> Option<String> {
+    let EventContent {
+        content_type, data, ..
+    } = event_in(result)?.content;
+    let data = std::str::from_utf8(data.as_bytes()).ok()?;
+    let unquoted = serde_json::from_str(data)
+        .ok()
+        .filter(|_| content_type.contains("json"));
+    Some(unquoted.unwrap_or_else(|| data.to_owned()))
 }
 
 impl Turn {
@@ -65,6 +77,29 @@ impl Turn {
     pub fn text(&self) -> String {
         let data = self.event.content.data.to_text();
         serde_json::from_str(&data).unwrap_or(data)
+    }
+
+    /// The user's own text, without the references to attachments.
+    #[must_use]
+    pub fn question(&self) -> String {
+        let (mut text, bytes) = (
+            self.text(),
+            self.mark.as_ref().and_then(|mark| mark.text_bytes),
+        );
+        text.truncate(text.floor_char_boundary(bytes.unwrap_or(usize::MAX)));
+        text
+    }
+
+    /// True if this client has sent it in a chat protocol.
+    pub(crate) fn is_message_of(&self, sender: &str) -> bool {
+        self.mark.is_some() && self.event.source == sender
+    }
+
+    /// The turns that it has brought back after a removal. They stand right before it.
+    #[must_use]
+    pub fn retold(&self) -> &[u64] {
+        let branch = self.mark.as_ref().and_then(|mark| mark.branch.as_ref());
+        branch.map_or(&[], |branch| &branch.retold)
     }
 
     /// The parts of the request that its client can read back.
@@ -153,12 +188,32 @@ pub fn turns(
     Ok(turns)
 }
 
-/// The turns that count at a position, the newest first.
+/// The turns on whose states the one at a position builds, the newest first.
 pub fn line(turns: &[Turn], mut position: Option<u64>) -> impl Iterator<Item = &Turn> {
     turns
         .iter()
         .rev()
         .filter(move |turn| turn.counts(&mut position))
+}
+
+/// The turns that agents know at a position, the newest first: its [`line()`], and those that were retold in it.
+pub fn conversation(turns: &[Turn], position: Option<u64>) -> impl Iterator<Item = &Turn> {
+    line(turns, position)
+        .flat_map(|turn| std::iter::once(turn).chain(at(turns, turn.retold()).rev()))
+}
+
+/// The turns at these positions.
+pub(crate) fn at<'a>(
+    turns: &'a [Turn],
+    positions: &'a [u64],
+) -> impl DoubleEndedIterator<Item = &'a Turn> {
+    positions.iter().filter_map(|position| {
+        turns.get(
+            turns
+                .binary_search_by_key(position, |turn| turn.position)
+                .ok()?,
+        )
+    })
 }
 
 /// The turn that another one follows.

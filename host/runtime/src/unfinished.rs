@@ -1,4 +1,5 @@
 //! Tells an agent about the turns of its thread that have failed or were cancelled, and about the writes of those that an edit has replaced.
+//! After a removal from the middle of a conversation, it also retells the later turns.
 //!
 //! An agent's memory changes only when an attempt succeeds, but its writes stay. So the host describes such turns from their
 //! records, as messages for a model. The description is an input of the next attempt, and the body of its start record.
@@ -6,6 +7,7 @@
 use crate::turns;
 use manes_engine::content::event::{Event, UNFINISHED};
 use manes_engine::content::pictures::references;
+use manes_engine::deploy::Deployment;
 use manes_engine::recorded::ends::was_content_refused;
 use manes_engine::recorded::writes::{self, Write};
 use manes_format::cbor::Item;
@@ -24,6 +26,11 @@ const TEXT_BYTES: usize = 4 << 10;
 const PART_BYTES_MIN: usize = 200;
 /// Beyond this number of failed turns, a thread forgets the oldest ones that have written nothing.
 pub(crate) const FAILED_MAX: usize = 10;
+/// The size of the newest retold turns, for an agent without a limit for its history.
+const RETOLD_BYTES: usize = 256 << 10;
+const REFUSED: &str = "[This message is left out, because a model has refused a request that contained it. The user may have to repeat it.]";
+const LEFT_OUT: &str = "[My answer is left out.]";
+const NO_ROOM: &str = "[Earlier messages are left out here for lack of room.]";
 
 /// An activation in a thread that has ended without success.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -38,20 +45,30 @@ pub struct FailedTurn {
 /// The messages for an agent in the turn `current`, as JSON. A turn whose content was erased is left out.
 pub(crate) fn describe(
     ledger: &dyn Ledger,
-    (agent, activation): (&str, ActivationId),
+    (deployment, activation): (&Deployment, ActivationId),
     failed: &[FailedTurn],
     current: Option<&turns::Turn>,
 ) -> Result<Option<String>, LedgerError> {
     let mut found = Found {
         ledger,
-        agent,
+        agent: &deployment.name,
         turns: BTreeMap::new(),
+        retold: Vec::new(),
     };
     current.inspect(|current| found.add_unanswered(current));
     match current.filter(|current| current.mark.as_ref().is_some_and(|mark| mark.is_edited)) {
         Some(current) => found.add_since_success(current, activation)?,
         None => failed.iter().try_for_each(|turn| found.add_failed(turn))?,
     }
+    let room = deployment
+        .config
+        .get("history")
+        .filter(|_| deployment.is_role());
+    found.add_retold(
+        room.and_then(|bytes| bytes.parse().ok())
+            .unwrap_or(RETOLD_BYTES),
+        activation,
+    )?;
     let mut pairs = Vec::new();
     let mut was_refused = false;
     for turn in found.turns.into_values().rev() {
@@ -83,7 +100,9 @@ struct Found<'a> {
     ledger: &'a dyn Ledger,
     agent: &'a str,
     /// The turns by the positions of their events. Messages that had no event stand before the one that brought them.
-    turns: BTreeMap<(u64, usize), Turn>,
+    turns: BTreeMap<(u64, isize), Turn>,
+    /// The turns to retell, the newest first, each with the position of the turn that has brought it back.
+    retold: Vec<(u64, u64)>,
 }
 
 impl Found<'_> {
@@ -103,18 +122,13 @@ impl Found<'_> {
             self.add_unanswered(&turn);
         }
         if !is_withdrawn || read.has_written() {
-            self.turns.insert((failed.event, usize::MAX), read);
+            self.turns.insert((failed.event, isize::MAX), read);
         }
         Ok(())
     }
 
     fn add_unanswered(&mut self, turn: &turns::Turn) {
-        for (place, text) in turn
-            .mark
-            .iter()
-            .flat_map(|mark| &mark.unanswered)
-            .enumerate()
-        {
+        for (place, text) in (0..).zip(turn.mark.iter().flat_map(|mark| &mark.unanswered)) {
             self.turns
                 .insert((turn.position, place), Turn::of(text.clone(), &[]));
         }
@@ -132,6 +146,9 @@ impl Found<'_> {
         positions.push(current.position);
         let mut counts_up_to = Some(current.position);
         for position in positions.into_iter().rev().take(turns::TURNS_MAX) {
+            if self.retold.iter().any(|(retold, _)| *retold == position) {
+                continue;
+            }
             let Some(turn) = self
                 .turn_at(position)?
                 .filter(|turn| turn.event.original.is_none())
@@ -156,11 +173,64 @@ impl Found<'_> {
                 if has_failed {
                     self.add_unanswered(&turn);
                 }
-                if (has_failed && self.turns.len() < FAILED_MAX)
+                let failed = self.turns.values().filter(|turn| !turn.is_withdrawn);
+                if (has_failed && failed.count() < FAILED_MAX)
                     || (has_written && (has_failed || !counts))
                 {
                     self.turns.insert((start, 0), read);
                 }
+            }
+            if counts {
+                self.retold
+                    .extend(turn.retold().iter().rev().map(|retold| (*retold, position)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the agent's part in the retold turns. Of those that exceed the room, only the writes stay.
+    fn add_retold(&mut self, room: usize, own: ActivationId) -> Result<(), LedgerError> {
+        let (mut place, mut bytes, mut has_gap) = (0, 0, false);
+        for (position, before) in std::mem::take(&mut self.retold) {
+            let Some(turn) = self.turn_at(position)? else {
+                continue;
+            };
+            let (events, records): (Vec<_>, Vec<_>) = self
+                .records(turn.event.flow)?
+                .into_iter()
+                .partition(|record| record.envelope.kind() == RecordKind::Event);
+            let mut told = Vec::new();
+            for records in self
+                .activations(turn.event.flow, records, own)
+                .into_values()
+            {
+                // An agent behind another one may never have got the user's own words.
+                let key = records.first().and_then(|start| start.envelope.event);
+                let event = events.iter().find(|event| event.envelope.event == key);
+                let Some(got) = event.and_then(turns::Turn::of) else {
+                    continue;
+                };
+                let unanswered = got.mark.iter().flat_map(|mark| &mark.unanswered);
+                told.extend(unanswered.map(|text| Turn::of(text.clone(), &[])));
+                let mut read = Turn::of(got.text(), &records);
+                read.answer =
+                    (read.end == Some(EndStatus::Done)).then(|| answer(&events, &records));
+                // The turns before it were not the reason, because they have succeeded.
+                if std::mem::take(&mut read.was_refused) && read.answer.is_none() {
+                    REFUSED.clone_into(&mut read.message);
+                }
+                told.push(read);
+            }
+            for mut read in told.into_iter().rev() {
+                if bytes >= room {
+                    if std::mem::replace(&mut has_gap, true) && !read.has_written() {
+                        continue;
+                    }
+                    (read.message, read.answer) = (NO_ROOM.to_owned(), Some(LEFT_OUT.to_owned()));
+                }
+                bytes += read.message.len() + read.answer.as_ref().map_or(0, String::len);
+                place -= 1;
+                self.turns.insert((before, place), read);
             }
         }
         Ok(())
@@ -216,8 +286,33 @@ impl Found<'_> {
     }
 }
 
+/// The results of an activation, or all its events if it has none.
+fn answer(events: &[Entry], records: &[Entry]) -> String {
+    let is_own = |event: &&Entry| {
+        records
+            .iter()
+            .any(|record| Some(record.leaf) == event.envelope.cause)
+    };
+    let is_result = |event: &&Entry| {
+        event
+            .envelope
+            .topic
+            .as_ref()
+            .is_some_and(|topic| topic.ends_with(".done"))
+    };
+    let (results, others): (Vec<_>, Vec<_>) = events.iter().filter(is_own).partition(is_result);
+    let events = if results.is_empty() { others } else { results };
+    events
+        .into_iter()
+        .filter_map(turns::result_text)
+        .collect::<Vec<_>>()
+        .join("\n\n")
+}
+
 struct Turn {
     message: String,
+    /// Set if the turn has succeeded, and is retold.
+    answer: Option<String>,
     /// `None` if the records are unreadable.
     writes: Option<Vec<Write>>,
     end: Option<EndStatus>,
@@ -236,6 +331,7 @@ impl Turn {
         let status = end.and_then(|end| EndStatus::from_number(end.envelope.status?));
         Self {
             message,
+            answer: None,
             writes: writes::of(records).ok(),
             end: status,
             is_withdrawn: false,
@@ -251,8 +347,9 @@ impl Turn {
     fn messages(self, has_texts: bool) -> [Json; 2] {
         let message = match has_texts {
             _ if self.is_withdrawn => "[The user has replaced this message.]".to_owned(),
+            true if self.answer.is_some() => self.message.clone(),
             true => clipped_message(&self.message),
-            false => "[This message is left out, because a model has refused a request that contained it. The user may have to repeat it.]".to_owned(),
+            false => REFUSED.to_owned(),
         };
         let end = if self.is_withdrawn {
             "no longer counts"
@@ -266,9 +363,18 @@ impl Turn {
             Some(writes) => listed(writes, has_texts),
             None => "It may have changed something.".to_owned(),
         };
+        let answer = match self
+            .answer
+            .as_deref()
+            .map(|text| if has_texts { text } else { LEFT_OUT })
+        {
+            Some(text) if self.has_written() => format!("{text}\n\n[{done}]"),
+            Some(text) => text.to_owned(),
+            None => format!("[This turn {end}. {done}]"),
+        };
         [
             json!({ "role": "user", "content": message }),
-            json!({ "role": "assistant", "content": format!("[This turn {end}. {done}]") }),
+            json!({ "role": "assistant", "content": answer }),
         ]
     }
 }

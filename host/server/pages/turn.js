@@ -10,7 +10,7 @@ import { clock, money, short } from './words.js';
  * @typedef {{kind: string, text: string, link?: string, about?: string, details?: Record<string, unknown>}} Line
  * @typedef {Map<string, Line>} Lines
  * @typedef {{flow: string, time: string, message: string | null, replaced: boolean, events: any[], waits: import('./waits.js').Wait[],
- *   changed: Record<string, string>, cost: number, version: number | null, scores: import('./scores.js').Score[]}} Turn
+ *   warnings?: string[], changed: Record<string, string>, cost: number, version: number | null, scores: import('./scores.js').Score[]}} Turn
  */
 
 /** @param {Turn} turn */
@@ -68,6 +68,7 @@ function linesOf(turn, streamed) {
   for (const [question, values] of Object.entries(turn.changed)) {
     lines.set(question, { kind: 'changed', text: `${lines.get(question)?.text}, with ${values} instead of the agent's values` });
   }
+  turn.warnings?.forEach((text) => lines.set(text, { kind: 'changed', text: `Warning: ${text}.` }));
   // An approval has its own line.
   turn.waits.filter(({ reason }) => reason !== 'approval').forEach((wait, place) => {
     lines.set(`w${place}`, { kind: 'waits', text: waitText(wait), link: wait.reason === 'decision' ? '/approvals' : undefined });

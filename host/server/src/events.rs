@@ -18,6 +18,7 @@ use manes_engine::recorded::bodies::CallBody;
 use manes_format::ids::{ActivationId, hex};
 use manes_policy::topic::Topic;
 use manes_runtime::host::{Host, HostError, Submission, SubmissionReceipt};
+use manes_runtime::page::Page;
 use manes_runtime::query::{self, FlowRecord, Subscriptions};
 use manes_runtime::router::Routes;
 use manes_system::System;
@@ -64,12 +65,14 @@ pub(crate) async fn record(
 /// An event that a client may submit.
 pub(crate) struct Checked {
     pub(crate) submission: Submission,
+    /// The conversation that a chat client has sent with it.
+    pub(crate) page: Option<Page>,
     routes: Routes,
 }
 
 impl Checked {
     pub(crate) async fn record(self, host: &Arc<Host>) -> Result<Submitted, RouteError> {
-        let receipt = submit_turn(host, self.submission).await?;
+        let receipt = submit_from(host, self.submission, self.page).await?;
         let known = receipt
             .new
             .then(|| Subscriptions::new(host.manifest(), self.routes));
@@ -85,8 +88,16 @@ pub async fn submit_turn(
     host: &Arc<Host>,
     submission: Submission,
 ) -> Result<SubmissionReceipt, HostError> {
+    submit_from(host, submission, None).await
+}
+
+async fn submit_from(
+    host: &Arc<Host>,
+    submission: Submission,
+    page: Option<Page>,
+) -> Result<SubmissionReceipt, HostError> {
     let has_thread = submission.content.extensions.contains_key(THREAD);
-    let receipt = host.submit_message(submission).await?;
+    let receipt = host.submit_message(submission, page).await?;
     if has_thread && host.manifest().chat.withdraw {
         host.withdraw_before(receipt.flow).await?;
         tokio::spawn(withdraw_later(host.clone(), receipt));
@@ -184,7 +195,11 @@ pub(crate) async fn check(
                 .collect(),
         },
     };
-    Ok(Checked { submission, routes })
+    Ok(Checked {
+        submission,
+        page: None,
+        routes,
+    })
 }
 
 pub(crate) async fn submit(

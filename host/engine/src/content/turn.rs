@@ -26,6 +26,12 @@ pub struct TurnMark {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text_bytes: Option<usize>,
     pub follows: Follows,
+    /// The hash of the client's conversation with its answers, up to this message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub page: Option<Digest>,
+    /// The ways in which agents may see another conversation than the client shows.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// The user's messages right before this one that never reached the thread.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<String>,
@@ -62,8 +68,11 @@ pub enum Follows {
 /// The point from which an edited or regenerated message continues.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
-    /// The last turn that still counts.
+    /// The turn to whose state the thread goes back.
     pub after: Option<u64>,
+    /// The turns that the client still shows after that one, in their order. Agents get them again from their records.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retold: Vec<u64>,
 }
 
 impl TurnMark {

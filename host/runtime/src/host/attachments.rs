@@ -4,6 +4,7 @@
 use super::chats::ThreadLocks;
 use super::submissions::is_recorded;
 use super::{Host, HostError, Submission, SubmissionReceipt};
+use crate::page::Page;
 use crate::turns::event_in;
 use manes_engine::content::attached::Reading;
 use manes_engine::content::event::{THREAD, USER};
@@ -74,6 +75,7 @@ impl Host {
     pub async fn submit_message(
         &self,
         mut submission: Submission,
+        page: Option<Page>,
     ) -> Result<SubmissionReceipt, HostError> {
         let extensions = &submission.content.extensions;
         let _in_order = match extensions
@@ -90,7 +92,7 @@ impl Host {
             None => None,
         };
         let read = self.add_readings(&mut submission).await?;
-        let receipt = self.submit_turn(submission).await?;
+        let receipt = self.submit_turn(submission, page).await?;
         if receipt.new && !read.is_empty() {
             let mut positions = self.attachments.positions();
             if positions.len() >= REMEMBERED_MAX {

@@ -1,105 +1,34 @@
-//! Finds the turn that a message follows, and what its thread was after that turn.
+//! Finds what the memory of a thread was after an earlier turn.
 
 use crate::manifest::Manifest;
-use crate::turns::{ROLLED_BACK, Turn, line, parent};
-use manes_engine::content::turn::{Follows, TurnMark};
+use crate::turns::{ROLLED_BACK, Turn};
 use manes_engine::journal::MemoryChange;
 use manes_engine::recorded::bodies::MemoryBody;
-use manes_format::ids::Digest;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records;
 use manes_ledger::{LedgerError, RecordQuery};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
 /// The folders below `thread/` in which roles, and the checkpointers and sessions of the SDKs, keep conversations.
 const CONVERSATIONS: [&str; 4] = ["roles", "langgraph", "session", "sessions"];
 /// The folders with the files and variables of a program. They may be all that it knows of its writes, so they stay.
 const KEPT: [&str; 2] = ["files", "variables"];
 
-/// The place of a new message.
-pub(super) struct Place {
-    /// The turn that it follows.
-    pub(super) after: Option<u64>,
-    /// True if there are later turns, which it replaces.
-    pub(super) is_edit: bool,
+pub(super) const STAYS: &str = "a user has edited a message, and what agents have stored in that thread by themselves stays; an edit restores a conversation only below thread/session/";
+
+/// What takes a thread back.
+pub(super) struct Restored {
+    pub(super) changes: BTreeMap<String, MemoryChange>,
+    /// True if the later turns have also changed entries that stay.
+    pub(super) has_others: bool,
 }
 
-/// True if a message plainly follows the newest turn, so that the others need not be read.
-pub(super) fn continues(new: &TurnMark, newest: &Turn) -> bool {
-    newest
-        .mark
-        .as_ref()
-        .is_some_and(|mark| match (new.hashes(), mark.hashes()) {
-            (Some([before, _]), _) if before == Digest::default() && new.id.is_none() => true,
-            (Some([before, _]), Some([_, through])) => before == through,
-            _ => [Follows::Latest, Follows::Turn(Some(newest.position))].contains(&new.follows),
-        })
-}
-
-/// Finds the place of a message, and leaves in its mark only the unanswered messages that the thread lacks.
-///
-/// A message replaces turns only if its sender has sent one of them. A client does not know the events that others add to its thread.
-pub(super) fn place(all: &[Turn], new: &mut TurnMark, sender: &str) -> Place {
-    let own = all.iter().rev().filter(|turn| turn.event.source == sender);
-    let own = own.filter_map(|turn| Some((turn, turn.mark.as_ref()?)));
-    let mut unanswered = std::mem::take(&mut new.unanswered);
-    let named = match &new.follows {
-        Follows::Latest | Follows::NewThread => None,
-        Follows::Turn(position) => Some(*position),
-        Follows::Messages(hashes) => {
-            let mut earlier = hashes.iter().rev().skip(1).enumerate();
-            let known = earlier.find_map(|(missing, hash)| {
-                let ends_there =
-                    |mark: &TurnMark| mark.hashes().is_some_and(|[_, through]| through == *hash);
-                Some((missing, own.clone().find(|(_, mark)| ends_there(mark))?.0))
-            });
-            // The messages of a client that sends only its last ones can equal the beginning of the thread by chance.
-            let ends: HashSet<Digest> = own
-                .clone()
-                .filter_map(|(_, mark)| Some(mark.hashes()?[1]))
-                .collect();
-            let was_cut = |mark: &TurnMark| matches!(&mark.follows, Follows::Messages(hashes) if !hashes.iter().rev().skip(1).any(|hash| ends.contains(hash)));
-            let is_whole = |since| {
-                !own.clone().any(|(turn, mark)| {
-                    turn.position > since && mark.branch.is_none() && was_cut(mark)
-                })
-            };
-            if let Some((missing, turn)) = known.filter(|(_, turn)| is_whole(turn.position)) {
-                new.unanswered = unanswered.split_off(unanswered.len().saturating_sub(missing));
-                Some(Some(turn.position))
-            } else {
-                // Many clients send only their last message, so only its id shows that it replaces another one.
-                let before = |mark: &TurnMark| mark.hashes().map(|[before, _]| before);
-                let same = own.clone().find(|(_, mark)| {
-                    new.id.is_some() && mark.id == new.id && before(mark) == before(new)
-                });
-                same.map(|(turn, _)| parent(all, turn))
-            }
-        }
-    };
-    let replaced = named.and_then(|named| {
-        own.take_while(|(turn, _)| Some(turn.position) > named)
-            .last()
-    });
-    match replaced {
-        None => Place {
-            after: all.last().map(|turn| turn.position),
-            is_edit: false,
-        },
-        Some((first, _)) => {
-            // The events of others before the first replaced turn still count, unless they belong to another line.
-            let previous = all
-                .iter()
-                .map(|turn| turn.position)
-                .rfind(|position| *position < first.position);
-            let named = named.flatten();
-            let is_in_line =
-                named.is_none() || line(all, previous).any(|turn| Some(turn.position) == named);
-            Place {
-                after: if is_in_line { previous } else { named },
-                is_edit: true,
-            }
-        }
+impl Restored {
+    /// True if it changes the state of a program, which may be more than messages.
+    pub(super) fn has_state(&self) -> bool {
+        self.changes
+            .keys()
+            .any(|key| key.split('/').nth(3) != Some("roles"))
     }
 }
 
@@ -109,7 +38,7 @@ pub(super) fn restored(
     manifest: &Manifest,
     all: &[Turn],
     after: Option<u64>,
-) -> Result<Option<BTreeMap<String, MemoryChange>>, LedgerError> {
+) -> Result<Option<Restored>, LedgerError> {
     let (earlier, later) = all.split_at(all.partition_point(|turn| Some(turn.position) <= after));
     let (mut wanted, mut has_others) = (BTreeMap::new(), false);
     for turn in later {
@@ -121,11 +50,6 @@ pub(super) fn restored(
                 has_others |= key.starts_with("threads/") && !key.ends_with(ROLLED_BACK);
             }
         }
-    }
-    if has_others {
-        tracing::warn!(
-            "a user has edited a message, and what agents have stored in that thread by themselves stays; an edit restores a conversation only below thread/session/"
-        );
     }
     let added = wanted.extract_if(.., |_, version| *version == 0);
     let mut restored: BTreeMap<_, _> = added
@@ -153,7 +77,10 @@ pub(super) fn restored(
             }
         }
     }
-    Ok(wanted.is_empty().then_some(restored))
+    Ok(wanted.is_empty().then_some(Restored {
+        changes: restored,
+        has_others,
+    }))
 }
 
 fn changes(records: &impl Records, turn: &Turn) -> Result<Vec<MemoryBody>, LedgerError> {

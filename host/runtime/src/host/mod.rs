@@ -17,6 +17,7 @@ mod leaving;
 mod loading;
 mod memory;
 mod operator;
+mod placing;
 mod prepared;
 mod quality;
 mod registry;

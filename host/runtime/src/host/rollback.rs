@@ -61,7 +61,14 @@ impl Host {
             self.reading(move |ledger| {
                 let mut all = turns(ledger, id, TURNS_MAX)?;
                 all.retain(|turn| turn.position <= position);
-                edits::restored(ledger, &manifest, &all, position.checked_sub(1))
+                let restored = edits::restored(ledger, &manifest, &all, position.checked_sub(1))?;
+                if restored
+                    .as_ref()
+                    .is_some_and(|restored| restored.has_others)
+                {
+                    tracing::warn!(%flow, "{}", edits::STAYS);
+                }
+                Ok(restored.map(|restored| restored.changes))
             })
         };
         let has_later = self

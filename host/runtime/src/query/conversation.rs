@@ -1,7 +1,7 @@
 //! The conversation around a request, for the people who decide about it.
 
 use super::{end::end, gather::gather};
-use crate::turns::{Turn, line, remaining, turns};
+use crate::turns::{self, Turn, remaining, turns};
 use manes_api::MessageView;
 use manes_engine::content::event::HISTORY;
 use manes_format::ids::FlowId;
@@ -52,8 +52,8 @@ pub fn conversation(records: &impl Records, flow: FlowId) -> Result<Vec<MessageV
         .map(|thread| remaining(records, turns(records, thread, TURNS_MAX)?))
         .transpose()?
         .unwrap_or_default();
-    let earlier =
-        line(&all, Some(request.position)).filter(|turn| turn.position < request.position);
+    let earlier = turns::conversation(&all, Some(request.position))
+        .filter(|turn| turn.position < request.position);
     for turn in earlier
         .take(EARLIER_MAX)
         .collect::<Vec<_>>()

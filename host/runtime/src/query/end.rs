@@ -3,12 +3,11 @@
 use super::gather::FlowRecord;
 use super::view::{used, view};
 use crate::attempt_record::AttemptRecord;
+use crate::turns::result_text;
 use manes_api::{ErrorCode, RunEnd, RunResult};
-use manes_engine::content::event::{Event, EventContent};
 use manes_engine::recorded::ends::was_over_budget;
 use manes_format::ids::FlowId;
 use manes_format::record::EndStatus;
-use manes_ledger::Entry;
 
 /// The results of a flow that has ended, or its error.
 #[must_use]
@@ -32,7 +31,7 @@ pub fn end(
         .events
         .iter()
         .filter(|event| record.answers.contains(&event.leaf));
-    let texts: Vec<String> = results.filter_map(text).collect();
+    let texts: Vec<String> = results.filter_map(result_text).collect();
     let unrouted = || {
         let (event, why) = view.unrouted().next().filter(|_| texts.is_empty())?;
         Some(format!(
@@ -73,16 +72,4 @@ pub fn end(
 /// True if an attempt has failed after a budget had refused one of its calls.
 fn has_lacked_budget(attempt: &AttemptRecord) -> bool {
     attempt.status() != Some(EndStatus::Done) && attempt.calls.iter().any(was_over_budget)
-}
-
-/// A result as a text for people.
-fn text(result: &Entry) -> Option<String> {
-    let EventContent {
-        content_type, data, ..
-    } = Event::from_record(&result.envelope, result.body.as_deref()?)?.content;
-    let data = std::str::from_utf8(data.as_bytes()).ok()?;
-    let unquoted = serde_json::from_str(data)
-        .ok()
-        .filter(|_| content_type.contains("json"));
-    Some(unquoted.unwrap_or_else(|| data.to_owned()))
 }

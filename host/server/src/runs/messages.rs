@@ -1,6 +1,6 @@
 //! Reads the messages that a chat client sends. The protocols differ only in the names of their keys.
 
-use super::chat::{WITHDRAWN, malformed};
+use super::chat::{UNFINISHED, WAITING, WITHDRAWN, malformed};
 use crate::error::RouteError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -8,6 +8,7 @@ use manes_api::{ApiError, ErrorCode};
 use manes_engine::content::attached::FILES_MIB_MAX;
 use manes_engine::content::pictures::Picture;
 use manes_format::ids::{Digest, hash};
+use manes_runtime::page::Shown;
 use serde_json::{Value as Json, json};
 
 /// The size of the newest earlier messages that an event gets.
@@ -54,6 +55,7 @@ pub struct Chat {
 #[derive(Debug, Default)]
 struct Message {
     role: &'static str,
+    id: Option<String>,
     text: String,
     references: String,
     files: Vec<Picture>,
@@ -97,10 +99,17 @@ fn file(part: &Json) -> Option<Picture> {
     (is_type && is_valid).then(|| Picture::new(media_type, data).with_name(name))
 }
 
+fn chained(last: Digest, text: &str) -> Digest {
+    Digest(hash("conversation", &[&last.0, text.trim().as_bytes()]))
+}
+
 impl Message {
     fn read(json: &Json) -> Option<Self> {
         let mut message = Self {
             role: role(json)?,
+            id: first_text(json, &["/id"])
+                .filter(|id| id.len() <= ID_BYTES_MAX)
+                .map(str::to_owned),
             ..Self::default()
         };
         let mut texts = Vec::new();
@@ -169,6 +178,7 @@ impl Chat {
         let unread = "the last message needs texts, or files with their content in Base64 and their type, as in a `data:` URL; \
                       the host fetches no addresses, and knows no ids of files";
         let Message {
+            id,
             text,
             references,
             files,
@@ -176,12 +186,11 @@ impl Chat {
         } = Message::read(last)
             .filter(|last| !last.has_unread)
             .ok_or_else(|| malformed(unread))?;
-        let id = first_text(last, &["/id"]).filter(|id| id.len() <= ID_BYTES_MAX);
         Ok(Self {
             text,
             references,
             files,
-            id: id.map(str::to_owned),
+            id,
             earlier: earlier.iter().filter_map(Message::read).collect(),
         })
     }
@@ -194,6 +203,45 @@ impl Chat {
             self.files.extend(message.files);
         }
         self
+    }
+
+    /// The user's earlier messages, each with the answer below it.
+    pub(super) fn shown(&self) -> Vec<Shown> {
+        let mut exchanges: Vec<Shown> = Vec::new();
+        for Message {
+            role,
+            id,
+            text,
+            references,
+            ..
+        } in &self.earlier
+        {
+            match (*role, exchanges.last_mut()) {
+                ("user", last) => {
+                    let through = chained(last.map(|last| last.through).unwrap_or_default(), text);
+                    exchanges.push(Shown {
+                        id: id.clone(),
+                        question: text.clone(),
+                        references: references.clone(),
+                        through,
+                        ..Shown::default()
+                    });
+                }
+                ("assistant", Some(last)) => {
+                    // In each protocol, a part of the id that the host gives to an answer is its flow.
+                    let mut parts = id.iter().flat_map(|id| id.split(['-', '_']));
+                    last.flow = last
+                        .flow
+                        .or_else(|| parts.find_map(|part| part.parse().ok()));
+                    last.is_pending = [WAITING, UNFINISHED]
+                        .iter()
+                        .any(|note| text.trim_end().ends_with(note));
+                    last.answer += &text.replace(WAITING, "").replace(UNFINISHED, "");
+                }
+                _ => {}
+            }
+        }
+        exchanges
     }
 
     /// The number of the user's earlier messages.
@@ -270,7 +318,7 @@ impl Chat {
     }
 
     /// The user's messages right before the last one. Also returns the hashes of all their texts before these, and up to each
-    /// later one. Answers do not count, because pages change them.
+    /// later one.
     pub(super) fn unanswered(&self) -> (Vec<String>, Vec<Digest>) {
         let is_user = |message: &&Message| message.role == "user";
         let mut unanswered: Vec<String> = self
@@ -291,7 +339,7 @@ impl Chat {
             .map(|message| &message.text)
             .chain([&self.text])
         {
-            last = Digest(hash("conversation", &[&last.0, text.trim().as_bytes()]));
+            last = chained(last, text);
             hashes.push(last);
         }
         let hashes = hashes.split_off(hashes.len() - unanswered.len() - 2);

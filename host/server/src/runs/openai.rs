@@ -1,6 +1,6 @@
 //! OpenAI's chat completions and list of models. A model is a topic.
 
-use super::chat::{Replies, WITHDRAWN, frames, malformed};
+use super::chat::{Replies, UNFINISHED, WITHDRAWN, frames, malformed};
 use super::follow::{Part, Run};
 use super::messages::Chat;
 use super::sending::Sending;
@@ -23,7 +23,6 @@ pub(crate) const COMPLETIONS: &str = "/v1/chat/completions";
 pub(crate) const MODELS: &str = "/v1/models";
 /// OpenAI's clients give up after ten minutes, and then report an error or send their request again.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(9 * 60);
-pub(super) const UNFINISHED: &str = "[This request is not finished yet.]";
 
 pub(super) const NO_CALLS: &str = "an agent has the tools of its manifest, and cannot call those of a client; remove `tool_choice`";
 

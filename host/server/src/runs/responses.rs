@@ -2,9 +2,9 @@
 
 mod reply;
 
-use super::chat::{WAITING, malformed};
+use super::chat::{UNFINISHED, WAITING, malformed};
 use super::messages::{Chat, first_text, role};
-use super::openai::{NO_CALLS, UNFINISHED, WAIT_MAX, demands_call, may_retry, with_error_body};
+use super::openai::{NO_CALLS, WAIT_MAX, demands_call, may_retry, with_error_body};
 use super::sending::Sending;
 use super::transcript::Answer;
 use super::{keep_alive, rejoin, retries, stream};
@@ -92,7 +92,7 @@ impl ResponseRequest {
             .filter(|item| first_text(item, &["/type"]) == Some("item_reference"))
         {
             previous = first_text(item, &["/id"]).map(str::to_owned);
-            *item = json!({ "role": "assistant", "content": "" });
+            *item = json!({ "id": previous, "role": "assistant", "content": "" });
         }
         let conversation = first_text(&self.conversation, &["", "/id"]);
         let mut message = Sending {
@@ -125,7 +125,15 @@ impl ResponseRequest {
                     .ledger
                     .run(move |ledger| Ok(turns::turns(ledger, thread, TURNS_MAX)?))
                     .await?;
+                let mut shown = message.chat.shown();
                 after = skip_stopped(&all, &turn, &mut items);
+                let joined = items
+                    .iter()
+                    .rev()
+                    .skip(1)
+                    .take_while(|item| role(item) == Some("user"));
+                shown.truncate(shown.len().saturating_sub(joined.count()));
+                message.shown = Some(shown);
                 message.chat = Chat::read(&items)?;
             }
             (message.follows, message.chat) =
@@ -144,24 +152,22 @@ fn skip_stopped(all: &[Turn], answered: &Turn, items: &mut Vec<Value>) -> u64 {
         .iter()
         .rposition(|item| role(item) != Some("user"))
         .map_or(0, |place| place + 1);
-    let mut after = answered.position;
+    let (after, mut stopped) = (answered.position, Vec::new());
     while let Some([item, _, ..]) = items.get(first..)
         && let Ok(sent) = Chat::read(std::slice::from_ref(item))
         && let Some(turn) = all.iter().rfind(|turn| {
-            let (text, bytes) = (
-                turn.text(),
-                turn.mark.as_ref().and_then(|mark| mark.text_bytes),
-            );
             turn.position > after
+                && !stopped.contains(&turn.position)
                 && turn.event.source == answered.event.source
-                && text.get(..bytes.unwrap_or(text.len())) == Some(&sent.text)
-                && turns::line(all, Some(turn.position)).any(|earlier| earlier.position == after)
+                && turn.question() == sent.text
+                && turns::conversation(all, Some(turn.position))
+                    .any(|earlier| earlier.position == after)
         })
     {
-        after = turn.position;
+        stopped.push(turn.position);
         items.remove(first);
     }
-    after
+    stopped.into_iter().max().unwrap_or(after)
 }
 
 fn missing() -> RouteError {
@@ -253,7 +259,7 @@ async fn current(
     let (mut reply, flow, manifest) = (Reply::of(turn), turn.event.flow, state.host.manifest());
     let answer = state
         .ledger
-        .run(move |ledger| Answer::read(ledger, &manifest, &client, flow))
+        .run(move |ledger| Ok(Answer::read(ledger, &manifest, &client, flow)?))
         .await?;
     let (text, status) = match &answer.end {
         Some(RunEnd {

@@ -10,9 +10,11 @@ use crate::recent_requests::{FirstTry, Outcome, age, digest};
 use crate::state::HostState;
 use http::HeaderMap;
 use manes_engine::content::event::USER;
-use manes_format::ids::Digest;
+use manes_engine::content::turn::TurnMark;
+use manes_format::ids::{Digest, FlowId};
 use manes_ledger::RecordQuery;
 use manes_runtime::host::{HostError, SubmissionReceipt};
+use manes_runtime::turns::Turn;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::SetOnce;
@@ -78,6 +80,7 @@ pub(super) async fn record(
     let user = sent.content.extensions.get(USER).map(String::as_str);
     if this.is_retry
         && let Some(first) = flow_of(state, content, user, this).await?
+        && !has_other_answers(state, &event, first.flow).await?
     {
         let receipt = SubmissionReceipt {
             new: false,
@@ -106,6 +109,23 @@ pub(super) async fn record(
         submitted
     });
     work.await.map_err(|_| HostError::Stopped)?
+}
+
+/// True if the user has said the same in that flow, but to another version of an answer.
+async fn has_other_answers(
+    state: &HostState,
+    event: &Checked,
+    flow: FlowId,
+) -> Result<bool, RouteError> {
+    let first = state
+        .ledger
+        .run(move |ledger| Ok(Turn::of_flow(ledger, flow)?))
+        .await?;
+    let marks = [
+        first.and_then(|turn| turn.mark),
+        TurnMark::of(&event.submission.content.extensions),
+    ];
+    Ok(matches!(marks.map(|mark| mark?.page), [Some(first), Some(this)] if first != this))
 }
 
 /// The flow that a retry joins.

@@ -3,6 +3,7 @@
 use super::chat::malformed;
 use super::follow::Run;
 use super::messages::Chat;
+use super::transcript::SeenBy;
 use super::{event, retries};
 use crate::error::RouteError;
 use crate::events::{self, random_id};
@@ -13,6 +14,7 @@ use http::HeaderMap;
 use manes_api::{ErrorCode, RunRequest};
 use manes_engine::content::event::{EventData, HISTORY};
 use manes_engine::content::turn::{FILES, Follows, GRAPH, INSTRUCTIONS, TURN, TurnMark};
+use manes_runtime::page::{self, Page, Shown};
 use serde_json::{Value, json};
 
 /// The size of what a client can read back. Each reader of the thread loads it for all turns.
@@ -27,6 +29,8 @@ pub(super) struct Sending {
     pub(super) thread: Option<String>,
     /// `None` if the earlier messages show which turn this one follows.
     pub(super) follows: Option<Follows>,
+    /// The conversation of a client that repeats it, and also names a turn.
+    pub(super) shown: Option<Vec<Shown>>,
     /// The id of the event, unless a header has one.
     pub(super) id: Option<String>,
     /// True if the protocol lets an application pass system messages on as they are, in the history.
@@ -55,6 +59,7 @@ impl Sending {
             user,
             thread,
             mut follows,
+            shown,
             id,
             has_instructions,
             mut graph,
@@ -62,11 +67,14 @@ impl Sending {
             instructions,
             echo,
         } = self;
-        match header(headers, "Manes-History")?.as_deref() {
-            None => {}
-            // In a whole conversation, the number of a message serves as its id.
-            Some("whole") => chat.id = Some(format!("message-{}", chat.number())),
+        let is_whole = match header(headers, "Manes-History")?.as_deref() {
+            None => false,
+            Some("whole") => true,
             Some(_) => return Err(malformed("the header Manes-History can only be `whole`")),
+        };
+        if is_whole && chat.id.is_none() {
+            // In a whole conversation, the number of a message serves as its id.
+            chat.id = Some(format!("message-{}", chat.number()));
         }
         let is_text = data.is_none();
         let mut event = event(
@@ -94,7 +102,17 @@ impl Sending {
         chat.attach_text(INSTRUCTIONS, &instructions);
         let files = chat.take_files(!was_named)?;
         let (unanswered, hashes) = chat.unanswered();
+        let shown = shown.or_else(|| (has_thread && follows.is_none()).then(|| chat.shown()));
+        event.page = shown.map(|exchanges| Page {
+            exchanges,
+            is_whole,
+            answers: Box::new(SeenBy(client.clone(), state.host.manifest())),
+        });
         let mark = TurnMark {
+            page: event
+                .page
+                .as_ref()
+                .map(|page| page::digest(&page.exchanges, &chat.text)),
             id: chat.id.take(),
             text_bytes: (!chat.references.is_empty()).then_some(chat.text.len()),
             follows: follows.unwrap_or(Follows::Messages(hashes)),

@@ -49,7 +49,7 @@ pub(crate) async fn transcript(
         }
         let (mut turns, mut later, mut earlier) = (Vec::new(), Vec::new(), None);
         // Each edit replaces turns before it, so the walk begins at the newest turn.
-        let mut counts_up_to = Some(u64::MAX);
+        let (mut counts_up_to, mut retold) = (Some(u64::MAX), BTreeSet::<u64>::new());
         for position in positions.into_iter().rev() {
             let Some(root) = ledger
                 .window(position, 1)?
@@ -59,9 +59,11 @@ pub(crate) async fn transcript(
                 continue;
             };
             let turn = Turn::of(&root);
-            let replaced = turn
-                .as_ref()
-                .is_some_and(|turn| !turn.counts(&mut counts_up_to));
+            let replaced = turn.as_ref().is_some_and(|turn| {
+                let counts = turn.counts(&mut counts_up_to);
+                retold.extend(turn.retold().iter().filter(|_| counts));
+                !counts && !retold.contains(&position)
+            });
             let source = root.envelope.principal.as_deref().unwrap_or_default();
             let Some(flow) = root
                 .envelope
@@ -79,6 +81,10 @@ pub(crate) async fn transcript(
                 turns.push(TurnView {
                     message: turn.as_ref().map(Turn::text),
                     replaced,
+                    warnings: turn
+                        .and_then(|turn| turn.mark)
+                        .filter(|_| !reader.sight.is_customer())
+                        .map_or_else(Vec::new, |mark| mark.warnings),
                     ..read_turn(ledger, &manifest, &agents, &reader, flow)?
                 });
             }
@@ -132,6 +138,7 @@ fn read_turn(
         time: view.time,
         message: None,
         replaced: false,
+        warnings: Vec::new(),
         events: events.into_iter().map(|(_, event)| event).collect(),
         changed,
         waits,

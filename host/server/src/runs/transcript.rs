@@ -10,8 +10,9 @@ use manes_engine::content::pictures::Picture;
 use manes_format::ids::FlowId;
 use manes_format::record::RecordKind;
 use manes_ledger::records::Records as _;
-use manes_ledger::{Entry, Ledger, RecordQuery};
+use manes_ledger::{Entry, Ledger, LedgerError, RecordQuery};
 use manes_runtime::manifest::Manifest;
+use manes_runtime::page::Answers;
 use manes_runtime::query::{self, Cursor, FlowProgress, FlowRecord};
 use manes_runtime::turns::{self, TURNS_MAX, Turn};
 use serde_json::Value;
@@ -137,7 +138,7 @@ impl Answer {
         manifest: &Manifest,
         client: &Principal,
         flow: FlowId,
-    ) -> Result<Self, RouteError> {
+    ) -> Result<Self, LedgerError> {
         let mut record = query::gather(ledger, flow)?;
         client.sight.choose_answers(&mut record);
         let (mut answer, mut progress) = (Self::default(), FlowProgress::new(None, manifest));
@@ -162,6 +163,22 @@ impl Answer {
     }
 }
 
+/// The answers as this client gets them.
+#[derive(Debug)]
+pub(super) struct SeenBy(pub(super) Principal, pub(super) Arc<Manifest>);
+
+impl Answers for SeenBy {
+    fn of(&self, ledger: &Arc<dyn Ledger>, flow: FlowId) -> Result<Vec<String>, LedgerError> {
+        let Answer { items, end, .. } = Answer::read(ledger, &self.1, &self.0, flow)?;
+        let streamed = items.into_iter().filter_map(|item| match item {
+            Item::Text { text, .. } => Some(text),
+            Item::Tool { .. } => None,
+        });
+        let end = end.filter(|end| end.error.is_none());
+        Ok(end.map_or_else(Vec::new, |end| vec![end.text, streamed.collect()]))
+    }
+}
+
 /// The events of a run so far that a client may see. `visit` gets each record, and can add an event for it.
 pub(super) fn recorded_events(
     ledger: &Arc<dyn Ledger>,
@@ -170,7 +187,7 @@ pub(super) fn recorded_events(
     record: FlowRecord,
     progress: &mut FlowProgress,
     mut visit: impl FnMut(&Entry) -> Option<RunEvent>,
-) -> Result<Vec<(Cursor, RunEvent)>, RouteError> {
+) -> Result<Vec<(Cursor, RunEvent)>, LedgerError> {
     let mut events = Vec::new();
     ledger.each_at(&ledger.positions(&RecordQuery::Flow(flow))?, |entry| {
         progress.apply(&entry);
@@ -295,7 +312,13 @@ impl Transcript {
         let mut line: Vec<_> =
             std::iter::successors(last, |exchange| self.at(exchange.parent)).collect();
         line.reverse();
-        line
+        let with_retold = |exchange: &'a Exchange| {
+            let retold = exchange.turn.retold().iter();
+            retold
+                .filter_map(|position| self.at(Some(*position)))
+                .chain([exchange])
+        };
+        line.into_iter().flat_map(with_retold).collect()
     }
 
     /// The attachments of a message, as far as they are recent.
