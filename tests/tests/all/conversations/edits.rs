@@ -136,3 +136,12 @@ fn a_client_that_sends_only_its_last_messages_edits_nothing() {
     }
     counts(&shop.prompt(), &[("Ada", 1), ("4411", 1)]);
 }
+
+#[test]
+fn the_writes_of_other_branches_displace_no_failed_turn() {
+    let shop = Shop::new("", "");
+    shop.say(&["fail Oslo"]);
+    for _ in 0..11 {
+        counts(&shop.say(&["fail Oslo", "pay"]), &[("Oslo", 1)]);
+    }
+}

@@ -1,12 +1,14 @@
 //! Whole conversations at the front door.
 
 mod attachments;
-mod documents;
+mod branches;
 mod caching;
 mod credentials;
 mod customers;
+mod documents;
 mod edits;
 mod front_ends;
+mod histories;
 mod langgraph;
 mod local;
 mod packing;
