@@ -1,9 +1,9 @@
 //! What an attached file is. Its content decides, because a browser takes the type from the programs on its machine.
 
 use super::pictures::Picture;
+pub use super::reading::Reading;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::{Deserialize, Serialize};
 
 /// The size of the attachments of one event.
 pub const FILES_MIB_MAX: usize = 20;
@@ -16,35 +16,6 @@ const NATIVE: [(&str, &str); 3] = [
     ("iVBORw0K", "image/png"),
     ("/9j/", "image/jpeg"),
 ];
-
-/// What models get in the place of an attached document.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reading {
-    pub text: String,
-    /// What is missing or doubtful.
-    pub warning: Option<String>,
-}
-
-impl Reading {
-    /// The reading of a file that could not be read.
-    #[must_use]
-    pub fn failed(why: impl Into<String>) -> Self {
-        Self {
-            text: String::new(),
-            warning: Some(why.into()),
-        }
-    }
-
-    /// The text after its warning, which therefore survives if the text is shortened.
-    #[must_use]
-    pub fn for_model(self) -> String {
-        match self.warning {
-            Some(why) if self.text.is_empty() => format!("[Not read: {why}.]"),
-            Some(why) => format!("[Not fully read: {why}.]\n\n{}", self.text),
-            None => self.text,
-        }
-    }
-}
 
 /// True if a media type stands for some kind of text.
 #[must_use]

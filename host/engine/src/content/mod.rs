@@ -10,6 +10,7 @@ pub mod native;
 pub mod own;
 pub mod pictures;
 pub(crate) mod printed;
+mod reading;
 pub mod shares;
 pub(crate) mod shown_request;
 pub mod snippet;

@@ -4,7 +4,7 @@
 //! notes of the call. If the agent passes the text to a model, the host adds the picture. So agents need no code for
 //! pictures, and their memory and their limits do not have to hold them.
 
-use super::attached::Reading;
+use super::reading::Reading;
 use manes_format::ids::Digest;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
