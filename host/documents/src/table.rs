@@ -20,7 +20,6 @@ mod texts;
 use cell::Cell;
 pub(crate) use cell::{Kind, kind};
 use line::Line;
-use manes_search::PASSAGE_BYTES_MAX;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -92,16 +91,4 @@ impl Table {
         });
         lines.collect()
     }
-}
-
-/// Joins as many lines below each copy of `top` as a passage can take.
-pub(crate) fn pack<'a>(top: &str, lines: impl Iterator<Item = &'a str>) -> Vec<String> {
-    let mut texts: Vec<String> = Vec::new();
-    for line in lines {
-        match texts.last_mut() {
-            Some(text) if text.len() + line.len() < PASSAGE_BYTES_MAX => text.extend(["\n", line]),
-            _ => texts.push(format!("{top}{line}")),
-        }
-    }
-    texts
 }

@@ -4,7 +4,7 @@ use super::cell::Kind;
 use super::line::Line;
 use super::names::names;
 use super::sections::Section;
-use super::{NAME_BYTES_MAX, Row, groups, pack};
+use super::{NAME_BYTES_MAX, Row, groups};
 use manes_search::{PASSAGE_BYTES_MAX, passages, pieces};
 
 const NO_HEADER: &str = "(The header of these rows is not known.)\n";
@@ -165,6 +165,18 @@ fn fitting(texts: &[String], mut room: usize) -> Vec<&str> {
     let mut kept = Vec::from_iter(texts.iter().rev().map(String::as_str).filter(fits));
     kept.reverse();
     kept
+}
+
+/// Joins as many lines below each copy of `top` as a passage can take.
+fn pack<'a>(top: &str, lines: impl Iterator<Item = &'a str>) -> Vec<String> {
+    let mut texts: Vec<String> = Vec::new();
+    for line in lines {
+        match texts.last_mut() {
+            Some(text) if text.len() + line.len() < PASSAGE_BYTES_MAX => text.extend(["\n", line]),
+            _ => texts.push(format!("{top}{line}")),
+        }
+    }
+    texts
 }
 
 fn bars<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {

@@ -1,6 +1,6 @@
 //! Edits the XML of a workbook, so that each cell is read as the sheet shows it. Also names what the sheet does not show.
 
-use super::xml::{Edit, escaped};
+use super::xml::{Edit, escaped, is_true};
 use crate::outline::Outline;
 use crate::table::NOT_CALCULATED;
 use roxmltree::{Document, Node};
@@ -17,10 +17,6 @@ pub(super) const ISO_DATE: &str = "yyyy-mm-dd";
 pub(super) struct Dates {
     by_style: Vec<Option<NumberFormat>>,
     options: FormatOptions,
-}
-
-pub(super) fn is_set(node: Node<'_, '_>, name: &str) -> bool {
-    matches!(node.attribute(name), Some("1" | "true"))
 }
 
 impl Dates {
@@ -52,7 +48,7 @@ impl Dates {
                 .filter(NumberFormat::is_date_format)
         };
         let mut options = FormatOptions::default();
-        if workbook.descendants().any(|node| is_set(node, "date1904")) {
+        if workbook.descendants().any(|node| is_true(node, "date1904")) {
             options.date_system = DateSystem::Date1904;
         }
         Self {
@@ -126,11 +122,11 @@ pub(super) fn edit(node: Node<'_, '_>, dates: &Dates, outline: &mut Outline) -> 
                 format!(r#"<c xmlns="{space}" {place} t="str"><v>{text}</v></c>"#),
             ));
         }
-        "row" if is_set(node, "hidden") && inner("v").or_else(|| inner("t")).is_some() => {
+        "row" if is_true(node, "hidden") && inner("v").or_else(|| inner("t")).is_some() => {
             outline.lose("hidden or filtered rows are left out")
         }
         // Many sheets hide the empty columns up to the last one.
-        "col" if is_set(node, "hidden") && node.attribute("max") != Some("16384") => {
+        "col" if is_true(node, "hidden") && node.attribute("max") != Some("16384") => {
             outline.lose("hidden columns are left out")
         }
         // The library names the sheets only if there are several.

@@ -2,8 +2,7 @@
 
 use super::grid::ANCHOR;
 use super::part::{Part, Parts};
-use super::sheet::is_set;
-use super::xml::{Edit, child, parse};
+use super::xml::{Edit, child, is_true, parse};
 use crate::outline::Outline;
 use crate::table::{Area, Table};
 use roxmltree::{Document, Node};
@@ -183,7 +182,7 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
         sheet.asks_for_calculation = [child(book, "calcPr"), child(root, "sheetCalcPr")]
             .into_iter()
             .flatten()
-            .any(|node| is_set(node, "fullCalcOnLoad"));
+            .any(|node| is_true(node, "fullCalcOnLoad"));
         let rules = root
             .children()
             .filter(|node| node.has_tag_name("conditionalFormatting"))
@@ -212,13 +211,13 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
 
 impl Hidden {
     fn of(sheet: Node<'_, '_>) -> Self {
-        let columns = all(sheet, "cols").filter(|columns| is_set(*columns, "hidden"));
+        let columns = all(sheet, "cols").filter(|columns| is_true(*columns, "hidden"));
         let range = |columns| {
             Some(number(columns, "min")?.checked_sub(1)?..number(columns, "max")?.min(COLUMNS_MAX))
         };
         Self {
             rows: rows(sheet)
-                .filter(|(_, row)| is_set(*row, "hidden"))
+                .filter(|(_, row)| is_true(*row, "hidden"))
                 .map(|(row, _)| row)
                 .collect(),
             columns: columns.filter_map(range).flatten().collect(),
