@@ -95,6 +95,22 @@ fn is_bold(block: &Block) -> Option<bool> {
     })
 }
 
+/// The lines of a cell will be joined by spaces, and 1 above 200 must not become 1 200.
+pub(super) fn separated(text: &str) -> String {
+    let is_sign = |c| "~$€£¥% ".contains(c);
+    let mut all = String::new();
+    for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        let touches = all.trim_end_matches(is_sign).ends_with(char::is_numeric)
+            && line
+                .trim_start_matches(is_sign)
+                .starts_with(char::is_numeric);
+        all.extend(touches.then_some(';'));
+        all.extend((!all.is_empty()).then_some(' '));
+        all += line;
+    }
+    all
+}
+
 pub(super) fn table(
     source: &model::Table,
     sheet: Option<Sheet>,
@@ -113,7 +129,7 @@ pub(super) fn table(
                 table
                     .emphasized
                     .extend(is_emphasized.then_some((row, column)));
-                text(&cell.blocks).replace(ANCHOR, "")
+                separated(&text(&cell.blocks).replace(ANCHOR, ""))
             }
             CellSlot::Covered {
                 origin_row,

@@ -18,7 +18,7 @@ pub(super) struct Span {
 }
 
 impl Span {
-    fn at(self, share: f64) -> f64 {
+    pub(super) fn at(self, share: f64) -> f64 {
         self.start + self.size * share
     }
 }

@@ -11,6 +11,8 @@ const SYMBOL: [&str; 2] = [
 ];
 /// Fonts of symbols put their codes at this place in Unicode.
 const PRIVATE: u32 = 0xf000;
+pub(super) const SIGN_FONTS: [&str; 5] =
+    ["Symbol", "Wingdings", "Wingdings 2", "Webdings", "Marlett"];
 const INHERITANCE_MAX: usize = 16;
 
 pub(super) struct Runs<'a> {
@@ -85,20 +87,15 @@ impl<'a> Runs<'a> {
     /// The text that a child of a run shows.
     fn shown(&self, node: Node<'a, 'a>) -> Option<String> {
         let run = node.parent()?;
-        let font = || {
-            self.property(run, "rFonts")
-                .and_then(|fonts| attribute(fonts, "ascii"))
-        };
         let text = match node.tag_name().name() {
-            "t" if font() == Some("Symbol") => {
-                node.text()?.chars().map(|c| symbol(c.into())).collect()
-            }
             "t" => {
-                let font = font().unwrap_or_default();
-                node.text()?
-                    .chars()
-                    .map(|c| sign(font, c.into()).unwrap_or(c))
-                    .collect()
+                let text = node.text()?;
+                let font = |name, key| attribute(self.property(run, name)?, key);
+                let own = font("rFonts", "ascii").or_else(|| font("latin", "typeface"));
+                // A slide has a second font, which holds only for the private codes.
+                let second = font("sym", "typeface").or(own);
+                let font = |c| if u32::from(c) < PRIVATE { own } else { second };
+                text.chars().map(|c| glyph(font(c), c)).collect()
             }
             "sym" if attribute(node, "font") == Some("Symbol") => {
                 symbol(u32::from_str_radix(attribute(node, "char")?, 16).ok()?).to_string()
@@ -167,11 +164,26 @@ impl<'a> Runs<'a> {
     }
 }
 
+/// What a font shows for a character.
+pub(super) fn glyph(font: Option<&str>, c: char) -> char {
+    match font {
+        Some("Symbol") if u32::from(c) <= PRIVATE + 0xff => symbol(c.into()),
+        _ => font.and_then(|font| sign(font, c.into())).unwrap_or(c),
+    }
+}
+
+/// A bullet that says yes or no. Empty boxes are mostly decoration.
+pub(super) fn tick(font: Option<&str>, bullet: &str) -> Option<char> {
+    Some(glyph(font, bullet.chars().next()?)).filter(|c| "✓✔✅☑√✗✘✕✖❌❎☒×xX".contains(*c))
+}
+
 /// The ticks and boxes in fonts of signs.
 fn sign(font: &str, code: u32) -> Option<char> {
     Some(match (font, code.checked_sub(PRIVATE).unwrap_or(code)) {
-        ("Wingdings", 0xfc | 0xfe) | ("Wingdings 2", 0x50 | 0x52) => '✓',
-        ("Wingdings", 0xfb) | ("Wingdings 2", 0x4f) => '✗',
+        ("Wingdings", 0xfc | 0xfe)
+        | ("Wingdings 2", 0x50 | 0x52)
+        | ("Webdings" | "Marlett", 0x61) => '✓',
+        ("Wingdings", 0xfb) | ("Wingdings 2", 0x4f) | ("Webdings" | "Marlett", 0x72) => '✗',
         ("Wingdings", 0x78 | 0xfd) | ("Wingdings 2", 0x51 | 0x53 | 0x54) => '☒',
         ("Wingdings", 0x6f..=0x72 | 0xa8) | ("Wingdings 2", 0x2a | 0xa3) => '☐',
         _ => return None,

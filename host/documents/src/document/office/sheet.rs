@@ -1,6 +1,6 @@
 //! Edits the XML of a workbook, so that each cell is read as the sheet shows it. Also names what the sheet does not show.
 
-use super::xml::{Edit, escaped, is_true};
+use super::xml::{Edit, child, escaped, is_true};
 use crate::outline::Outline;
 use crate::table::NOT_CALCULATED;
 use roxmltree::{Document, Node};
@@ -89,6 +89,15 @@ impl Dates {
     }
 }
 
+/// Whether a workbook spells out a format.
+pub(super) fn defines(styles: Node<'_, '_>, id: usize) -> bool {
+    let id = id.to_string();
+    child(styles, "numFmts").is_some_and(|all| {
+        all.children()
+            .any(|own| own.attribute("numFmtId") == Some(&id))
+    })
+}
+
 /// The replacement for a node, if it needs one.
 pub(super) fn edit(node: Node<'_, '_>, dates: &Dates, outline: &mut Outline) -> Option<Edit> {
     let inner = |name| node.descendants().find(|inner| inner.has_tag_name(name));
@@ -102,6 +111,23 @@ pub(super) fn edit(node: Node<'_, '_>, dates: &Dates, outline: &mut Outline) -> 
             return Some((
                 node.range(),
                 format!(r#"<numFmt xmlns="{space}" numFmtId="{id}" formatCode="{code}"/>"#),
+            ));
+        }
+        // The library lacks the built-in formats for money. Their currency is not in the file.
+        "cellXfs" => {
+            let (styles, start) = (node.parent()?, node.range().start);
+            let missing = (5..=8).chain(41..=44).filter(|id| !defines(styles, *id));
+            let formats = String::from_iter(missing.map(|id| {
+                let code = if matches!(id, 7 | 8 | 43 | 44) {
+                    "#,##0.00"
+                } else {
+                    "#,##0"
+                };
+                format!(r#"<numFmt numFmtId="{id}" formatCode="{code}"/>"#)
+            }));
+            return Some((
+                start..start,
+                format!(r#"<numFmts xmlns="{space}">{formats}</numFmts>"#),
             ));
         }
         "c" => {

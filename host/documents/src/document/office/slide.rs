@@ -5,11 +5,12 @@ use super::figure::Figures;
 use super::order::{Shape, Span, arranged};
 use super::package::SLIDE;
 use super::part::{Part, Parts};
+use super::runs::tick;
 use super::visible::{CONTROLS, OBJECTS};
 use super::xml::{Edits, at, below, branch, child, children, escaped, is_true, namespaces, source};
 use crate::outline::Outline;
 use roxmltree::{Document, Node};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 const SHAPES: &str = "http://schemas.openxmlformats.org/presentationml/2006/main";
 const TEXT: &str = "http://schemas.openxmlformats.org/drawingml/2006/main";
@@ -25,22 +26,24 @@ struct Slide<'a> {
     rest: String,
 }
 
-/// The names of the parts that the presentation shows.
-pub(super) fn listed(parts: &Parts) -> Option<BTreeSet<&str>> {
+/// The names of the parts that the presentation shows, with their numbers.
+pub(super) fn listed(parts: &Parts) -> Option<BTreeMap<&str, usize>> {
     let deck = Part::new(parts, "ppt/presentation.xml")?;
     let xml = deck.xml()?;
     let entries = children(child(xml.root_element(), "sldIdLst")?, "sldId");
     entries
-        .map(|entry| Some(deck.linked(entry, "id")?.name))
+        .zip(1..)
+        .map(|(entry, number)| Some((deck.linked(entry, "id")?.name, number)))
         .collect()
 }
 
+/// Returns the new XML, and what it may fail to say.
 pub(super) fn rewrite(
     part: Part<'_>,
     root: Node<'_, '_>,
     figures: &mut Figures,
     outline: &mut Outline,
-) -> String {
+) -> (String, Option<&'static str>) {
     let layout = part.related("slideLayout");
     let templates = [
         layout,
@@ -73,11 +76,13 @@ pub(super) fn rewrite(
             break;
         }
     }
+    let doubt = slide.doubt(root);
     let all = [text_box(SLIDE), slide.title, arranged(&shapes), slide.rest].concat();
-    Edits::apply(root, |node, edits| {
+    let xml = Edits::apply(root, |node, edits| {
         node.has_tag_name("spTree")
             .then(|| edits.replace(node, format!(r#"<spTree xmlns="{SHAPES}">{all}</spTree>"#)))
-    })
+    });
+    (xml, doubt)
 }
 
 fn text_box(text: &str) -> String {
@@ -139,7 +144,7 @@ impl<'a> Slide<'a> {
             format!(
                 r#"<own:grpSp xmlns:own="{SHAPES}"{}>{}</own:grpSp>"#,
                 namespaces(node.parent()?),
-                by_lists(node, &lineage)
+                by_lists(node, &lineage, self.master.filter(|_| role == Some("body")))
             )
         } else {
             return None;
@@ -156,6 +161,37 @@ impl<'a> Slide<'a> {
             _ => self.rest += &xml,
         }
         None
+    }
+
+    fn doubt(&self, root: Node<'a, 'a>) -> Option<&'static str> {
+        let shapes = root.descendants().filter(|node| {
+            matches!(node.tag_name().name(), "sp" | "cxnSp" | "graphicFrame")
+                && matches!(role(*node), None | Some("title" | "body"))
+                && !node.ancestors().any(is_hidden)
+        });
+        let (mut strokes, mut numbers, mut has_content) = (Vec::new(), Vec::new(), false);
+        for shape in shapes {
+            let text = drawing::text(shape);
+            strokes.extend(stroke(shape));
+            if text.contains(char::is_numeric) {
+                numbers.extend(self.lineage(shape).into_iter().find_map(place));
+            }
+            // Behind a title, a background is only decoration.
+            let is_caption = role(shape) == Some("title") && below(root, "pic").is_some();
+            has_content |= shape.has_tag_name("graphicFrame") || !(text.is_empty() || is_caption);
+        }
+        let is_crossed = |[x, y]: &[Span; 2]| {
+            strokes.iter().any(|[across, down]| {
+                across.size < 2.0 * x.size
+                    && (x.start..x.at(1.0)).contains(&across.at(0.5))
+                    && (y.at(0.02)..y.at(0.98)).contains(&down.at(0.5))
+            })
+        };
+        if numbers.iter().any(is_crossed) {
+            return Some("a drawn line may cross out a number, which is not marked as struck");
+        }
+        (!has_content && below(root, "blip").is_some())
+            .then_some("the content is a picture, which is not read")
     }
 
     /// A shape, and the placeholders from which it inherits.
@@ -179,17 +215,64 @@ impl<'a> Slide<'a> {
     }
 }
 
-/// The XML of a shape, divided wherever its numbering starts again, because `anydoc` would count on.
-fn by_lists(shape: Node<'_, '_>, lineage: &[Node<'_, '_>]) -> String {
-    let is_numbered = |node| below(node, "buAutoNum").is_some();
-    let inherits = lineage
+/// The place of a line or a cross, unless it is upright, an arrow, or a link between shapes.
+fn stroke(shape: Node<'_, '_>) -> Option<[Span; 2]> {
+    let form = at(shape, &["spPr", "prstGeom"])?.attribute("prst")?;
+    let is_line = matches!(
+        form,
+        "line" | "lineInv" | "straightConnector1" | "mathMultiply"
+    );
+    let is_arrow = ["headEnd", "tailEnd"]
         .iter()
-        .filter_map(|shape| below(*shape, "lstStyle"))
-        .any(is_numbered);
+        .filter_map(|end| below(shape, end)?.attribute("type"))
+        .any(|kind| kind != "none");
+    let ends = ["stCxn", "endCxn"].map(|end| below(shape, end)?.attribute("id"));
+    let is_link = matches!(ends, [Some(start), Some(end)] if start != end);
+    place(shape).filter(|[x, y]| is_line && !is_arrow && !is_link && x.size > y.size / 4.0)
+}
+
+/// Writes a tick or a cross into its paragraph, because `anydoc` knows only one bullet.
+fn bullet<'a>(paragraph: Node<'a, 'a>, styles: &[Node<'a, 'a>], edits: &mut Edits) -> Option<()> {
+    let (first, own) = (child(paragraph, "r")?, child(paragraph, "pPr"));
+    let depth = own.and_then(|own| own.attribute("lvl")?.parse::<u8>().ok());
+    let level = format!("lvl{}pPr", depth.unwrap_or(0).saturating_add(1));
+    let setting = |names: &[&str], key| {
+        let inherited = styles.iter().filter_map(|style| child(*style, &level));
+        let mut all = own
+            .into_iter()
+            .chain(inherited)
+            .flat_map(|layer| layer.children());
+        all.find(|node| names.contains(&node.tag_name().name()))?
+            .attribute(key)
+    };
+    let sign = setting(&["buChar", "buNone", "buAutoNum", "buBlip"], "char")?;
+    let sign = tick(setting(&["buFont", "buFontTx"], "typeface"), sign)
+        .filter(|_| !drawing::text(paragraph).is_empty())?;
+    edits.insert(
+        first.range().start,
+        format!(r#"<r xmlns="{TEXT}"><t>{sign} </t></r>"#),
+    );
+    Some(())
+}
+
+/// The XML of a shape, divided wherever its numbering starts again, because `anydoc` would count on.
+fn by_lists<'a>(
+    shape: Node<'a, 'a>,
+    lineage: &[Node<'a, 'a>],
+    master: Option<Node<'a, 'a>>,
+) -> String {
+    let mut styles = Vec::from_iter(lineage.iter().filter_map(|shape| below(*shape, "lstStyle")));
+    let inherits = styles
+        .iter()
+        .any(|style| below(*style, "buAutoNum").is_some());
+    styles.extend(master.and_then(|master| at(master, &["txStyles", "bodyStyle"])));
+    // The cells of a table inherit no bullets.
+    styles.retain(|_| shape.has_tag_name("sp"));
     let body =
         child(shape, "txBody").filter(|body| !inherits && below(*body, "buAutoNum").is_some());
     let mut before = None;
     Edits::apply(shape, |node, edits| {
+        bullet(node, &styles, edits);
         let body =
             body.filter(|body| node.parent() == Some(*body) && below(node, "t").is_some())?;
         let depth = child(node, "pPr").and_then(|properties| properties.attribute("lvl"));

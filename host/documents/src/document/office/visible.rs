@@ -4,9 +4,34 @@ use super::figure::Figures;
 use super::part::{Part, Parts};
 use super::{drawing, odf, slide, word};
 use crate::outline::Outline;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const OBJECTS: &str = "embedded objects are left out; save them as files of their own";
 pub(super) const CONTROLS: &str = "the values of some form fields are left out; save it as a PDF";
+
+/// Warnings with their places, so that many slides or sheets share one sentence.
+#[derive(Default)]
+pub(super) struct Doubts<P>(BTreeMap<&'static str, BTreeSet<P>>);
+
+impl<P: Ord + ToString> Doubts<P> {
+    pub(super) fn add(&mut self, what: &'static str, place: P) {
+        self.0.entry(what).or_default().insert(place);
+    }
+
+    pub(super) fn report(self, unit: &str, outline: &mut Outline) {
+        const PLACES_MAX: usize = 12;
+        for (what, places) in self.0 {
+            let first = Vec::from_iter(places.iter().take(PLACES_MAX).map(P::to_string)).join(", ");
+            let plural = if places.len() > 1 { "s" } else { "" };
+            let rest = if places.len() > PLACES_MAX {
+                " and others"
+            } else {
+                ""
+            };
+            outline.lose(format!("on {unit}{plural} {first}{rest}, {what}"));
+        }
+    }
+}
 
 pub(crate) fn check_box(is_checked: bool) -> &'static str {
     if is_checked { "☒" } else { "☐" }
@@ -15,7 +40,7 @@ pub(crate) fn check_box(is_checked: bool) -> &'static str {
 pub(super) fn rewrite(parts: &mut Parts, outline: &mut Outline) -> Figures {
     let (mut figures, mut changed) = (Figures::default(), Vec::new());
     let styles = Part::new(parts, "word/styles.xml").and_then(Part::xml);
-    let slides = slide::listed(parts);
+    let (slides, mut doubts) = (slide::listed(parts), Doubts::default());
     for part in parts.keys().filter_map(|name| Part::new(parts, name)) {
         let xml = match part.name {
             "xl/workbook.xml" => {
@@ -30,10 +55,23 @@ pub(super) fn rewrite(parts: &mut Parts, outline: &mut Outline) -> Figures {
                         word::rewrite(part, root, styles.as_ref(), &mut figures, outline)
                     }
                     // Some programs leave a deleted slide in the file.
-                    "sld" if slides.as_ref().is_some_and(|slides| !slides.contains(name)) => {
+                    "sld"
+                        if slides
+                            .as_ref()
+                            .is_some_and(|slides| !slides.contains_key(name)) =>
+                    {
                         Some(String::new())
                     }
-                    "sld" => Some(slide::rewrite(part, root, &mut figures, outline)),
+                    "sld" => {
+                        let number = slides.as_ref().and_then(|slides| slides.get(name));
+                        let (xml, doubt) = slide::rewrite(part, root, &mut figures, outline);
+                        match (doubt, number) {
+                            (Some(what), Some(number)) => doubts.add(what, *number),
+                            (Some(what), None) => outline.lose(format!("on a slide, {what}")),
+                            (None, _) => {}
+                        }
+                        Some(xml)
+                    }
                     "document-content" if name == "content.xml" => {
                         odf::rewrite(part, root, &mut figures, outline)
                     }
@@ -49,6 +87,7 @@ pub(super) fn rewrite(parts: &mut Parts, outline: &mut Outline) -> Figures {
         }
         changed.extend(xml.map(|xml| (part.name.to_owned(), xml.into_bytes())));
     }
+    doubts.report("slide", outline);
     parts.extend(changed);
     figures
 }

@@ -1,8 +1,11 @@
-//! Reads what `anydoc` drops from the sheets of an `.xlsx`: declared tables, emphasis, struck text, and whether a formula was calculated.
+//! Reads what `anydoc` drops from the sheets of an `.xlsx`: declared tables, emphasis, struck text, symbols, and whether a formula was calculated.
 
-use super::grid::ANCHOR;
+use super::grid::{ANCHOR, separated};
 use super::part::{Part, Parts};
-use super::xml::{Edit, child, is_true, parse};
+use super::runs::{SIGN_FONTS, glyph};
+use super::sheet::defines;
+use super::visible::Doubts;
+use super::xml::{Edit, child, is_true, parse, value};
 use crate::outline::Outline;
 use crate::table::{Area, Table};
 use roxmltree::{Document, Node};
@@ -10,6 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 const COLUMNS_MAX: usize = 16_384;
+const CONDITIONAL: &str =
+    "a conditional format may show numbers with another currency, unit or scale than is given here";
+const DIAGONAL: &str = "a diagonal border may cross out a text, which is not marked as struck";
+const CURRENCY: &str = "some amounts lack their currency, because Excel takes it from the reader's country; choose a symbol in their format";
 
 /// A row and a column, counted from 0.
 type Place = (usize, usize);
@@ -23,8 +30,10 @@ pub(super) struct Sheet {
     /// The rows that stay in view, or are printed on each page. The last one is often a header.
     fixed_rows: usize,
     emphasized: BTreeSet<Place>,
-    /// The struck cells, each with its marked text if it consists of runs.
-    struck: BTreeMap<Place, Option<String>>,
+    /// The texts that the library would misread.
+    texts: BTreeMap<Place, String>,
+    /// The numbers and results whose style changes what they say.
+    styled: BTreeMap<Place, Style>,
     /// The formulas with the result 0, which programs that cannot calculate write for all of them.
     zeros: Vec<Place>,
     has_results: bool,
@@ -41,6 +50,33 @@ struct Hidden {
 struct Style {
     is_emphasized: bool,
     is_struck: bool,
+    has_diagonal: bool,
+    lacks_currency: bool,
+    sign_font: Option<&'static str>,
+}
+
+impl Style {
+    fn of_font(font: Node<'_, '_>) -> Self {
+        let name = value(font, "name").or(value(font, "rFont"));
+        Self {
+            is_struck: is_on(font, "strike"),
+            sign_font: SIGN_FONTS.into_iter().find(|known| Some(*known) == name),
+            ..Self::default()
+        }
+    }
+
+    fn changes_text(self) -> bool {
+        self.is_struck || self.sign_font.is_some()
+    }
+
+    fn shown(self, text: &str) -> String {
+        let text = String::from_iter(text.chars().map(|c| glyph(self.sign_font, c)));
+        if self.is_struck {
+            format!("~~{text}~~")
+        } else {
+            text
+        }
+    }
 }
 
 fn all<'a, 'b>(node: Node<'a, 'b>, list: &str) -> impl Iterator<Item = Node<'a, 'b>> + use<'a, 'b> {
@@ -108,13 +144,19 @@ fn target(parts: &Parts, from: &str, node: Node<'_, '_>) -> Option<String> {
 }
 
 fn styles(root: Node<'_, '_>) -> Vec<Style> {
-    let [fonts, fills] = ["fonts", "fills"].map(|list| Vec::from_iter(all(root, list)));
+    let [fonts, fills, borders] =
+        ["fonts", "fills", "borders"].map(|list| Vec::from_iter(all(root, list)));
     let is_white = |colour: Node<'_, '_>| {
         colour
             .attribute("rgb")
             .is_some_and(|rgb| rgb.ends_with("FFFFFF"))
             || matches!(number(colour, "indexed"), Some(1 | 9 | 64 | 65))
             || number(colour, "theme") == Some(0) && !colour.has_attribute("tint")
+    };
+    let has_diagonal = |border: &Node<'_, '_>| {
+        let line = child(*border, "diagonal").and_then(|line| line.attribute("style"));
+        line.is_some_and(|line| line != "none")
+            && (is_true(*border, "diagonalUp") || is_true(*border, "diagonalDown"))
     };
     let style = |style| {
         let font = number(style, "fontId").and_then(|id| fonts.get(id).copied());
@@ -123,7 +165,12 @@ fn styles(root: Node<'_, '_>) -> Vec<Style> {
         Style {
             is_emphasized: font.is_some_and(|font| is_on(font, "b"))
                 || fill.is_some_and(|colour| !is_white(colour)),
-            is_struck: font.is_some_and(|font| is_on(font, "strike")),
+            has_diagonal: number(style, "borderId")
+                .and_then(|id| borders.get(id))
+                .is_some_and(has_diagonal),
+            lacks_currency: number(style, "numFmtId")
+                .is_some_and(|id| matches!(id, 5..=8 | 42 | 44) && !defines(root, id)),
+            ..font.map(Style::of_font).unwrap_or_default()
         }
     };
     all(root, "cellXfs").map(style).collect()
@@ -148,6 +195,7 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
             .flat_map(Node::children)
             .filter(Node::is_element),
     );
+    let mut doubts = Doubts::default();
     let read = |(position, entry): (usize, Node<'_, '_>)| {
         let part = target(parts, BOOK, entry)
             .filter(|_| matches!(entry.attribute("state"), None | Some("visible")))?;
@@ -158,7 +206,7 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
             hidden: Hidden::of(root),
             ..Sheet::default()
         };
-        sheet.read_cells(root, &styles, &strings);
+        sheet.read_cells(root, &styles, &strings, &mut doubts);
         for link in all(root, "tableParts") {
             if let Some(table) =
                 target(parts, &part, link).and_then(|name| parse(parts.get(&name)?))
@@ -184,18 +232,23 @@ pub(super) fn sheets(parts: &Parts, outline: &mut Outline) -> Vec<Sheet> {
             .flatten()
             .any(|node| is_true(node, "fullCalcOnLoad"));
         let rules = root
-            .children()
-            .filter(|node| node.has_tag_name("conditionalFormatting"))
-            .flat_map(|rules| rules.children());
-        if rules
-            .filter_map(|rule| child(*conditional.get(number(rule, "dxfId")?)?, "font"))
-            .any(|font| is_on(font, "strike"))
-        {
-            outline.lose("cells that a conditional format strikes through are not marked");
+            .descendants()
+            .filter(|node| node.has_tag_name("cfRule"));
+        // A rule that refers to another sheet contains its format.
+        let format =
+            |rule| child(rule, "dxf").or_else(|| conditional.get(number(rule, "dxfId")?).copied());
+        for format in rules.filter_map(format) {
+            if child(format, "font").is_some_and(|font| is_on(font, "strike")) {
+                outline.lose("cells that a conditional format strikes through are not marked");
+            }
+            if child(format, "numFmt").is_some() {
+                doubts.add(CONDITIONAL, sheet.name.clone());
+            }
         }
         Some(sheet)
     };
     let mut sheets = Vec::from_iter(all(book, "sheets").enumerate().filter_map(read));
+    doubts.report("sheet", outline);
     // Spreadsheet programs name their version.
     let is_calculated =
         child(book, "fileVersion").is_some() || sheets.iter().any(|sheet| sheet.has_results);
@@ -262,38 +315,44 @@ pub(super) fn anchor(data: Node<'_, '_>) -> Option<Edit> {
     Some((start..start + tag.len(), anchor + tag + own))
 }
 
-/// The text of runs with marks, if one is struck. A run without properties uses the font of its cell.
-fn struck_runs(text: Node<'_, '_>, style: Style) -> Option<String> {
+/// What a text shows, if its fonts or lines matter. A run without properties uses the font of its cell.
+fn spelled(text: Node<'_, '_>, style: Style) -> Option<String> {
     let runs = text.children().filter(|run| run.has_tag_name("r"));
-    let is_struck = |run| child(run, "rPr").map_or(style.is_struck, |font| is_on(font, "strike"));
-    let marked = runs.clone().filter_map(|run| {
-        let mark = if is_struck(run) { "~~" } else { "" };
-        let is_raised = run
-            .descendants()
-            .any(|node| node.attribute("val") == Some("superscript"));
-        Some(
-            [
-                mark,
-                if is_raised { "^" } else { "" },
-                child(run, "t")?.text()?,
-                mark,
-            ]
-            .concat(),
-        )
+    let runs = [text].into_iter().chain(runs).filter_map(|run| {
+        let font = child(run, "rPr");
+        let is_raised = font.and_then(|font| value(font, "vertAlign")) == Some("superscript");
+        Some((
+            font.map_or(style, Style::of_font),
+            if is_raised { "^" } else { "" },
+            child(run, "t")?.text()?,
+        ))
     });
+    let marked = runs
+        .clone()
+        .map(|(style, mark, text)| style.shown(&[mark, text].concat()));
     runs.clone()
-        .any(is_struck)
-        .then(|| String::from_iter(marked).replace("~~~~", ""))
+        .find(|(style, _, text)| style.changes_text() || text.contains('\n'))?;
+    let lines = String::from_iter(marked).replace("~~~~", "");
+    let shown = separated(&lines);
+    (runs.clone().any(|(style, ..)| style.changes_text())
+        || !shown.split_whitespace().eq(lines.split_whitespace()))
+    .then_some(shown)
 }
 
 impl Sheet {
-    fn read_cells(&mut self, root: Node<'_, '_>, styles: &[Style], strings: &[Node<'_, '_>]) {
+    fn read_cells(
+        &mut self,
+        root: Node<'_, '_>,
+        styles: &[Style],
+        strings: &[Node<'_, '_>],
+        doubts: &mut Doubts<String>,
+    ) {
         let mut arrays: Vec<Area> = Vec::new();
         for (row, cells) in rows(root) {
             arrays.retain(|array| row < array.rows.end);
             let cells = cells.children().filter(Node::is_element);
             for (column, cell) in numbered(cells, |cell| Some(place(cell.attribute("r")?)?.1)) {
-                let style = styles
+                let mut style = styles
                     .get(number(cell, "s").unwrap_or_default())
                     .copied()
                     .unwrap_or_default();
@@ -304,14 +363,21 @@ impl Sheet {
                 let shared = value
                     .filter(|_| cell.attribute("t") == Some("s"))
                     .and_then(|id| strings.get(id.parse::<usize>().ok()?));
-                let runs = shared
-                    .copied()
-                    .or_else(|| child(cell, "is"))
-                    .filter(|text| child(*text, "r").is_some());
-                let struck = runs.map_or(style.is_struck.then_some(None), |runs| {
-                    struck_runs(runs, style).map(Some)
-                });
-                self.struck.extend(struck.map(|text| ((row, column), text)));
+                if let Some(text) = shared.copied().or_else(|| child(cell, "is")) {
+                    self.texts
+                        .extend(spelled(text, style).map(|text| ((row, column), text)));
+                    // Such a line also divides the corner of a table between two names.
+                    if style.has_diagonal {
+                        doubts.add(DIAGONAL, self.name.clone());
+                    }
+                } else if value.is_some() {
+                    style.is_struck |= style.has_diagonal;
+                    self.styled
+                        .extend(style.changes_text().then_some(((row, column), style)));
+                    if style.lacks_currency {
+                        doubts.add(CURRENCY, self.name.clone());
+                    }
+                }
                 self.emphasized
                     .extend((style.is_emphasized && cell.has_children()).then_some((row, column)));
                 arrays.extend(
@@ -355,16 +421,12 @@ impl Sheet {
                 .filter(|(_, (_, text))| !text.is_empty())
             {
                 let place = (row, column);
-                match self.struck.get(&place) {
-                    _ if self.zeros.binary_search(&place).is_ok() => {
-                        *text = crate::table::NOT_CALCULATED.to_owned()
-                    }
-                    Some(runs) => {
-                        *text = runs
-                            .clone()
-                            .unwrap_or_else(|| format!("~~{}~~", text.trim()))
-                    }
-                    None => {}
+                if self.zeros.binary_search(&place).is_ok() {
+                    *text = crate::table::NOT_CALCULATED.to_owned();
+                } else if let Some(shown) = self.texts.get(&place) {
+                    text.clone_from(shown);
+                } else if let Some(style) = self.styled.get(&place) {
+                    *text = style.shown(text);
                 }
                 if self
                     .headers

@@ -8,9 +8,13 @@ fn text(style: u8, text: &str) -> String {
     format!(r#"<c s="{style}" t="str"><v>{text}</v></c>"#)
 }
 
-/// Style 1 is bold, and style 2 is struck through. `table` has the attributes of a table with the id `r3`.
+/// The styles from 1 on are bold, struck, Wingdings, Symbol, crossed, and two formats for money.
+/// `table` has the attributes of a table with the id `r3`.
 fn workbook(rows: &str, after: &str, settings: &str, table: &str) -> Vec<u8> {
-    let styles = r#"<fonts><font/><font><b/></font><font><strike/></font></fonts><cellXfs><xf/><xf fontId="1"/><xf fontId="2"/></cellXfs><dxfs><dxf><font><strike/></font></dxf></dxfs>"#;
+    let styles = r#"<fonts><font/><font><b/></font><font><strike/></font><font><name val="Wingdings"/></font><font><name val="Symbol"/></font></fonts>
+        <borders><border/><border diagonalUp="1"><diagonal style="thin"/></border></borders>
+        <cellXfs><xf/><xf fontId="1"/><xf fontId="2"/><xf fontId="3"/><xf fontId="4"/><xf borderId="1"/><xf numFmtId="7"/><xf numFmtId="41"/></cellXfs>
+        <dxfs><dxf><font><strike/></font></dxf><dxf><numFmt numFmtId="165" formatCode="€0"/></dxf></dxfs>"#;
     let parts = [
         (
             "workbook",
@@ -134,5 +138,57 @@ fn struck_cells_and_formulas_without_a_result_are_marked() {
         ),
         ("generated.xlsx", zero(""), &["| 0 | (not calculated) |"]),
         ("excel.xlsx", zero("<fileVersion/>"), &["| 0 | 0 |"]),
+    ]);
+}
+
+#[test]
+fn the_style_of_a_cell_is_spelled_out_or_named() {
+    let sheet = |cells: &str, after| workbook(&format!("<row>{cells}</row>"), after, "", "");
+    let signs = r#"<c s="3" t="str"><v>ü</v></c><c s="3" t="inlineStr"><is><t>û</t></is></c>
+        <c t="inlineStr"><is><r><t>50 </t></r><r><rPr><rFont val="Symbol"/></rPr><t>m</t></r><r><t>g</t></r></is></c>
+        <c s="4" t="inlineStr"><is><r><t>m</t></r><r><rPr/><t>m</t></r></is></c>"#;
+    let crossed = r#"<c s="5"><v>44</v></c><c s="5" t="inlineStr"><is><t>Day</t></is></c>"#;
+    let money = r#"<c s="6"><v>-12</v></c><c s="7"><v>1200</v></c>"#;
+    let rule = r#"<conditionalFormatting><cfRule dxfId="1"/></conditionalFormatting>"#;
+    shows(&[
+        ("signs.xlsx", sheet(signs, ""), &["| ✓ | ✗ | 50 μg | μm |"]),
+        (
+            "crossed.xlsx",
+            sheet(crossed, ""),
+            &["| ~~44~~ | Day |", "on sheet A, a diagonal border"],
+        ),
+        (
+            "money.xlsx",
+            sheet(money, ""),
+            &[
+                "| -12.00 | 1,200 |",
+                "money.xlsx\": on sheet A, some amounts lack their currency",
+            ],
+        ),
+        (
+            "rule.xlsx",
+            sheet("<c><v>50</v></c>", rule),
+            &["rule.xlsx\": on sheet A, a conditional format may show"],
+        ),
+    ]);
+}
+
+#[test]
+fn numbers_on_the_lines_of_a_cell_stay_apart() {
+    let body = "<body><tbl><tr><tc><p><r><t>Box of</t><br/><t>6</t></r></p></tc>
+        <tc><p><r><t>1</t></r></p><p/><p><r><t>200</t><br/><t>3 000</t></r></p></tc></tr>
+        <tr><tc><p><r><t>Bag</t></r></p></tc><tc><p><r><t>7</t></r></p></tc></tr></tbl></body>";
+    let row = r#"<row><c><v>7</v></c><c t="inlineStr"><is><t>1&#10;200</t></is></c></row>"#;
+    shows(&[
+        (
+            "quote.docx",
+            package(
+                "word",
+                "wordprocessingml",
+                &[("document", "document", body)],
+            ),
+            &["| Box of 6 | 1; 200; 3 000 |"],
+        ),
+        ("order.xlsx", workbook(row, "", "", ""), &["| 7 | 1; 200 |"]),
     ]);
 }

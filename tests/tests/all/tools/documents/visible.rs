@@ -399,6 +399,47 @@ fn a_slide_is_read_by_the_places_of_its_shapes() {
 }
 
 /// An OpenDocument file with the striking style `Old`, and a scatter chart in the folder `chart`.
+#[test]
+fn ticks_and_crosses_survive_as_bullets() {
+    let slide = r#"<sp><txBody><a:lstStyle><a:lvl1pPr><a:buFont typeface="Wingdings"/><a:buChar char="ü"/></a:lvl1pPr></a:lstStyle>
+        <a:p><a:r><a:t>Delivery</a:t></a:r></a:p><a:p><a:pPr><a:buChar char="û"/></a:pPr><a:r><a:t>Assembly</a:t></a:r></a:p>
+        <a:p><a:pPr><a:buChar char="§"/></a:pPr><a:r><a:rPr><a:sym typeface="Symbol"/></a:rPr><a:t>5 &#xf06d;m</a:t></a:r></a:p></txBody></sp>"#;
+    let lists = r#"<abstractNum w:abstractNumId="0"><lvl w:ilvl="0"><numFmt w:val="bullet"/><lvlText w:val="&#xf0fb;"/>
+        <rPr><rFonts w:ascii="Wingdings"/></rPr></lvl></abstractNum><num w:numId="1"><abstractNumId w:val="0"/></num>"#;
+    let body = r#"<p><pPr><numPr><numId w:val="1"/></numPr></pPr><r><t>Repairs</t></r></p>"#;
+    shows(&[
+        (
+            "deck.pptx",
+            deck(slide, &[]),
+            &["- ✓ Delivery\n- ✗ Assembly\n- 5 μm"],
+        ),
+        (
+            "terms.docx",
+            word(body, &[("numbering", "numbering", lists)]),
+            &["- ✗ Repairs"],
+        ),
+    ]);
+}
+
+#[test]
+fn a_slide_with_a_crossed_number_or_only_a_picture_is_named() {
+    let line = r#"<cxnSp><spPr><a:xfrm><a:off x="10" y="12"/><a:ext cx="18" cy="0"/></a:xfrm><a:prstGeom prst="line"/></spPr></cxnSp>"#;
+    let picture = "<pic><blipFill><a:blip/></blipFill></pic>";
+    let price = deck(&(boxes(&[(1, 1, "$49")]) + line), &[]);
+    shows(&[
+        (
+            "sale.pptx",
+            price,
+            &["sale.pptx\": on slide 1, a drawn line"],
+        ),
+        (
+            "scan.pptx",
+            deck(picture, &[]),
+            &["scan.pptx\": on slide 1, the content is a picture"],
+        ),
+    ]);
+}
+
 fn open_document(kind: &str, body: &str) -> Vec<u8> {
     let spaces = [
         ("", "text"),

@@ -1,7 +1,7 @@
 //! Counts numbered paragraphs as Word does. `anydoc` starts again wherever a list changes its look, and miscounts skipped levels.
 
 use super::{SPACE, text};
-use crate::document::office::runs::Runs;
+use crate::document::office::runs::{Runs, tick};
 use crate::document::office::xml::{Edits, at, attribute, below, child, children, is_on, value};
 use anydoc::model::MarkerKind;
 use roxmltree::{Document, Node};
@@ -146,7 +146,11 @@ impl<'a> Numbers<'a> {
                 );
             }
         }
-        if !(is_bullet || is_hidden || label.is_empty()) {
+        if is_bullet {
+            let font = at(level, &["rPr", "rFonts"]).and_then(|fonts| attribute(fonts, "ascii"));
+            label = tick(font, &label)?.to_string();
+        }
+        if !(is_hidden || label.is_empty()) {
             // A text box at the start would come between the number and its clause.
             let boxes = children(paragraph, "r")
                 .take_while(|run| child(*run, "t").is_none())
